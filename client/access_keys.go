@@ -15,7 +15,7 @@ import (
 // credentials has the calls about keys and tickets.
 type credentials struct{ *servers }
 
-// Caller is who the cluster takes this client for.
+// Caller is the identity and the permissions that the cluster sees for this client.
 type Caller struct {
 	Open      bool          `json:"open"` // the cluster has no access control
 	Key       event.KeyID   `json:"key"`
@@ -55,7 +55,7 @@ type NewKey struct {
 // CreateKey creates a key and returns its text, which nobody can read again. It is not retried when its outcome is
 // unknown: then a key may exist whose text nobody has.
 func (c *credentials) CreateKey(ctx context.Context, n NewKey) (id event.KeyID, key string, err error) {
-	id, key, err = c.secret(ctx, "/v1/keys", struct {
+	id, key, err = c.postForSecret(ctx, "/v1/keys", struct {
 		Name        string        `json:"name,omitempty"`
 		Grants      []event.Grant `json:"grants"`
 		ExpiresInMs int64         `json:"expiresInMs,omitempty"`
@@ -69,7 +69,7 @@ func (c *credentials) CreateKey(ctx context.Context, n NewKey) (id event.KeyID, 
 // RotateKey replaces the secret of a key and returns its new text. The old one stays valid for grace. With 0, it and all
 // its tickets become invalid at once.
 func (c *credentials) RotateKey(ctx context.Context, id event.KeyID, grace time.Duration) (key string, err error) {
-	_, key, err = c.secret(ctx, "/v1/keys/"+url.PathEscape(string(id))+"/rotate", struct {
+	_, key, err = c.postForSecret(ctx, "/v1/keys/"+url.PathEscape(string(id))+"/rotate", struct {
 		GraceMs int64 `json:"graceMs"`
 	}{grace.Milliseconds()})
 	if err != nil {
@@ -78,7 +78,8 @@ func (c *credentials) RotateKey(ctx context.Context, id event.KeyID, grace time.
 	return key, err
 }
 
-func (c *credentials) secret(ctx context.Context, path string, body any) (id event.KeyID, key string, err error) {
+// postForSecret sends a request whose response has the text of a key. It is never retried after an unknown outcome.
+func (c *credentials) postForSecret(ctx context.Context, path string, body any) (id event.KeyID, key string, err error) {
 	var got struct {
 		ID  event.KeyID `json:"id"`
 		Key string      `json:"key"`

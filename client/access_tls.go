@@ -8,7 +8,7 @@ import (
 
 // TrustCA returns a configuration for [Config.TLS] that accepts servers with a certificate of these CAs (certificate
 // authorities), in addition to those that the system trusts. ca has one or more certificates in PEM form, as in ca.crt and in
-// the member "ca" of operator.json.
+// the field "ca" of operator.json.
 func TrustCA(ca string) (*tls.Config, error) {
 	roots, err := x509.SystemCertPool()
 	if err != nil {

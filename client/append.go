@@ -41,8 +41,8 @@ func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
 		header:     batchHeader(b),
 		body:       batchBody(b.Events),
 		repeatable: b.Producer != nil || b.Expect != nil,
-		first: func(ctx context.Context, patience time.Duration) (*answer, *failure) {
-			return c.streams.attempt(ctx, &b, patience)
+		firstAttempt: func(ctx context.Context, timeout time.Duration) (*response, *failure) {
+			return c.streams.attempt(ctx, &b, timeout)
 		},
 	}
 	defer c.streams.enter()()

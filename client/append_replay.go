@@ -58,7 +58,7 @@ type ReplayProgress struct {
 //
 // The client reads the log and compares it with the stream. It sends the missing events in small appends, one
 // after another. So a replay works through any proxy, and continues after a broken connection or a change of
-// leader. It fails when a request gets no answer for Config.RetryFor: with [ErrOutcomeUnknown] if events may
+// leader. It fails when a request gets no response for Config.RetryFor: with [ErrOutcomeUnknown] if events may
 // have been appended, otherwise with [ErrUnavailable]. In both cases it is safe to call Replay again.
 //
 // If progress is not nil, it is called in order whenever more events are stored.
@@ -100,7 +100,7 @@ type replay struct {
 	progress func(ReplayProgress)
 
 	reported  ReplayProgress // last progress that the caller was given
-	misses    int            // number of appends in a row that were rejected because the log had grown
+	conflicts int            // number of appends in a row that were rejected because the log had grown
 	cancelled bool           // somebody asked for the run's end
 	ended     bool           // the run has ended during this replay
 	token     Token
@@ -108,8 +108,8 @@ type replay struct {
 
 // Limits of a replay.
 const (
-	// maxMisses limits how often in a row an append may fail because the log has grown.
-	maxMisses = 100
+	// maxConflicts limits how often in a row an append may fail because the log has grown.
+	maxConflicts = 100
 	// replayBytes limits one append, unless a single event is larger.
 	replayBytes = 512 << 10
 )
@@ -118,18 +118,18 @@ func (r *replay) send(ctx context.Context, in *eventfile.Ahead) (ReplayResult, e
 	if err := r.log.refresh(ctx); err != nil {
 		return ReplayResult{}, err
 	}
-	if err := r.held(); err != nil {
+	if err := r.checkEpoch(); err != nil {
 		return ReplayResult{}, err // check this here because the replay may have nothing to append
 	}
 	r.align = alignment.NewAligner(r.log, r.run, r.log.run.ThreadID)
 	for {
 		events, inputErr := in.Next(ctx, event.MaxBatchEvents, false)
 		if ctx.Err() != nil {
-			return ReplayResult{}, fmt.Errorf("%w: %w", r.gaveUp(), context.Cause(ctx))
+			return ReplayResult{}, fmt.Errorf("%w: %w", r.abortError(), context.Cause(ctx))
 		}
 		ended := errors.Is(inputErr, io.EOF)
-		if err := r.take(ctx, events, ended); err != nil {
-			return ReplayResult{}, r.ending(ctx, err)
+		if err := r.alignAndFlush(ctx, events, ended); err != nil {
+			return ReplayResult{}, r.replayError(ctx, err)
 		}
 		switch {
 		case ended:
@@ -140,27 +140,27 @@ func (r *replay) send(ctx context.Context, in *eventfile.Ahead) (ReplayResult, e
 	}
 }
 
-// held returns an error if the caller does not hold the run, according to the last read of the run.
-func (r *replay) held() error {
+// checkEpoch returns an error if the caller does not hold the run, according to the last read of the run.
+func (r *replay) checkEpoch() error {
 	if r.log.found && r.epoch != r.log.run.Epoch {
 		return &event.Fenced{Epoch: r.epoch, CurrentEpoch: r.log.run.Epoch}
 	}
 	return nil
 }
 
-// gaveUp returns the error of a replay that must stop: it depends on whether events were appended.
-func (r *replay) gaveUp() error {
+// abortError returns the error of a replay that must stop: it depends on whether events were appended.
+func (r *replay) abortError() error {
 	if r.align.Appended() > 0 {
 		return ErrOutcomeUnknown
 	}
 	return ErrUnavailable
 }
 
-// ending converts the error of one request, or of the alignment, to the error of the replay.
-func (r *replay) ending(ctx context.Context, err error) error {
+// replayError converts the error of one request, or of the alignment, to the error of the replay.
+func (r *replay) replayError(ctx context.Context, err error) error {
 	switch {
-	case ctx.Err() != nil && !refused(err):
-		return fmt.Errorf("%w: %w", r.gaveUp(), context.Cause(ctx))
+	case ctx.Err() != nil && !isRefusal(err):
+		return fmt.Errorf("%w: %w", r.abortError(), context.Cause(ctx))
 	case errors.Is(err, ErrUnavailable) && r.align.Appended() > 0:
 		return fmt.Errorf("%w: %d events were appended before this: %v", ErrOutcomeUnknown, r.align.Appended(), err) // %v, so that errors.Is does not find ErrUnavailable
 	case errors.Is(err, event.ErrDiverged):
@@ -172,8 +172,8 @@ func (r *replay) ending(ctx context.Context, err error) error {
 	return err
 }
 
-// take aligns events and appends what is ready.
-func (r *replay) take(ctx context.Context, events []eventfile.Entry, last bool) error {
+// alignAndFlush aligns events and appends what is ready.
+func (r *replay) alignAndFlush(ctx context.Context, events []eventfile.Entry, last bool) error {
 	for _, e := range events {
 		if _, err := r.align.Take(ctx, e.Event); err != nil {
 			return err
@@ -191,9 +191,9 @@ func (r *replay) take(ctx context.Context, events []eventfile.Entry, last bool) 
 
 // flush appends all that is ready.
 func (r *replay) flush(ctx context.Context) error {
-	most := event.MaxBatchEvents
+	maxEvents := event.MaxBatchEvents
 	for {
-		events := r.align.Ready(most, replayBytes)
+		events := r.align.Ready(maxEvents, replayBytes)
 		if len(events) == 0 {
 			return nil
 		}
@@ -203,15 +203,15 @@ func (r *replay) flush(ctx context.Context) error {
 		switch {
 		case err == nil:
 			r.confirm(done, len(events))
-			most = event.MaxBatchEvents
+			maxEvents = event.MaxBatchEvents
 			continue
-		case errors.Is(err, event.ErrOffsetConflict), refused(err) && errors.Is(err, ErrOutcomeUnknown):
+		case errors.Is(err, event.ErrOffsetConflict), isRefusal(err) && errors.Is(err, ErrOutcomeUnknown):
 			err = r.realign(ctx, err)
 		case errors.Is(err, event.ErrRunEnded) && !r.ended:
 			r.ended = true // maybe by another replay of the same stream: then the log lacks nothing
 			err = r.realign(ctx, err)
 		case errors.As(err, &invalid) && invalid.Index > 0:
-			most, err = invalid.Index, nil // append the events before the invalid one first
+			maxEvents, err = invalid.Index, nil // append the events before the invalid one first
 		case errors.As(err, &invalid):
 			err = &event.InvalidEvent{Index: r.align.Through(), Reason: invalid.Reason}
 		}
@@ -223,8 +223,8 @@ func (r *replay) flush(ctx context.Context) error {
 
 func (r *replay) confirm(done Appended, n int) {
 	r.align.Confirm(n)
-	r.log.grown(done.Tail)
-	r.misses, r.token = 0, done.Token
+	r.log.advanceTail(done.Tail)
+	r.conflicts, r.token = 0, done.Token
 	r.cancelled = r.cancelled || done.CancelRequested
 	r.report()
 }
@@ -232,7 +232,7 @@ func (r *replay) confirm(done Appended, n int) {
 // realign reads the log again and continues the alignment at its new end. It is called after a rejected append.
 // The reason may be an earlier attempt of the same append that succeeded.
 func (r *replay) realign(ctx context.Context, why error) error {
-	if r.misses++; r.misses > maxMisses {
+	if r.conflicts++; r.conflicts > maxConflicts {
 		return why
 	}
 	if err := r.log.refresh(ctx); err != nil {
@@ -254,9 +254,9 @@ func (r *replay) report() {
 // in the log, no append has checked that the caller still holds the run.
 func (r *replay) result(ctx context.Context) (ReplayResult, error) {
 	if err := r.log.refresh(ctx); err != nil {
-		return ReplayResult{}, r.ending(ctx, err)
+		return ReplayResult{}, r.replayError(ctx, err)
 	}
-	if err := r.held(); err != nil {
+	if err := r.checkEpoch(); err != nil {
 		return ReplayResult{}, err
 	}
 	return ReplayResult{

@@ -35,8 +35,8 @@ func (l *storedRun) refresh(ctx context.Context) error {
 	return err
 }
 
-// grown records the new tail after an append of this replay.
-func (l *storedRun) grown(tail event.Offset) { l.run.Tail = max(l.run.Tail, tail) }
+// advanceTail records the new tail after an append of this replay.
+func (l *storedRun) advanceTail(tail event.Offset) { l.run.Tail = max(l.run.Tail, tail) }
 
 // Record returns the record at an offset; see [alignment.Stored].
 func (l *storedRun) Record(ctx context.Context, at event.Offset) (event.Record, bool, error) {
@@ -57,6 +57,7 @@ func (l *storedRun) Record(ctx context.Context, at event.Offset) (event.Record, 
 	for _, rec := range l.page {
 		size += len(rec.Raw)
 	}
+	// The limit at most doubles from page to page, because later events can be larger.
 	l.limit = min(len(l.page)*pageBytes/size+1, 2*len(l.page), 5000)
 	return l.page[0], true, nil
 }

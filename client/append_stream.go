@@ -13,37 +13,41 @@ import (
 	"time"
 )
 
+// An append stream is one long request that carries many appends. Each append is a line of NDJSON with an id, and the
+// server responds with a line that has the same id. An empty line is a ping. append_stream_pool.go decides when the
+// client uses a stream.
+
 // Reasons why a stream ended.
 var (
-	errIdle     = errors.New("the stream was idle")
-	errUnsuited = errors.New("the server does not take streams of appends")
-	errDelayed  = errors.New("the stream is slower than single requests")
-	errEnded    = errors.New("the stream ended")
+	errIdle        = errors.New("the stream was idle")
+	errUnsupported = errors.New("the server does not take streams of appends")
+	errDelayed     = errors.New("the stream is slower than single requests")
+	errEnded       = errors.New("the stream ended")
 )
 
 // appendStream is one open POST /v1/append. It is also the body of its request.
 type appendStream struct {
 	server uint32 // its index; set before the stream is ready
 
-	mu      sync.Mutex
-	filled  sync.Cond // signalled when out has data or the stream is over
-	out     []byte    // what was not sent yet
-	taken   int64     // how many bytes were sent
-	last    uint64    // the number of the last line, which is also its id
-	waiting map[uint64]*waiter
-	used    time.Time // when the last append began or ended
-	heard   time.Time // when the server last sent something
-	moved   time.Time // when the last append was answered, or the first one began to wait
-	over    bool      // no more lines are accepted
-	failed  error     // why the rest is not sent
+	mu           sync.Mutex
+	filled       sync.Cond // signalled when out has data or the stream is over
+	out          []byte    // what was not sent yet
+	sentBytes    int64     // how many bytes were sent
+	last         uint64    // the number of the last line, which is also its id
+	waiting      map[uint64]*waiter
+	lastUsed     time.Time // when the last append began or ended
+	lastReceived time.Time // when the server last sent something
+	lastProgress time.Time // when the last append got its response, or the first one began to wait
+	finished     bool      // no more lines are accepted
+	failed       error     // why the rest is not sent
 }
 
-// waiter is an append that waits for its answer. The other fields are set before done is closed.
+// waiter is an append that waits for its response. The other fields are set before done is closed.
 type waiter struct {
 	from int64 // the position of its line in the stream
 	done chan struct{}
-	line []byte // the answer
-	err  error  // there will be no answer
+	line []byte // the response
+	err  error  // there will be no response
 	sent bool   // the server may have got the line
 }
 
@@ -54,20 +58,20 @@ func newAppendStream() *appendStream {
 }
 
 // send queues a line. It returns nil if the stream takes no more lines now.
-func (st *appendStream) send(members []byte) *waiter {
+func (st *appendStream) send(fields []byte) *waiter {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if st.over || len(st.waiting) >= maxUnanswered {
+	if st.finished || len(st.waiting) >= maxInFlight {
 		return nil
 	}
-	w := &waiter{from: st.taken + int64(len(st.out)), done: make(chan struct{})}
+	w := &waiter{from: st.sentBytes + int64(len(st.out)), done: make(chan struct{})}
 	st.last++
-	if st.used = time.Now(); len(st.waiting) == 0 {
-		st.heard, st.moved = st.used, st.used
+	if st.lastUsed = time.Now(); len(st.waiting) == 0 {
+		st.lastReceived, st.lastProgress = st.lastUsed, st.lastUsed
 	}
 	st.waiting[st.last] = w
 	st.out = strconv.AppendUint(append(st.out, `{"id":`...), st.last, 10)
-	st.out = append(append(st.out, ','), members...)
+	st.out = append(append(st.out, ','), fields...)
 	st.filled.Signal()
 	return w
 }
@@ -76,7 +80,7 @@ func (st *appendStream) send(members []byte) *waiter {
 func (st *appendStream) Read(p []byte) (int, error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	for len(st.out) == 0 && !st.over {
+	for len(st.out) == 0 && !st.finished {
 		st.filled.Wait()
 	}
 	switch {
@@ -87,7 +91,7 @@ func (st *appendStream) Read(p []byte) (int, error) {
 	}
 	n := copy(p, st.out)
 	st.out = st.out[:copy(st.out, st.out[n:])]
-	st.taken += int64(n)
+	st.sentBytes += int64(n)
 	return n, nil
 }
 
@@ -101,11 +105,11 @@ func (st *appendStream) Close() error {
 func (st *appendStream) finish() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.over = true
+	st.finished = true
 	st.filled.Broadcast()
 }
 
-// close gives up all appends without an answer. A line that was not sent, or that the server has not taken, was certainly
+// close gives up all appends without a response. A line that was not sent, or that the server has not taken, was certainly
 // not carried out.
 func (st *appendStream) close(err error) {
 	st.mu.Lock()
@@ -113,25 +117,25 @@ func (st *appendStream) close(err error) {
 	if st.failed != nil {
 		return
 	}
-	st.over, st.failed = true, err
+	st.finished, st.failed = true, err
 	st.filled.Broadcast()
 	for id, w := range st.waiting {
-		w.err, w.sent = err, w.from < st.taken && !errors.As(err, new(dismissed))
+		w.err, w.sent = err, w.from < st.sentBytes && !errors.As(err, new(closedByServer))
 		close(w.done)
 		delete(st.waiting, id)
 	}
 }
 
-// dismissed is the problem with which a server ends a stream. It has answered all lines that it carried out.
-type dismissed struct{ error }
+// closedByServer is the problem with which a server ends a stream. It has responded to all lines that it carried out.
+type closedByServer struct{ error }
 
-// run opens the stream, calls ready when data passes in both directions without delay, and reads answers until the stream ends.
-// single returns the time of a single append. run always returns an error.
-func (st *appendStream) run(s *servers, single func() time.Duration, ready func()) error {
+// run opens the stream, calls ready when data passes in both directions without delay, and reads responses until the stream ends.
+// singleLatency returns how long an append takes as a request of its own. run always returns an error.
+func (st *appendStream) run(s *servers, singleLatency func() time.Duration, ready func()) error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	// net/http waits for a Read of the body before it reports an error.
-	unbound := context.AfterFunc(ctx, func() { st.close(silence(ctx, ctx.Err())) })
+	unbound := context.AfterFunc(ctx, func() { st.close(silentOr(ctx, ctx.Err())) })
 	defer unbound()
 	st.server = s.current.Load()
 	req, err := s.request(ctx, st.server, &call{
@@ -141,57 +145,57 @@ func (st *appendStream) run(s *servers, single func() time.Duration, ready func(
 		return err
 	}
 	req.Body, req.ContentLength = st, -1
-	st.ask()
+	st.ping()
 	watchdog := time.AfterFunc(s.attempt, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 	resp, err := s.http.Do(req)
 	if err != nil {
-		return silence(ctx, err)
+		return silentOr(ctx, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		if f := judge(resp); !f.final && (foreign(f.err) == nil || resp.StatusCode >= http.StatusInternalServerError) {
+		if f := classifyResponse(resp); !f.final && (asProxyResponse(f.err) == nil || resp.StatusCode >= http.StatusInternalServerError) {
 			return f.err
 		}
-		return fmt.Errorf("%w: status %d", errUnsuited, resp.StatusCode)
+		return fmt.Errorf("%w: status %d", errUnsupported, resp.StatusCode)
 	}
-	answers := bufio.NewReaderSize(resp.Body, 64<<10)
-	if err := st.probe(answers, single); err != nil {
+	responses := bufio.NewReaderSize(resp.Body, 64<<10)
+	if err := st.probe(responses, singleLatency); err != nil {
 		return err
 	}
 	watchdog.Stop()
 	ready()
-	over := make(chan struct{})
+	finished := make(chan struct{})
 	var watching sync.WaitGroup
-	watching.Go(func() { st.watch(over, s.attempt, cancel) })
-	err = st.read(answers)
-	close(over)
+	watching.Go(func() { st.watch(finished, s.attempt, cancel) })
+	err = st.read(responses)
+	close(finished)
 	watching.Wait()
-	return silence(ctx, err)
+	return silentOr(ctx, err)
 }
 
 // probeDelay is how much later than a single append an empty line may come back. HAProxy can hold data back for 200 ms.
 const probeDelay = 120 * time.Millisecond
 
 // probe sends empty lines until one comes back in time. The first one has waited for the connection, and does not count.
-func (st *appendStream) probe(answers *bufio.Reader, single func() time.Duration) error {
-	if first, err := answers.ReadSlice('\n'); err != nil || len(first) != 1 {
-		return errors.Join(errUnsuited, err)
+func (st *appendStream) probe(responses *bufio.Reader, singleLatency func() time.Duration) error {
+	if first, err := responses.ReadSlice('\n'); err != nil || len(first) != 1 {
+		return errors.Join(errUnsupported, err)
 	}
 	for {
-		asked := time.Now()
-		st.ask()
-		if line, err := answers.ReadSlice('\n'); err != nil || len(line) != 1 {
+		sentAt := time.Now()
+		st.ping()
+		if line, err := responses.ReadSlice('\n'); err != nil || len(line) != 1 {
 			return errDelayed
 		}
-		if time.Since(asked)-probeDelay <= single() {
+		if time.Since(sentAt)-probeDelay <= singleLatency() {
 			return nil
 		}
 	}
 }
 
-// ask queues an empty line. A server answers it at once, so this shows whether the stream works.
-func (st *appendStream) ask() {
+// ping queues an empty line. A server responds to it at once, so this shows whether the stream works.
+func (st *appendStream) ping() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.last++
@@ -199,45 +203,45 @@ func (st *appendStream) ask() {
 	st.filled.Signal()
 }
 
-// longestAnswer is how long appends can wait for their answers. A server holds them for up to 10 s during an election.
-const longestAnswer = 15 * time.Second
+// maxResponseWait is how long appends can wait for their responses. A server holds them for up to 10 s during an election.
+const maxResponseWait = 15 * time.Second
 
-// watch ends an idle stream, and one whose server is silent for too long. An append can wait for an election, but empty
-// lines are answered also then.
-func (st *appendStream) watch(over <-chan struct{}, patience time.Duration, cancel context.CancelCauseFunc) {
-	tick := time.NewTicker(patience / 4)
+// watch ends an idle stream, and one whose server is silent for too long. An append can wait for an election, but the
+// server responds to pings even then.
+func (st *appendStream) watch(finished <-chan struct{}, timeout time.Duration, cancel context.CancelCauseFunc) {
+	tick := time.NewTicker(timeout / 4)
 	defer tick.Stop()
 	for {
 		select {
-		case <-over:
+		case <-finished:
 			return
 		case <-tick.C:
 		}
 		st.mu.Lock()
-		waiting, idle, silent, stuck := len(st.waiting), time.Since(st.used), time.Since(st.heard), time.Since(st.moved)
+		waiting, idle, silent, stuck := len(st.waiting), time.Since(st.lastUsed), time.Since(st.lastReceived), time.Since(st.lastProgress)
 		st.mu.Unlock()
 		switch {
 		case waiting == 0 && idle > streamIdle:
 			st.finish()
-		case waiting > 0 && (silent > patience || stuck > longestAnswer):
+		case waiting > 0 && (silent > timeout || stuck > maxResponseWait):
 			cancel(errSilent)
-		case waiting > 0 && silent > patience/4:
-			st.ask()
+		case waiting > 0 && silent > timeout/4:
+			st.ping()
 		}
 	}
 }
 
-// read gives the answers to the appends that wait for them.
-func (st *appendStream) read(answers *bufio.Reader) error {
+// read gives the responses to the appends that wait for them.
+func (st *appendStream) read(responses *bufio.Reader) error {
 	for {
-		line, err := answers.ReadBytes('\n')
+		line, err := responses.ReadBytes('\n')
 		if err != nil {
-			return st.ending(err)
+			return st.endReason(err)
 		}
 		st.mu.Lock()
-		st.heard = time.Now()
+		st.lastReceived = time.Now()
 		if len(line) > 1 {
-			err = st.answered(line)
+			err = st.deliverResponse(line)
 		}
 		st.mu.Unlock()
 		if err != nil {
@@ -246,28 +250,28 @@ func (st *appendStream) read(answers *bufio.Reader) error {
 	}
 }
 
-// ending returns why the answer ended.
-func (st *appendStream) ending(err error) error {
+// endReason returns why the response ended.
+func (st *appendStream) endReason(err error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if errors.Is(err, io.EOF) && st.over && len(st.waiting) == 0 {
+	if errors.Is(err, io.EOF) && st.finished && len(st.waiting) == 0 {
 		return errIdle
 	}
 	return fmt.Errorf("%w: %w", errEnded, err)
 }
 
 // The beginnings of the lines of a server. If it could not read a line's id, for example because it has no memory for the
-// line, it answers with the line's number.
-var idMember, numberMember, problemMember = []byte(`{"id":`), []byte(`{"line":`), []byte(`{"problem":`)
+// line, it responds with the line's number.
+var idPrefix, numberPrefix, problemPrefix = []byte(`{"id":`), []byte(`{"line":`), []byte(`{"problem":`)
 
-// answered finds the append of an answer. The caller holds the lock.
-func (st *appendStream) answered(line []byte) error {
-	if bytes.HasPrefix(line, problemMember) {
-		return dismissed{fmt.Errorf("%w: %s", errEnded, bytes.TrimSpace(line))}
+// deliverResponse finds the append of a response. The caller holds the lock.
+func (st *appendStream) deliverResponse(line []byte) error {
+	if bytes.HasPrefix(line, problemPrefix) {
+		return closedByServer{fmt.Errorf("%w: %s", errEnded, bytes.TrimSpace(line))}
 	}
-	rest, found := bytes.CutPrefix(line, idMember)
+	rest, found := bytes.CutPrefix(line, idPrefix)
 	if !found {
-		rest = bytes.TrimPrefix(line, numberMember)
+		rest = bytes.TrimPrefix(line, numberPrefix)
 	}
 	end := bytes.IndexByte(rest, ',')
 	id, err := strconv.ParseUint(string(rest[:max(end, 0)]), 10, 64)
@@ -276,7 +280,7 @@ func (st *appendStream) answered(line []byte) error {
 	}
 	if w := st.waiting[id]; w != nil {
 		delete(st.waiting, id)
-		st.used, st.moved = st.heard, st.heard
+		st.lastUsed, st.lastProgress = st.lastReceived, st.lastReceived
 		w.line = line
 		close(w.done)
 	}

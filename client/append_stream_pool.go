@@ -16,17 +16,17 @@ import (
 
 // Rules for the use of a stream of appends (POST /v1/append) instead of single requests.
 const (
-	// streamFrom is how many appends must be in progress at the same time before a client opens a stream.
-	streamFrom = 8
+	// minAppendsForStream is how many appends must be in progress at the same time before a client opens a stream.
+	minAppendsForStream = 8
 	// maxStreamed is the size limit for events in a stream. Larger ones would delay the others.
 	maxStreamed = 64 << 10
-	// maxUnanswered limits the appends in a stream without an answer. Further ones become single requests.
-	maxUnanswered = 900
+	// maxInFlight limits the appends in a stream without a response. Further ones become single requests.
+	maxInFlight = 900
 	// streamIdle is how long a stream stays open without appends.
 	streamIdle = 2 * time.Second
 	// After a failure, a client waits before it opens a stream again. It waits long if the server does not know
 	// streams, or if a proxy holds all data back. A mere delay can be due to load.
-	retryStream, retryDelayed, retryUnsuited = time.Second, 5 * time.Second, time.Minute
+	retryStream, retryDelayed, retryUnsupported = time.Second, 5 * time.Second, time.Minute
 )
 
 // appendStreams carries the appends of a client over one stream while many of them are in progress. The stream is opened
@@ -38,14 +38,14 @@ type appendStreams struct {
 	active   atomic.Int32
 	usable   atomic.Pointer[appendStream]
 
-	mu        sync.Mutex
-	opening   bool
-	notBefore time.Time
-	alone     time.Duration // the time of the last single append, or of the quickest one while a stream opens
+	mu         sync.Mutex
+	opening    bool
+	notBefore  time.Time
+	singleTime time.Duration // the time of the last single append, or of the quickest one while a stream opens
 }
 
 func newAppendStreams(s *servers) *appendStreams {
-	return &appendStreams{s: s, suitable: s.http.Timeout == 0, alone: math.MaxInt64}
+	return &appendStreams{s: s, suitable: s.http.Timeout == 0, singleTime: math.MaxInt64}
 }
 
 // enter counts an append in progress until leave is called. It opens a stream if there are many.
@@ -54,7 +54,7 @@ func (l *appendStreams) enter() (leave func()) {
 	if !l.suitable || l.usable.Load() != nil {
 		return func() { l.active.Add(-1) }
 	}
-	if n >= streamFrom {
+	if n >= minAppendsForStream {
 		l.open()
 	}
 	began := time.Now()
@@ -62,17 +62,17 @@ func (l *appendStreams) enter() (leave func()) {
 		l.active.Add(-1)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if took := time.Since(began); took < l.alone || !l.opening {
-			l.alone = took
+		if took := time.Since(began); took < l.singleTime || !l.opening {
+			l.singleTime = took
 		}
 	}
 }
 
-// single returns the time that an append needs as a request of its own.
-func (l *appendStreams) single() time.Duration {
+// singleLatency returns the time that an append needs as a request of its own.
+func (l *appendStreams) singleLatency() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.alone
+	return l.singleTime
 }
 
 // open begins to open a stream, unless another call does or the last failure is too recent.
@@ -89,7 +89,7 @@ func (l *appendStreams) open() {
 // run opens a stream and stays until it has ended.
 func (l *appendStreams) run() {
 	st := newAppendStream()
-	err := st.run(l.s, l.single, func() { l.usable.Store(st) })
+	err := st.run(l.s, l.singleLatency, func() { l.usable.Store(st) })
 	l.usable.CompareAndSwap(st, nil)
 	st.close(err)
 	pause := retryStream
@@ -98,8 +98,8 @@ func (l *appendStreams) run() {
 		pause = 0
 	case errors.Is(err, errDelayed):
 		pause = retryDelayed
-	case errors.Is(err, errUnsuited), errors.Is(err, errSilent):
-		pause = retryUnsuited
+	case errors.Is(err, errUnsupported), errors.Is(err, errSilent):
+		pause = retryUnsupported
 	}
 	l.s.log.Debug("stream of appends ended", "error", err)
 	l.mu.Lock()
@@ -107,27 +107,27 @@ func (l *appendStreams) run() {
 	l.mu.Unlock()
 }
 
-// attempt makes the first attempt of an append through the open stream. It returns neither an answer nor a failure if the
+// attempt makes the first attempt of an append through the open stream. It returns neither a response nor a failure if the
 // append must be a single request.
-func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, patience time.Duration) (*answer, *failure) {
+func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout time.Duration) (*response, *failure) {
 	st := l.usable.Load()
 	if st == nil || ctx.Err() != nil {
 		return nil, nil
 	}
-	if st.server != l.s.current.Load() { // another server answered after this one had failed
+	if st.server != l.s.current.Load() { // another server responded after this one had failed
 		l.usable.CompareAndSwap(st, nil)
 		st.finish()
 		return nil, nil
 	}
-	members, ok := streamLine(b)
+	fields, ok := streamLine(b)
 	if !ok {
 		return nil, nil
 	}
-	w := st.send(members)
+	w := st.send(fields)
 	if w == nil {
 		return nil, nil
 	}
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-w.done:
@@ -139,8 +139,8 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, patience ti
 	}
 }
 
-// streamLine returns the members of an append's line, without its id. It returns false if the append must be a single
-// request: a line must keep the bytes of its events, and a server must give the same answer in both forms.
+// streamLine returns the fields of an append's line, without its id. It returns false if the append must be a single
+// request: a line must keep the bytes of its events, and a server must give the same response in both forms.
 func streamLine(b *event.Batch) ([]byte, bool) {
 	size := 0
 	for i := range b.Events {
@@ -178,25 +178,25 @@ func streamLine(b *event.Batch) ([]byte, bool) {
 	return append(append(out, batchBody(b.Events)...), "}\n"...), true
 }
 
-// streamAnswer is an answer to a line.
-type streamAnswer struct {
+// lineResponse is a response to a line.
+type lineResponse struct {
 	Token   string          `json:"token"`
 	Problem json.RawMessage `json:"problem"`
 }
 
-// outcome returns what a single request with the same answer would return.
-func (w *waiter) outcome() (*answer, *failure) {
+// outcome returns what a single request with the same response would return.
+func (w *waiter) outcome() (*response, *failure) {
 	if w.err != nil {
 		return nil, &failure{err: w.err, ambiguous: w.sent}
 	}
-	var got streamAnswer
+	var got lineResponse
 	if err := json.Unmarshal(w.line, &got); err != nil {
 		return nil, &failure{err: err, ambiguous: true}
 	}
 	if got.Problem != nil {
 		return nil, problemOutcome(got.Problem)
 	}
-	return &answer{status: http.StatusOK, header: http.Header{tokenHeader: {got.Token}}, body: w.line}, nil
+	return &response{status: http.StatusOK, header: http.Header{tokenHeader: {got.Token}}, body: w.line}, nil
 }
 
 func problemOutcome(raw json.RawMessage) *failure {

@@ -25,7 +25,7 @@ type Config struct {
 	Logger *slog.Logger
 	// RetryFor limits one call with all its attempts. The deadline of the context may end it earlier. A tail or
 	// a replay ends after this time without progress from any server. 0 means 4.5 s, so that a call returns
-	// within 5 s. The wait for a free connection does not count while other calls get answers.
+	// within 5 s. The wait for a free connection does not count while other calls get responses.
 	RetryFor time.Duration
 	// AttemptTimeout limits one attempt of a call that may be retried. A node that hangs then costs this time,
 	// not the whole call. 0 means 2 s.
@@ -74,7 +74,19 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, finder: finder{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, schedules: schedules{s}, plainStreams: plainStreams{s}, tracing: tracing{cfg.Inject, cfg.Extract}, renewers: renewers{leases: &leases{s}}}, nil
+	return &Client{
+		servers:      s,
+		threads:      threads{s},
+		finder:       finder{s},
+		leases:       leases{s},
+		operator:     operator{s},
+		credentials:  credentials{s},
+		schedules:    schedules{s},
+		plainStreams: plainStreams{s},
+		tracing:      tracing{cfg.Inject, cfg.Extract},
+		renewers:     renewers{leases: &leases{s}},
+		streams:      newAppendStreams(s),
+	}, nil
 }
 
 func orDefault(d, def time.Duration) time.Duration {

@@ -17,10 +17,10 @@ type Cluster struct {
 	Leader    string        `json:"leader"` // a node id; empty if there is no leader
 	Level     uint64        `json:"level"`  // the highest level of commands that all members know
 	Nodes     []ClusterNode `json:"nodes"`
-	// ComparedIndex is the log entry at which the answering node last compared the states of all nodes. 0 means
+	// ComparedIndex is the log entry at which the responding node last compared the states of all nodes. 0 means
 	// that it has not compared them yet.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
-	// Node is the id of the answering node. Older versions do not say it.
+	// Node is the id of the responding node. Older versions do not say it.
 	Node string `json:"node,omitempty"`
 }
 
@@ -37,7 +37,7 @@ type ClusterNode struct {
 	// StateHash is the hash of the node's state at ComparedIndex, in hex. It is the same on every healthy node.
 	// It is empty if the node could not provide it.
 	StateHash string `json:"stateHash,omitempty"`
-	// Version names the node's build, for people. It is empty if the node did not answer.
+	// Version names the node's build, for people. It is empty if the node did not respond.
 	Version string `json:"version,omitempty"`
 	// HoldsLevel: the node keeps the cluster at its level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
@@ -83,7 +83,7 @@ func (c *operator) AddNode(ctx context.Context, n NewNode) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
-	a, err := c.do(ctx, &call{method: http.MethodPost, path: "/v1/cluster/nodes", body: body, repeatable: true, patience: membershipPatience})
+	a, err := c.do(ctx, &call{method: http.MethodPost, path: "/v1/cluster/nodes", body: body, repeatable: true, timeout: membershipTimeout})
 	var cl Cluster
 	if err == nil {
 		err = json.Unmarshal(a.body, &cl)
@@ -96,7 +96,7 @@ func (c *operator) AddNode(ctx context.Context, n NewNode) (Cluster, error) {
 
 // RemoveNode removes a node from the cluster. Its process keeps running, but reports that it is not ready.
 func (c *operator) RemoveNode(ctx context.Context, id string) error {
-	_, err := c.do(ctx, &call{method: http.MethodDelete, path: "/v1/cluster/nodes/" + url.PathEscape(id), repeatable: true, patience: membershipPatience})
+	_, err := c.do(ctx, &call{method: http.MethodDelete, path: "/v1/cluster/nodes/" + url.PathEscape(id), repeatable: true, timeout: membershipTimeout})
 	var p *Problem
 	if errors.As(err, &p) && p.Code == "node_not_found" && errors.Is(err, ErrOutcomeUnknown) {
 		return nil // an earlier attempt removed it
@@ -107,8 +107,8 @@ func (c *operator) RemoveNode(ctx context.Context, id string) error {
 	return nil
 }
 
-// membershipPatience limits one attempt. It is long because the leader may have to hand over first.
-const membershipPatience = 15 * time.Second
+// membershipTimeout limits one attempt. It is long because the leader may have to hand over first.
+const membershipTimeout = 15 * time.Second
 
 // Backup opens a backup of one node's state. The caller closes it. The backup is complete only if it can be
 // read to its end and its checksum matches. `runlog verify` checks both.
@@ -123,13 +123,13 @@ func (c *operator) Backup(ctx context.Context) (io.ReadCloser, error) {
 		}
 		resp, err := c.http.Do(req)
 		if err != nil {
-			cause = clearest(cause, c.withProxy(at, err))
+			cause = mostInformative(cause, c.withProxy(at, err))
 			continue
 		}
 		if hasType(resp, "application/octet-stream") {
 			return resp.Body, nil
 		}
-		cause = clearest(cause, c.withProxy(at, readProblem(resp)))
+		cause = mostInformative(cause, c.withProxy(at, readProblem(resp)))
 		resp.Body.Close()
 	}
 	return nil, fmt.Errorf("backup: %w: %w", ErrUnavailable, cause)

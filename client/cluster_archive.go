@@ -22,20 +22,20 @@ func (c *operator) Archive(ctx context.Context) (event.ArchiveStatus, error) {
 	return s, nil
 }
 
-// setArchivePatience limits one attempt to change the archive's setting. The nodes first check the bucket.
-const setArchivePatience = 30 * time.Second
+// setArchiveTimeout limits one attempt to change the archive's setting. The nodes first check the bucket.
+const setArchiveTimeout = 30 * time.Second
 
 // SetArchive changes the archive's setting and returns the status after the change. If the archive is on afterwards,
 // all ended runs begin to move. It is safe to send the same change again. If a node does not see the leader's
 // archive, the error matches [event.ErrArchiveMismatch].
 func (c *operator) SetArchive(ctx context.Context, change event.ArchiveChange) (event.ArchiveStatus, error) {
 	var s event.ArchiveStatus
-	var a *answer
+	var a *response
 	body, err := rawjson.Marshal(change)
 	if err == nil {
 		a, err = c.do(ctx, &call{
 			method: http.MethodPut, path: archivePath, body: body, repeatable: true,
-			patience: setArchivePatience, finalCode: event.CodeArchiveUnavailable,
+			timeout: setArchiveTimeout, finalCode: event.CodeArchiveUnavailable,
 		})
 	}
 	if err == nil {
@@ -47,7 +47,7 @@ func (c *operator) SetArchive(ctx context.Context, change event.ArchiveChange) (
 	return s, nil
 }
 
-// explainOldNode adds the cause to the answer of a node that does not have the archive's route.
+// explainOldNode adds the cause to the response of a node that does not have the archive's route.
 func explainOldNode(err error) error {
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == "not_found" {
 		return fmt.Errorf("%w. The node's version has no archive: upgrade all nodes first", err)

@@ -10,15 +10,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Erasure reads where the content can still be that was deleted up to a log index. 0 means everything that was deleted
-// before the call.
+// Erasure reports where copies of deleted content can still exist. It covers what was deleted up to a log index. 0 means
+// everything that was deleted before the call.
 func (c *operator) Erasure(ctx context.Context, index uint64) (event.Erasure, error) {
 	return c.erasure(ctx, http.MethodGet, index)
 }
 
 // StartErasure is [Client.Erasure], and also makes the nodes and the archive erase that content now. The archive loses the
-// backup of all earlier states. StartErasure does not wait for the work. Repeat it with the answer's Index, until all
-// places are done.
+// backup of all earlier states. StartErasure does not wait for the work. Repeat it with the response's Index, until all
+// locations are done.
 func (c *operator) StartErasure(ctx context.Context, index uint64) (event.Erasure, error) {
 	return c.erasure(ctx, http.MethodPost, index)
 }

@@ -9,13 +9,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A level is a version of the rules that all nodes use. This file checks that the cluster has the level of a feature.
+
 // ErrUpgradePending means that a request needs a newer version on every node of the cluster.
 var ErrUpgradePending = errors.New("some nodes of the cluster have an older version")
 
 // codeUpgradePending is the code of the problem that a new node sends for [ErrUpgradePending].
 const codeUpgradePending = "upgrade_pending"
 
-// needsUpgrade reports whether a node has answered that it, or another node, is too old. An old node does not know
+// needsUpgrade reports whether a node has responded that it, or another node, is too old. An old node does not know
 // the route.
 func needsUpgrade(err error) bool {
 	p, ok := errors.AsType[*Problem](err)
@@ -23,7 +25,7 @@ func needsUpgrade(err error) bool {
 }
 
 // RequireLevel returns nil if the cluster has a level, and otherwise an [ErrUpgradePending] that names the feature. The
-// client calls it before it uses a new member or parameter, because an older node ignores those. A cluster raises its
+// client calls it before it uses a new field or parameter, because an older node ignores those. A cluster raises its
 // level shortly after its start or its upgrade, so RequireLevel asks again for Config.RetryFor.
 func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature string) error {
 	if event.Level(s.level.Load()) >= level {
@@ -50,8 +52,8 @@ func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature s
 	}
 }
 
-// doSince makes a call that needs a level.
-func (s *servers) doSince(ctx context.Context, level event.Level, feature string, r *call) (*answer, error) {
+// doAtLevel makes a call that needs a level.
+func (s *servers) doAtLevel(ctx context.Context, level event.Level, feature string, r *call) (*response, error) {
 	if err := s.RequireLevel(ctx, level, feature); err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 type ClusterView struct {
 	Server  string // its URL
 	Cluster Cluster
-	Err     error // why it has not answered
+	Err     error // why it has not responded
 }
 
 // ClusterViews asks each server once, all at the same time. The views have the order of [Config.Servers]. They differ if a

@@ -11,12 +11,14 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file has the long poll by which a holder learns that somebody has cancelled one of its runs.
+
 const (
 	// cancelsAfter is how long a holder has runs before it asks for their cancels. So a short run costs no request.
 	cancelsAfter = 50 * time.Millisecond
 	// cancelsWait is how long a node may hold one request. A node that hangs delays the cancels by this time.
 	cancelsWait = 10 * time.Second
-	// cancelsRejectedFor is the pause after a rejected request, usually by an old node. The answers to renewals and
+	// cancelsRejectedFor is the pause after a rejected request, usually by an old node. The responses to renewals and
 	// appends still tell of a cancel.
 	cancelsRejectedFor = time.Minute
 )
@@ -25,18 +27,19 @@ const (
 // cancel at once, also while it writes nothing.
 func (r *renewer) watchCancels() {
 	for pause := cancelsAfter; ; {
-		if rejected := r.of.cancelsRejected.Load(); rejected != nil {
+		if rejected := r.registry.cancelsRejected.Load(); rejected != nil {
 			pause = max(pause, cancelsRejectedFor-time.Since(*rejected))
 		}
 		if sleep.For(r.ctx, pause) != nil {
 			return
 		}
-		runs, err := r.of.leases.cancels(r.ctx, r.holder, r.knownCancels())
+		runs, err := r.registry.leases.cancels(r.ctx, r.holder, r.knownCancels())
 		if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrOutcomeUnknown) {
-			r.of.leases.log.DebugContext(r.ctx, "the request for cancels was rejected", "holder", r.holder, "error", err)
-			r.of.cancelsRejected.Store(new(time.Now()))
+			r.registry.leases.log.DebugContext(r.ctx, "the request for cancels was rejected", "holder", r.holder, "error", err)
+			r.registry.cancelsRejected.Store(new(time.Now()))
 		}
-		if pause = cancelsAfter; r.cancel(runs) {
+		pause = cancelsAfter
+		if hasNew := r.cancel(runs); hasNew {
 			pause = 0
 		}
 	}
@@ -44,17 +47,17 @@ func (r *renewer) watchCancels() {
 
 // cancel tells the handles of these runs that somebody has requested their end. It reports whether one of the runs is
 // new.
-func (r *renewer) cancel(runs []Held) (news bool) {
+func (r *renewer) cancel(runs []Held) (hasNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, run := range runs {
-		news = news || r.cancelled[run.RunID].IsZero()
+		hasNew = hasNew || r.cancelled[run.RunID].IsZero()
 		r.cancelled[run.RunID] = time.Now()
 	}
-	for h := range r.members {
-		h.asked(!r.cancelled[h.run.RunID].IsZero())
+	for h := range r.handles {
+		h.cancelIfRequested(!r.cancelled[h.run.RunID].IsZero())
 	}
-	return news
+	return hasNew
 }
 
 // knownCancels returns the runs that the cluster need not name again. A run without a handle stays among them for a
@@ -62,7 +65,7 @@ func (r *renewer) cancel(runs []Held) (news bool) {
 func (r *renewer) knownCancels() []event.RunID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for h := range r.members {
+	for h := range r.handles {
 		if !r.cancelled[h.run.RunID].IsZero() {
 			r.cancelled[h.run.RunID] = time.Now()
 		}
@@ -81,7 +84,7 @@ func (c *leases) cancels(ctx context.Context, holder event.HolderID, known []eve
 			WaitMs int64          `json:"waitMs"`
 		}{holder, known, waitMs}
 	})
-	r.watches = true
+	r.isLongPoll = true
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err

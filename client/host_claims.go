@@ -21,7 +21,7 @@ type Claim struct {
 	Agent event.AgentName `json:"agent,omitempty"`
 	// Prefix selects the runs whose thread id begins with it.
 	Prefix string `json:"prefix,omitempty"`
-	// Max is the largest number of runs in the answer, up to 1,000. A claim with 0 gets no run. It only tells the
+	// Max is the largest number of runs in the response, up to 1,000. A claim with 0 gets no run. It only tells the
 	// cluster that a host is alive, so that the ready runs keep waiting.
 	Max int `json:"max"`
 	// LeaseMs is the duration of the leases. 0 means the server's default.
@@ -85,9 +85,9 @@ type ClaimedRun struct {
 	// WithoutSteps says that the run has no step records, and continues none of other runs. A host need not read them.
 	WithoutSteps bool `json:"-"`
 
-	lease    event.Lease
-	acquired time.Time
-	asked    time.Time // the lease began at this time or later
+	lease       event.Lease
+	acquired    time.Time
+	requestedAt time.Time // the lease began at this time or later
 }
 
 // ClaimClock relates the clock of this machine to those of the cluster, at the time of a claim.
@@ -96,7 +96,7 @@ type ClaimClock struct {
 	MostAhead time.Duration
 	// Leaps is how far the time of the log has moved while no leader has measured it. Only differences matter.
 	Leaps time.Duration
-	// ClusterAhead is how far the clock that a majority of the nodes has reached was ahead. Questions expire by that clock.
+	// ClusterAhead is how far the clock that a majority of the nodes has reached was ahead. Interrupts expire by that clock.
 	ClusterAhead time.Duration
 }
 
@@ -118,8 +118,8 @@ func (c *Client) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 			return runs, err
 		}
 		confirmed = takeover.Confirmation
-		for _, own := range c.renewers.among(takeover.Expired) {
-			if _, err := c.Renew(ctx, own.RunID, own.Epoch, 0); err != nil {
+		for _, held := range c.renewers.among(takeover.Expired) {
+			if _, err := c.Renew(ctx, held.RunID, held.Epoch, 0); err != nil {
 				return nil, nil // the handle's next renewal deals with the cause
 			}
 			confirmed = nothingConfirmed
@@ -127,10 +127,13 @@ func (c *Client) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	}
 }
 
-// nothingConfirmed makes a node ask before each takeover.
+// A claim could take over a run whose lease has expired, although this client still has a handle for it. So a node first
+// responds with the expired leases, and the client confirms that it works on none of them.
+
+// nothingConfirmed makes a node request a confirmation before each takeover.
 const nothingConfirmed = "none"
 
-// unconfirmed is what a node sends in place of runs, if a claim would take over leases that the host has not seen.
+// unconfirmed is what a node sends instead of runs, if a claim would take over leases that the host has not seen.
 type unconfirmed struct {
 	Expired      []Held
 	Confirmation string
@@ -144,7 +147,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		}{claim, waitMs}
 	})
 	r.header = http.Header{"Idempotency-Key": {claim.IdempotencyKey}}
-	r.query = url.Values{"confirmed": {confirmed}} // an older node ignores a parameter, but rejects a member
+	r.query = url.Values{"confirmed": {confirmed}} // an older node ignores a parameter, but rejects a field
 	setText(r.query, "instance", claim.Instance)
 	if claim.Leaves {
 		r.query.Set("leaves", "true")
@@ -156,9 +159,9 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		r.query.Set("summarized", "true")
 		r.query.Set("aboveChars", strconv.Itoa(claim.AboveChars))
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	a, err := c.do(ctx, r)
-	answered := time.Now()
+	respondedAt := time.Now()
 	if needsUpgrade(err) {
 		c.current.Store(c.next(c.current.Load(), 1))
 		err = ErrUpgradePending
@@ -183,20 +186,24 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 	}
 	lease := event.Lease{Holder: claim.Holder, LeaseMs: cmp.Or(claim.LeaseMs, defaultLeaseMs), State: event.LeaseStateHeld}
 	runs := make([]ClaimedRun, len(got.Runs))
-	for i, one := range got.Runs {
+	for i, entry := range got.Runs {
 		run := &runs[i]
-		*run = one.ClaimedRun
-		run.asked, run.WithoutSteps = asked.Add(time.Duration(got.WaitedMs)*time.Millisecond), one.Records != nil && one.Earlier != nil && len(one.Records)+len(one.Earlier) == 0
-		run.lease, run.acquired = lease, time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs)*time.Millisecond)
+		*run = entry.ClaimedRun
+		run.requestedAt = requestedAt.Add(time.Duration(got.WaitedMs) * time.Millisecond)
+		hasStepLists := entry.Records != nil && entry.Earlier != nil
+		run.WithoutSteps = hasStepLists && len(entry.Records) == 0 && len(entry.Earlier) == 0
+		run.lease = lease
+		run.acquired = time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs) * time.Millisecond)
 		run.Stay = time.Duration(got.StayMs) * time.Millisecond
-		if run.SkippedMs = got.SkippedMs; got.Now != 0 {
-			run.ClockAhead = time.UnixMilli(int64(got.Now)).Sub(answered)
+		run.SkippedMs = got.SkippedMs
+		if got.Now != 0 {
+			run.ClockAhead = time.UnixMilli(int64(got.Now)).Sub(respondedAt)
 		}
 		if got.Leaps != nil {
 			run.Clock = &ClaimClock{
-				MostAhead:    run.ClockAhead + max(answered.Sub(run.asked), 0) + time.Millisecond, // now is rounded down
+				MostAhead:    run.ClockAhead + max(respondedAt.Sub(run.requestedAt), 0) + time.Millisecond, // now is rounded down
 				Leaps:        time.Duration(*got.Leaps) * time.Millisecond,
-				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(answered),
+				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(respondedAt),
 			}
 		}
 	}
@@ -215,5 +222,5 @@ func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 	if string(claimed.Metadata) != "{}" {
 		run.Metadata = claimed.Metadata
 	}
-	return c.newHandle(ctx, run, claimed.acquired, claimed.asked).withSkips(claimed.SkippedMs)
+	return c.newHandle(ctx, run, claimed.acquired, claimed.requestedAt).withSkips(claimed.SkippedMs)
 }

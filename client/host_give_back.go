@@ -15,7 +15,7 @@ func (h *Handle) GiveBack(ctx context.Context, instance, message string) error {
 	if err := h.c.RequireLevel(ctx, event.LevelJobs, "giving a run back"); err != nil {
 		return fmt.Errorf("give back run %s: %w", h.run.RunID, err)
 	}
-	ctx, done, err := h.begin(ctx)
+	ctx, done, err := h.beginWrite(ctx)
 	if err == nil {
 		defer done()
 		err = h.settle(ctx)
@@ -26,6 +26,6 @@ func (h *Handle) GiveBack(ctx context.Context, instance, message string) error {
 	if err != nil {
 		return fmt.Errorf("give back run %s: %w", h.run.RunID, err)
 	}
-	h.over(ErrReleased)
+	h.stop(ErrReleased)
 	return nil
 }

@@ -44,11 +44,11 @@ type Handle struct {
 	renewer *renewer    // shared by the client's handles of this holder
 	unwatch func() bool // stops watching the context that the handle was made with
 
-	confirmed atomic.Pointer[time.Time] // when the last request was sent whose answer has confirmed the lease
+	confirmed atomic.Pointer[time.Time] // when the last request was sent whose response has confirmed the lease
 
-	blockades blockades
+	proxyGuard proxyGuard
 
-	free chan struct{} // contains a token while no write is in progress
+	writeToken chan struct{} // contains a token while no write is in progress
 	// Only the goroutine that has taken the token may use the fields below.
 	producer  event.Producer
 	unsettled *event.Batch // a batch that may have been written; it is settled before any other write
@@ -62,12 +62,12 @@ func (c *Client) Start(ctx context.Context, n NewRun) (*Handle, error) {
 	if n.Holder == "" {
 		return nil, errors.New("start run: a holder is required")
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	run, err := c.CreateRun(ctx, n)
 	if err != nil {
 		return nil, err
 	}
-	return c.newHandle(ctx, run.Run, asked, asked).withSkips(run.SkippedMs), nil
+	return c.newHandle(ctx, run.Run, requestedAt, requestedAt).withSkips(run.SkippedMs), nil
 }
 
 // Takeover says how to take over a run.
@@ -107,37 +107,38 @@ func (c *Client) Takeover(ctx context.Context, id event.RunID, t Takeover) (*Han
 	if err != nil {
 		return nil, fmt.Errorf("take over: %w", err)
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	run, skippedMs, err := c.takeLease(ctx, run, t)
 	if err != nil {
 		return nil, fmt.Errorf("take over run %s: %w", id, err)
 	}
-	return c.newHandle(ctx, run, asked, asked).withSkips(skippedMs), nil
+	return c.newHandle(ctx, run, requestedAt, requestedAt).withSkips(skippedMs), nil
 }
 
-// newHandle makes the handle of a lease that was requested at the time asked. A request that waits gets its lease later.
-func (c *Client) newHandle(ctx context.Context, run event.Run, acquired, asked time.Time) *Handle {
-	h := &Handle{c: c, run: run, free: make(chan struct{}, 1)}
-	h.free <- struct{}{}
-	h.confirm(asked)
+// newHandle makes the handle of a lease. acquired sets the time of the first renewal. requestedAt is the earliest time at
+// which the lease can have begun. A request that waits gets its lease later.
+func (c *Client) newHandle(ctx context.Context, run event.Run, acquired, requestedAt time.Time) *Handle {
+	h := &Handle{c: c, run: run, writeToken: make(chan struct{}, 1)}
+	h.writeToken <- struct{}{}
+	h.confirm(requestedAt)
 	// Each epoch of a holder belongs to one handle, so the sequence numbers start again with each epoch. A host
 	// that comes back many times still counts as one producer of the run.
 	h.producer = event.Producer{ID: event.ProducerID(run.Lease.Holder), Epoch: uint64(run.Epoch)}
 	h.ctx, h.cancel = context.WithCancelCause(ctx)
-	h.asked(run.CancelRequested)
+	h.cancelIfRequested(run.CancelRequested)
 	c.renewers.join(ctx, h, acquired)
 	return h
 }
 
-func (h *Handle) term() time.Duration {
+func (h *Handle) leaseTime() time.Duration {
 	return time.Duration(h.run.Lease.LeaseMs) * time.Millisecond
 }
 
-// LeaseConfirmed reports whether the cluster has confirmed the lease in the answer to a recent request: one that was sent
+// LeaseConfirmed reports whether the cluster has confirmed the lease in the response to a recent request: one that was sent
 // less than a third of the lease's time ago. Only a steal can then have replaced this host.
-func (h *Handle) LeaseConfirmed() bool { return time.Since(*h.confirmed.Load()) < h.term()/3 }
+func (h *Handle) LeaseConfirmed() bool { return time.Since(*h.confirmed.Load()) < h.leaseTime()/3 }
 
-// confirm notes that the cluster has accepted a request that was sent at this time or later.
+// confirm records that the cluster has accepted a request that was sent at this time or later.
 func (h *Handle) confirm(sent time.Time) { h.confirmed.Store(&sent) }
 
 // Run returns the run as it was when the handle acquired it, with its thread, epoch, tail and everything that
@@ -167,12 +168,12 @@ func (h *Handle) Context() context.Context { return h.ctx }
 // last handle of a holder also waits for the goroutines that renew the leases. Close may be called twice, and
 // after the run has ended.
 func (h *Handle) Close() {
-	h.over(context.Canceled)
+	h.stop(context.Canceled)
 	h.renewer.wait()
 }
 
-// over cancels the handle's context and ends the renewals.
-func (h *Handle) over(why error) {
+// stop cancels the handle's context and ends the renewals.
+func (h *Handle) stop(why error) {
 	h.cancel(why)
 	h.unwatch()
 	h.renewer.leave(h)
@@ -183,7 +184,7 @@ func (h *Handle) over(why error) {
 // window, whichever is longer. Release waits for a write in progress, and first settles a write of unknown
 // outcome.
 func (h *Handle) Release(ctx context.Context, takeoverMs *int64) error {
-	ctx, done, err := h.begin(ctx)
+	ctx, done, err := h.beginWrite(ctx)
 	if err != nil {
 		return fmt.Errorf("release run %s: %w", h.run.RunID, err)
 	}
@@ -192,30 +193,30 @@ func (h *Handle) Release(ctx context.Context, takeoverMs *int64) error {
 		return fmt.Errorf("release run %s: %w", h.run.RunID, err)
 	}
 	if err := h.c.Release(ctx, h.run.RunID, h.run.Epoch, takeoverMs); err != nil {
-		h.learn(err)
+		h.stopIfLost(err)
 		return err
 	}
-	h.over(ErrReleased)
+	h.stop(ErrReleased)
 	return nil
 }
 
-// asked cancels the handle's context if somebody has requested the end of the run. The lease is still renewed.
-func (h *Handle) asked(cancel bool) {
+// cancelIfRequested cancels the handle's context if somebody has requested the end of the run. The lease is still renewed.
+func (h *Handle) cancelIfRequested(cancel bool) {
 	if cancel {
 		h.cancel(ErrCancelRequested)
 	}
 }
 
-// learn ends the work if err says that this handle no longer holds the run.
-func (h *Handle) learn(err error) {
+// stopIfLost ends the work if err says that this handle no longer holds the run.
+func (h *Handle) stopIfLost(err error) {
 	var fenced *event.Fenced
 	var ended *event.RunEnded
 	switch {
 	case errors.As(err, &fenced):
-		h.over(fenced)
+		h.stop(fenced)
 	case errors.As(err, &ended):
-		h.over(ended)
+		h.stop(ended)
 	case errors.Is(err, event.ErrRunDeleted):
-		h.over(event.ErrRunDeleted)
+		h.stop(event.ErrRunDeleted)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// A test can move the clock of a temporary node forward. Such a move is a skip. Hosts follow it with their own clocks.
+
 // Skips is what a temporary node tells a host about the time that tests have skipped.
 type Skips struct {
 	Round     int64 `json:"round"`
@@ -29,7 +31,7 @@ func (h *Handle) withSkips(skippedMs *int64) *Handle {
 const skipsWait = 20 * time.Second
 
 // AwaitSkips is for the library of a host. While the host has runs with [Handle.SkippedMs], it repeats this call with
-// the round of the last answer, at first 0. waiting names the runs that only wait. A skip does not move the time while
+// the round of the last response, at first 0. waiting names the runs that only wait. A skip does not move the time while
 // other runs work.
 func (c *leases) AwaitSkips(ctx context.Context, round int64, waiting []Held) (got Skips, err error) {
 	a, err := c.do(ctx, waitingCall("/v1/test/clock", skipsWait, func(waitMs int64) any {

@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// The calls in this file are for the library of a host. Agents use Sleep, Inbox and Call of package steps. Each call may
-// be repeated, also after [ErrOutcomeUnknown].
+// This file has the calls by which a run waits: for child runs, for its inbox, or for a time. They are for the library of
+// a host. Agents use Sleep, Inbox and Call of package steps. Each call may be repeated, also after [ErrOutcomeUnknown].
 
 // NewCall describes a child run.
 type NewCall struct {
@@ -59,7 +59,7 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 		}
 	}
 	var states []event.Call
-	err := h.blockades.send(h.c.servers, guardedWrite{
+	err := h.proxyGuard.send(h.c.servers, guardedWrite{
 		body: func() []byte {
 			body, _ := rawjson.Marshal(calls) // sendCalls reports an error
 			return body
@@ -69,7 +69,7 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 			states, err = lookUpCalls(ctx, h, calls, rejection, unknown)
 			return err
 		},
-		giveUp: callInDoubt,
+		giveUp: unknownCallOutcome,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
@@ -132,7 +132,7 @@ func (h *Handle) Await(ctx context.Context, a Awaited, wait time.Duration) (got 
 			WaitMs int64 `json:"waitMs"`
 		}{a, waitMs}
 	})
-	r.watches = true
+	r.isLongPoll = true
 	if err := h.do(ctx, r, &got); err != nil {
 		return Arrived{}, fmt.Errorf("wait in run %s: %w", h.run.RunID, err)
 	}
@@ -143,7 +143,7 @@ func (h *Handle) Await(ctx context.Context, a Awaited, wait time.Duration) (got 
 // things has happened. Until then it needs no host, and is never lost. The time is on the cluster's clock, and at most
 // 400 days ahead. 0 means no time.
 func (h *Handle) ReleaseUntil(ctx context.Context, until event.Time, a Awaited) error {
-	ctx, done, err := h.begin(ctx)
+	ctx, done, err := h.beginWrite(ctx)
 	if err == nil {
 		defer done()
 		err = h.settle(ctx)
@@ -157,11 +157,11 @@ func (h *Handle) ReleaseUntil(ctx context.Context, until event.Time, a Awaited) 
 	if err != nil {
 		return fmt.Errorf("release run %s: %w", h.run.RunID, err)
 	}
-	h.over(ErrReleased)
+	h.stop(ErrReleased)
 	return nil
 }
 
-// LeaveLimit keeps the run, but gives its place in its [event.Limit] to another run.
+// LeaveLimit keeps the run, but gives its slot in its [event.Limit] to another run.
 func (h *Handle) LeaveLimit(ctx context.Context) error {
 	if err := h.send(ctx, http.MethodDelete, "/place", nil, nil); err != nil {
 		return fmt.Errorf("give up the slot of run %s: %w", h.run.RunID, err)
@@ -169,8 +169,8 @@ func (h *Handle) LeaveLimit(ctx context.Context) error {
 	return nil
 }
 
-// RejoinLimit takes the place back. While the limit is reached, the error is [event.ErrNotReady]. Try again soon: the
-// run then comes before all runs that wait for a place.
+// RejoinLimit takes the slot back. While the limit is reached, the error is [event.ErrNotReady]. Try again soon: the
+// run then comes before all runs that wait for a slot.
 func (h *Handle) RejoinLimit(ctx context.Context) error {
 	if err := h.send(ctx, http.MethodPost, "/place", struct{}{}, nil); err != nil {
 		return fmt.Errorf("take back the slot of run %s: %w", h.run.RunID, err)
@@ -178,18 +178,18 @@ func (h *Handle) RejoinLimit(ctx context.Context) error {
 	return nil
 }
 
-// send makes a repeatable request to a resource below the run. asked and got can be nil.
-func (h *Handle) send(ctx context.Context, method, below string, asked, got any) (err error) {
+// send makes a repeatable request to a resource below the run. body and got can be nil.
+func (h *Handle) send(ctx context.Context, method, below string, body, got any) (err error) {
 	r := &call{method: method, path: runPath(h.run.RunID, below), repeatable: true, finalCode: codeUpgradePending}
-	if asked != nil {
-		if r.body, err = rawjson.Marshal(asked); err != nil {
+	if body != nil {
+		if r.body, err = rawjson.Marshal(body); err != nil {
 			return err
 		}
 	}
 	return h.do(ctx, r, got)
 }
 
-// do sends a request at the handle's epoch, and decodes the answer unless got is nil.
+// do sends a request at the handle's epoch, and decodes the response unless got is nil.
 func (h *Handle) do(ctx context.Context, r *call, got any) error {
 	r.header = epochHeader(h.run.Epoch)
 	a, err := h.c.do(ctx, r)
@@ -198,7 +198,7 @@ func (h *Handle) do(ctx context.Context, r *call, got any) error {
 		h.c.current.Store(h.c.next(h.c.current.Load(), 1))
 		return errors.Join(ErrUpgradePending, err)
 	case err != nil:
-		h.learn(err)
+		h.stopIfLost(err)
 		return err
 	case got == nil:
 		return nil

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file has the writes of a [Handle]. They are sent one at a time. If the outcome of a write is unknown, the handle
+// keeps its batch, and settles it before the next write: it sends the batch again with the same producer number.
+
 // Append writes events to the end of the run at the handle's epoch: all events or none. It retries on other
 // nodes and during elections. The events are written only once.
 //
@@ -21,13 +24,13 @@ import (
 //
 // A terminal event also ends the renewals.
 func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, error) {
-	ctx, done, err := h.begin(ctx, events...)
+	ctx, done, err := h.beginWrite(ctx, events...)
 	if err != nil {
 		return Appended{}, fmt.Errorf("append to run %s: %w", h.run.RunID, err)
 	}
 	defer done()
 	if err := h.settle(ctx); err != nil {
-		return Appended{}, earlier(err)
+		return Appended{}, earlierWriteError(err)
 	}
 	return h.write(ctx, h.batch(events))
 }
@@ -36,7 +39,7 @@ func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, e
 // After nil, its events are in the run. After a refusal, the handle no longer keeps them. After any other error,
 // the outcome is still unknown.
 func (h *Handle) Settle(ctx context.Context) error {
-	ctx, done, err := h.begin(ctx)
+	ctx, done, err := h.beginWrite(ctx)
 	if err != nil {
 		return fmt.Errorf("settle a write to run %s: %w", h.run.RunID, err)
 	}
@@ -81,7 +84,7 @@ func (h *Handle) finish(ctx context.Context, terminal any) (Appended, error) {
 	if err != nil {
 		return Appended{}, fmt.Errorf("end run %s: %w", h.run.RunID, err)
 	}
-	ctx, done, err := h.begin(ctx)
+	ctx, done, err := h.beginWrite(ctx)
 	if err != nil {
 		return Appended{}, fmt.Errorf("end run %s: %w", h.run.RunID, err)
 	}
@@ -98,30 +101,30 @@ func (h *Handle) finish(ctx context.Context, terminal any) (Appended, error) {
 // Replay sends the host's whole stream again from its first event, like [Client.Replay]. After it, continue
 // with Append. Other writes of the handle wait until the replay is over.
 func (h *Handle) Replay(ctx context.Context, source Source, progress func(ReplayProgress)) (ReplayResult, error) {
-	if err := h.await(ctx); err != nil {
+	if err := h.lockWrites(ctx); err != nil {
 		return ReplayResult{}, fmt.Errorf("replay run %s: %w", h.run.RunID, err)
 	}
-	defer h.done()
+	defer h.unlockWrites()
 	if err := h.settle(ctx); err != nil {
-		return ReplayResult{}, earlier(err)
+		return ReplayResult{}, earlierWriteError(err)
 	}
 	result, err := h.c.Replay(ctx, h.run.RunID, h.run.Epoch, source, func(p ReplayProgress) {
-		h.asked(p.CancelRequested)
+		h.cancelIfRequested(p.CancelRequested)
 		if progress != nil {
 			progress(p)
 		}
 	})
-	h.asked(result.CancelRequested)
-	h.learn(err)
+	h.cancelIfRequested(result.CancelRequested)
+	h.stopIfLost(err)
 	return result, err
 }
 
-// begin waits until no other write is in progress, and sets the deadline for the whole call.
-func (h *Handle) begin(ctx context.Context, events ...event.Event) (context.Context, func(), error) {
+// beginWrite waits until no other write is in progress, and sets the deadline for the whole call.
+func (h *Handle) beginWrite(ctx context.Context, events ...event.Event) (context.Context, func(), error) {
 	until := time.Now().Add(h.c.retry)
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
-	if err := h.await(waiting); err != nil {
+	if err := h.lockWrites(waiting); err != nil {
 		return nil, nil, err
 	}
 	if h.unsettled != nil {
@@ -132,19 +135,19 @@ func (h *Handle) begin(ctx context.Context, events ...event.Event) (context.Cont
 		size += len(e.Raw)
 	}
 	ctx, cancel := context.WithDeadline(ctx, until.Add(transferTime(size)))
-	return ctx, func() { h.done(); cancel() }, nil
+	return ctx, func() { h.unlockWrites(); cancel() }, nil
 }
 
-func (h *Handle) await(ctx context.Context) error {
+func (h *Handle) lockWrites(ctx context.Context) error {
 	select {
-	case <-h.free:
+	case <-h.writeToken:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("%w: an earlier write is still in progress: %w", ErrUnavailable, context.Cause(ctx))
 	}
 }
 
-func (h *Handle) done() { h.free <- struct{}{} }
+func (h *Handle) unlockWrites() { h.writeToken <- struct{}{} }
 
 func (h *Handle) batch(events []event.Event) event.Batch {
 	p := h.producer
@@ -162,9 +165,9 @@ func (h *Handle) settle(ctx context.Context) error {
 	return nil
 }
 
-// earlier converts an error of the earlier write to an error of the write after it. Nothing of the later write
+// earlierWriteError converts an error of the earlier write to an error of the write after it. Nothing of the later write
 // was sent, whatever happened to the earlier one.
-func earlier(err error) error {
+func earlierWriteError(err error) error {
 	var refusal event.Refusal
 	if errors.As(err, &refusal) {
 		return fmt.Errorf("the outcome of an earlier write must be known before the next write: %w", refusal)
@@ -175,17 +178,17 @@ func earlier(err error) error {
 // write sends a batch and records its outcome.
 func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 	first, sent := h.unsettled == nil, time.Now()
-	done, err := h.blockades.append(ctx, h.c, b)
+	done, err := h.proxyGuard.append(ctx, h.c, b)
 	switch {
 	case err == nil:
 		if !done.Duplicate {
 			h.confirm(sent)
 		}
-		h.wrote(b, done)
-	case refused(err):
-		h.unsettled, h.producer.Seq = nil, b.Producer.Seq // a fence may have used the number
-		h.learn(err)
-		err = settled(h.run.RunID, err)
+		h.recordWritten(b, done)
+	case isRefusal(err):
+		h.unsettled, h.producer.Seq = nil, b.Producer.Seq // lookUpAppend may have used up a number
+		h.stopIfLost(err)
+		err = withoutUnknownOutcome(h.run.RunID, err)
 	case errors.Is(err, ErrOutcomeUnknown):
 		h.unsettled = &b
 	case !first:
@@ -195,27 +198,27 @@ func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 	return done, err
 }
 
-func (h *Handle) wrote(b event.Batch, done Appended) {
+func (h *Handle) recordWritten(b event.Batch, done Appended) {
 	h.producer.Seq++
 	h.unsettled = nil
-	h.asked(done.CancelRequested)
+	h.cancelIfRequested(done.CancelRequested)
 	for _, e := range b.Events {
 		if e, err := event.ParseEvent(e.Raw); err == nil && e.Header.Type.Terminal() {
 			h.terminal = &done
-			h.over(context.Canceled)
+			h.stop(context.Canceled)
 		}
 	}
 }
 
-func refused(err error) bool {
+func isRefusal(err error) bool {
 	var refusal event.Refusal
 	return errors.As(err, &refusal)
 }
 
-// settled removes [ErrOutcomeUnknown] from a refusal when the refusal proves that nothing was written. The
+// withoutUnknownOutcome removes [ErrOutcomeUnknown] from a refusal when the refusal proves that nothing was written. The
 // cluster looks for a duplicate right after it has checked the run and its epoch. So any later refusal proves
 // that no earlier attempt was carried out.
-func settled(run event.RunID, err error) error {
+func withoutUnknownOutcome(run event.RunID, err error) error {
 	var refusal event.Refusal
 	if !errors.Is(err, ErrOutcomeUnknown) || !errors.As(err, &refusal) {
 		return err

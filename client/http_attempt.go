@@ -12,7 +12,10 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// call is one request that any server may answer.
+// This file has the types of one attempt: the [call], and its [response] or [failure]. It also decides from a failure
+// whether a retry is possible.
+
+// call is one request that any server may serve.
 type call struct {
 	method string
 	path   string // escaped, from the root
@@ -23,16 +26,17 @@ type call struct {
 	repeatable bool
 	// finalCode is the code of a problem that ends the call, although its status allows a retry. It can be empty.
 	finalCode string
-	// first makes the first attempt in another way than with a request of its own. It returns neither an answer nor a
+	// first makes the first attempt in another way than with a request of its own. It returns neither a response nor a
 	// failure if it sent nothing. nil: there is no such way.
-	first func(ctx context.Context, patience time.Duration) (*answer, *failure)
-	// patience limits one attempt of a repeatable call. 0 means Config.AttemptTimeout.
-	patience time.Duration
-	// heldUntil is how long the server may wait before it answers. The time limits count from then on. It is zero for
+	firstAttempt func(ctx context.Context, timeout time.Duration) (*response, *failure)
+	// timeout limits one attempt of a repeatable call. 0 means Config.AttemptTimeout.
+	timeout time.Duration
+	// waitUntil is how long the server may wait before it responds. The time limits count from then on. It is zero for
 	// most calls.
-	heldUntil time.Time
-	// watches is true for a held call without an effect. It moves on as soon as another call has had to leave its server.
-	watches bool
+	waitUntil time.Time
+	// isLongPoll is true for a waiting call without an effect. It moves to the next server as soon as another call has
+	// had to leave this one.
+	isLongPoll bool
 	// sendsClock adds the time of each attempt, so that the node can convert a time in the body to its own clock.
 	sendsClock bool
 	// encode replaces body if each attempt has another one. It can be nil.
@@ -42,23 +46,23 @@ type call struct {
 // waitingCall returns a repeatable POST that the server may hold for some time. body gets what is left of that time, so a
 // retry does not wait longer than the first attempt.
 func waitingCall(path string, wait time.Duration, body func(waitMs int64) any) *call {
-	r := &call{method: http.MethodPost, path: path, repeatable: true, finalCode: codeUpgradePending, heldUntil: time.Now().Add(wait)}
+	r := &call{method: http.MethodPost, path: path, repeatable: true, finalCode: codeUpgradePending, waitUntil: time.Now().Add(wait)}
 	r.encode = func() ([]byte, error) {
-		return rawjson.Marshal(body((r.held() + time.Millisecond - 1).Milliseconds()))
+		return rawjson.Marshal(body((r.remainingWait() + time.Millisecond - 1).Milliseconds()))
 	}
 	return r
 }
 
-// held returns how long the server may still wait before it answers.
-func (r *call) held() time.Duration {
-	if r.heldUntil.IsZero() {
+// remainingWait returns how long the server may still wait before it responds.
+func (r *call) remainingWait() time.Duration {
+	if r.waitUntil.IsZero() {
 		return 0
 	}
-	return max(time.Until(r.heldUntil), 0)
+	return max(time.Until(r.waitUntil), 0)
 }
 
-// answer is a successful response.
-type answer struct {
+// response is a successful response.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
@@ -69,14 +73,14 @@ type answer struct {
 // failure describes one failed attempt and says whether a retry is possible.
 type failure struct {
 	err        error
-	final      bool          // every server would answer the same
+	final      bool          // every server would respond in the same way
 	ambiguous  bool          // the request may have been carried out
-	again      bool          // net/http had already sent the request on a connection that closed without an answer
+	resent     bool          // net/http had already sent the request on a connection that closed without a response
 	retryAfter time.Duration // from the server's Retry-After
 }
 
-// judge classifies a response that is not the expected one.
-func judge(resp *http.Response) *failure {
+// classifyResponse classifies a response that is not the expected one.
+func classifyResponse(resp *http.Response) *failure {
 	f := classify(resp.StatusCode, readProblem(resp))
 	if !f.final && !f.ambiguous {
 		f.retryAfter = retryAfter(resp.Header)
@@ -98,7 +102,7 @@ func classify(status int, err error) *failure {
 		f.ambiguous = true
 		return f
 	case p.Code == "":
-		return foreignFailure(p)
+		return proxyFailure(p)
 	}
 	switch status {
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:

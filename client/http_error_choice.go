@@ -9,9 +9,11 @@ import (
 	"github.com/runlog/runlog/internal/webproxy"
 )
 
-// clearest returns the error that a call reports after one more attempt has failed. An answer says more than a node that is
-// down, or than a last attempt that had too little time.
-func clearest(earlier, last error) error {
+// A call makes several attempts, but returns only one error. This file chooses it.
+
+// mostInformative returns the error that a call reports after one more attempt has failed. An error response says more
+// than a node that is down, or than a last attempt that had too little time.
+func mostInformative(earlier, last error) error {
 	switch {
 	case isProblem(last):
 		return last
@@ -25,9 +27,9 @@ func clearest(earlier, last error) error {
 	return last
 }
 
-// explainsSilence reports whether an error also tells why later attempts get no answer: the archive or a proxy is at fault.
+// explainsSilence reports whether an error also tells why later attempts get no response: the archive or a proxy is at fault.
 func explainsSilence(err error) bool {
-	return errors.Is(err, event.ErrArchiveUnavailable) || foreign(err) != nil
+	return errors.Is(err, event.ErrArchiveUnavailable) || asProxyResponse(err) != nil
 }
 
 func isProblem(err error) bool { return errors.As(err, new(*Problem)) }
@@ -38,9 +40,9 @@ func isUnconnected(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// withProxy names the proxy of the environment in the error of an attempt, unless a node has answered through it.
+// withProxy names the proxy of the environment in the error of an attempt, unless a node has responded through it.
 func (s *servers) withProxy(at uint32, err error) error {
-	if !s.ownTransport || isProblem(err) && foreign(err) == nil || errors.As(err, new(event.Refusal)) {
+	if !s.ownTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) {
 		return err
 	}
 	return webproxy.Explain(err, s.all[at])

@@ -12,36 +12,38 @@ import (
 	"time"
 )
 
+// This file finds the node with the freshest state, by the nodes' /readyz.
+
 const (
 	// headStart is how long PreferCurrentNode asks only the first server.
 	headStart = 250 * time.Millisecond
-	// betterWithin is how long it waits for a better answer than one that it has. A distant node needs several round trips.
+	// betterWithin is how long it waits for a better response than one that it has. A distant node needs several round trips.
 	betterWithin = 750 * time.Millisecond
 )
 
-// standing says how current the state of a node is. A higher value is better.
-type standing int
+// freshness says how current the state of a node is. A higher value is better.
+type freshness int
 
 const (
-	unreached standing = iota
-	outside            // it is no member, or its files are closed
-	behind             // it is a member, but has no leader or lacks entries
-	untold             // a proxy does not pass the question on
+	unreached     freshness = iota
+	notMember               // it is no member, or its files are closed
+	behind                  // it is a member, but has no leader or lacks entries
+	hiddenByProxy           // a proxy does not pass the request on
 	upToDate
 )
 
 // candidate is what one server has said about itself.
 type candidate struct {
-	at       uint32
-	standing standing
-	reason   string // why it is outside or behind
+	at        uint32
+	freshness freshness
+	reason    string // why it is outside or behind
 }
 
 // PreferCurrentNode makes the next calls begin at a node that is in contact with the leader and has caught up. Otherwise a
-// node that is cut off, or was removed, answers reads from its old state. It does not wait for an election.
+// node that is cut off, or was removed, serves reads from its old state. It does not wait for an election.
 //
 // If it finds only outdated nodes, it chooses one of them, and the error says what that node lacks. The client stays usable. If no
-// node answers, the result is nil, and the next call reports the cause. Only [Read.Linearizable] guarantees a current read.
+// node responds, the result is nil, and the next call reports the cause. Only [Read.Linearizable] guarantees a current read.
 func (c *operator) PreferCurrentNode(ctx context.Context) error {
 	best := c.bestCandidate(ctx)
 	c.current.Store(best.at)
@@ -57,29 +59,29 @@ func (c *operator) bestCandidate(ctx context.Context) candidate {
 	defer requests.Wait()
 	ctx, cancel := context.WithTimeout(ctx, c.attempt)
 	defer cancel()
-	start, answers := c.current.Load(), make(chan candidate, len(c.all))
-	ask := func(n int) {
-		requests.Go(func() { answers <- c.askReadiness(ctx, c.next(start, n)) })
+	start, responses := c.current.Load(), make(chan candidate, len(c.all))
+	check := func(n int) {
+		requests.Go(func() { responses <- c.checkReadiness(ctx, c.next(start, n)) })
 	}
-	askOthers := sync.OnceFunc(func() {
+	checkOthers := sync.OnceFunc(func() {
 		for n := 1; n < len(c.all); n++ {
-			ask(n)
+			check(n)
 		}
 	})
-	ask(0)
+	check(0)
 	best, slow := candidate{at: start}, time.After(headStart)
 	var enough <-chan time.Time
-	for left := len(c.all); left > 0; askOthers() {
+	for left := len(c.all); left > 0; checkOthers() {
 		select {
 		case <-slow:
 		case <-enough:
 			return best
-		case got := <-answers:
+		case got := <-responses:
 			left--
-			if got.standing == upToDate {
+			if got.freshness == upToDate {
 				return got
 			}
-			if got.standing > best.standing {
+			if got.freshness > best.freshness {
 				best, enough = got, time.After(betterWithin)
 			}
 		}
@@ -93,7 +95,7 @@ type readinessCheck struct {
 	OK           bool
 }
 
-func (c *operator) askReadiness(ctx context.Context, at uint32) candidate {
+func (c *operator) checkReadiness(ctx context.Context, at uint32) candidate {
 	req, err := c.request(ctx, at, &call{method: http.MethodGet, path: "/readyz"})
 	if err != nil {
 		return candidate{at: at}
@@ -109,13 +111,13 @@ func (c *operator) askReadiness(ctx context.Context, at uint32) candidate {
 	case err == nil && json.Unmarshal(body, &got) == nil && len(got.Checks) > 0:
 		return candidateOf(at, got.Checks)
 	case err == nil && resp.StatusCode < http.StatusInternalServerError:
-		return candidate{at: at, standing: untold}
+		return candidate{at: at, freshness: hiddenByProxy}
 	}
 	return candidate{at: at}
 }
 
 func candidateOf(at uint32, checks []readinessCheck) candidate {
-	rank := outside
+	rank := notMember
 	var reasons []string
 	for _, check := range checks {
 		if check.OK && check.Name == "member" {

@@ -25,19 +25,19 @@ import (
 // servers sends requests to the cluster's nodes. Everything in this package that sends a request uses it. It is
 // safe for concurrent use.
 type servers struct {
-	all     []*url.URL // never empty
-	http    *http.Client
-	log     *slog.Logger
-	retry   time.Duration // Config.RetryFor
-	attempt time.Duration // Config.AttemptTimeout
-	idle    time.Duration // Config.IdleTimeout
-	current atomic.Uint32 // index of the server that answered last
-	reached atomic.Bool   // runlog has answered at least once
-	served  series        // of the successes
-	watches watches
-	movable watches // all attempts that may be repeated
-	own     ownWrites
-	short   shortRequests
+	all       []*url.URL // never empty
+	http      *http.Client
+	log       *slog.Logger
+	retry     time.Duration // Config.RetryFor
+	attempt   time.Duration // Config.AttemptTimeout
+	idle      time.Duration // Config.IdleTimeout
+	current   atomic.Uint32 // index of the server that responded last
+	reached   atomic.Bool   // runlog has responded at least once
+	successes streak        // of successful responses, from any node
+	longPolls watches
+	retryable watches // all attempts that may be repeated; AvoidSilentNodes aborts them
+	ownWrites ownWrites
+	short     shortRequests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
 	probing chan struct{}
 	// level is a level that a node has reported for the cluster, or 0.
@@ -106,13 +106,13 @@ func newTransport(secured *tls.Config) *http.Transport {
 	}
 }
 
-// do sends the call until a server answers. The package comment has the rules. If a request is rejected after
+// do sends the call until a server responds. The package comment has the rules. If a request is rejected after
 // an attempt that may have been carried out, the error also wraps [ErrOutcomeUnknown]. Some callers can then
 // find out what happened.
-func (s *servers) do(ctx context.Context, r *call) (_ *answer, err error) {
-	limit := r.held() + s.retry + transferTime(len(r.body))
+func (s *servers) do(ctx context.Context, r *call) (_ *response, err error) {
+	limit := r.remainingWait() + s.retry + transferTime(len(r.body))
 	if slots := s.short.slotsFor(ctx, r); slots != nil {
-		if limit, err = slots.take(ctx, limit); err != nil {
+		if limit, err = slots.acquire(ctx, limit); err != nil {
 			return nil, err
 		}
 		defer func() { slots.release(err) }()
@@ -120,51 +120,55 @@ func (s *servers) do(ctx context.Context, r *call) (_ *answer, err error) {
 	return s.repeat(ctx, r, time.Now().Add(limit))
 }
 
-// repeat makes the attempts of a call.
-func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*answer, error) {
+// repeat makes the attempts of a call, each at the next server, until one is final or the time is over.
+func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*response, error) {
 	waiting, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	start := s.current.Load()
-	maybe, held, stalled := false, r.held() > 0, false
+	maybeApplied := false              // an attempt may have been carried out
+	isWaiting := r.remainingWait() > 0 // the server may wait before it responds
+	stalled := false                   // a server has stopped sending during an attempt
 	var cause error
-	var foreigners pages
+	var proxyStreak proxyResponseStreak
 	for n := 0; ; n++ {
 		at := s.next(start, n)
-		a, f := s.first(ctx, n, r, time.Until(until))
+		a, f := s.tryFirstAttempt(ctx, n, r, time.Until(until))
 		if a == nil && f == nil {
 			a, f = s.try(ctx, at, r, time.Until(until))
 		}
 		if f == nil {
-			if n > 0 || r.heldUntil.IsZero() { // during a long wait, other calls may have found a better server
+			if n > 0 || r.waitUntil.IsZero() { // during a long wait, other calls may have found a better server
 				s.current.Store(at)
 			}
-			if !held && (at != start || stalled) { // behind the address of a proxy, another node may have answered
-				s.watches.leave(start)
+			if !isWaiting && (at != start || stalled) { // behind the address of a proxy, another node may have responded
+				s.longPolls.leave(start)
 			}
-			s.own.add(a.header)
-			a.repeated = a.repeated || maybe
+			s.ownWrites.add(a.header)
+			a.repeated = a.repeated || maybeApplied
 			return a, nil
 		}
-		maybe, stalled = maybe || f.again, stalled || errors.Is(f.err, errSilent)
-		if foreigners.final(s, f.err, maybe, len(r.body)) {
+		maybeApplied, stalled = maybeApplied || f.resent, stalled || errors.Is(f.err, errSilent)
+		if proxyStreak.final(s, f.err, maybeApplied, len(r.body)) {
 			f.final = true
-			if p := foreign(f.err); isOverLimit(p, len(r.body)) {
+			if p := asProxyResponse(f.err); isOverLimit(p, len(r.body)) {
 				f.err = overLimit{p}
-			} else { // at a wrong address, a page with 2xx has carried nothing out
-				maybe = foreigners.maybe
+			} else { // at a wrong address, a proxy response with 2xx has carried nothing out
+				maybeApplied = proxyStreak.maybeApplied
 			}
 		}
 		f.err = s.withProxy(at, f.err)
-		if p, ok := errors.AsType[*Problem](f.err); f.final || s.lost(n, f.err) || ok && r.finalCode != "" && p.Code == r.finalCode {
+		p, isProblem := errors.AsType[*Problem](f.err)
+		hasFinalCode := isProblem && r.finalCode != "" && p.Code == r.finalCode
+		if f.final || s.isUnreadable(n, f.err) || hasFinalCode {
 			s.current.Store(at)
-			if maybe {
+			if maybeApplied {
 				return nil, fmt.Errorf("%w (earlier attempt: %w)", f.err, ErrOutcomeUnknown)
 			}
 			return nil, f.err
 		}
-		maybe = maybe || f.ambiguous
-		if !r.watches || !isDismissal(cause) {
-			cause = clearest(cause, f.err)
+		maybeApplied = maybeApplied || f.ambiguous
+		if !r.isLongPoll || !isNodeUnavailable(cause) {
+			cause = mostInformative(cause, f.err)
 		}
 		if f.ambiguous && !r.repeatable {
 			if !explainsSilence(cause) {
@@ -174,43 +178,43 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*answer
 		}
 		s.log.DebugContext(ctx, "attempt failed", "server", s.all[at].Host, "attempt", n+1, "error", f.err)
 		if !s.pause(waiting, n, f.retryAfter) {
-			return nil, fmt.Errorf("%w: %w", gaveUp(r, maybe), cause)
+			return nil, fmt.Errorf("%w: %w", gaveUp(r, maybeApplied), cause)
 		}
 	}
 }
 
-// isDismissal reports whether a living node has sent a poll away, for example because it is not up to date.
-func isDismissal(err error) bool {
+// isNodeUnavailable reports whether a live node has rejected a poll, for example because it is not up to date.
+func isNodeUnavailable(err error) bool {
 	p, ok := errors.AsType[*Problem](err)
 	return ok && p.Code == "unavailable"
 }
 
-// lost reports whether attempt n shows that no server can read a run. If its pack in the archive is damaged, another
+// isUnreadable reports whether attempt n shows that no server can read a run. If its pack in the archive is damaged, another
 // node may still have a copy, but waiting does not help.
-func (s *servers) lost(n int, err error) bool {
+func (s *servers) isUnreadable(n int, err error) bool {
 	return n+1 >= len(s.all) && errors.Is(err, event.ErrArchiveDamaged)
 }
 
-// first makes the first attempt of a call in a special way, if the call has one. It returns nothing if there was no
+// tryFirstAttempt makes the first attempt of a call in a special way, if the call has one. It returns nothing if there was no
 // such attempt.
-func (s *servers) first(ctx context.Context, n int, r *call, patience time.Duration) (*answer, *failure) {
-	if n > 0 || r.first == nil {
+func (s *servers) tryFirstAttempt(ctx context.Context, n int, r *call, timeout time.Duration) (*response, *failure) {
+	if n > 0 || r.firstAttempt == nil {
 		return nil, nil
 	}
-	return r.first(ctx, s.patience(r, patience))
+	return r.firstAttempt(ctx, s.attemptTimeout(r, timeout))
 }
 
-// patience returns how long one attempt may take until its answer begins.
-func (s *servers) patience(r *call, left time.Duration) time.Duration {
+// attemptTimeout returns how long one attempt may take until its response begins.
+func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
 	if !r.repeatable {
 		return left
 	}
-	return min(left, r.held()+orDefault(r.patience, s.attempt)+transferTime(len(r.body)))
+	return min(left, r.remainingWait()+orDefault(r.timeout, s.attempt)+transferTime(len(r.body)))
 }
 
-// gaveUp returns the error of a call that ran out of time. A read never has an unknown outcome.
-func gaveUp(r *call, maybe bool) error {
-	if maybe && r.method != http.MethodGet {
+// abortError returns the error of a call that ran out of time. A read never has an unknown outcome.
+func gaveUp(r *call, maybeApplied bool) error {
+	if maybeApplied && r.method != http.MethodGet {
 		return ErrOutcomeUnknown
 	}
 	return ErrUnavailable
@@ -221,19 +225,19 @@ func transferTime(size int) time.Duration { return time.Duration(size) * time.Se
 
 var errSilent = errors.New("the server stopped sending")
 
-// try makes one attempt. The answer must begin within patience. After that it may take as long as it needs,
+// try makes one attempt. The response must begin within timeout. After that it may take as long as it needs,
 // provided that data keeps arriving.
-func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Duration) (*answer, *failure) {
-	patience = s.patience(r, patience)
+func (s *servers) try(ctx context.Context, at uint32, r *call, timeout time.Duration) (*response, *failure) {
+	timeout = s.attemptTimeout(r, timeout)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watchdog := time.AfterFunc(patience, func() { cancel(errSilent) })
+	watchdog := time.AfterFunc(timeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
-	if r.watches && r.held() > 0 {
-		defer s.watches.add(at, func() { cancel(errSilent) })()
+	if r.isLongPoll && r.remainingWait() > 0 {
+		defer s.longPolls.add(at, func() { cancel(errSilent) })()
 	}
 	if r.repeatable {
-		defer s.movable.add(at, func() { cancel(errSilent) })()
+		defer s.retryable.add(at, func() { cancel(errSilent) })()
 	}
 	connections := 0
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -244,53 +248,53 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 		return nil, &failure{err: err, final: true}
 	}
 	if r.method == http.MethodGet || r.method == http.MethodPatch { // other requests do not read the archive
-		announcePatience(req, patience)
+		announceTimeout(req, timeout)
 	}
 	resp, err := s.http.Do(req)
 	if err != nil {
-		return nil, &failure{err: silence(ctx, err), ambiguous: connections > 0}
+		return nil, &failure{err: silentOr(ctx, err), ambiguous: connections > 0}
 	}
 	defer resp.Body.Close()
 	resp.Body = watchedBody{&watched{r: resp.Body, timer: watchdog, d: s.attempt}, resp.Body}
 	// net/http itself retries a request with an Idempotency-Key when a connection ends.
-	again := connections > 1 && r.header.Get("Idempotency-Key") != ""
+	resent := connections > 1 && r.header.Get("Idempotency-Key") != ""
 	if resp.StatusCode >= 300 {
-		f := judge(resp)
-		f.again = again
-		s.noteAnswer(f.err)
+		f := classifyResponse(resp)
+		f.resent = resent
+		s.recordResponse(f.err)
 		return nil, f
 	}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return nil, &failure{err: silence(ctx, err), ambiguous: true}
+		return nil, &failure{err: silentOr(ctx, err), ambiguous: true}
 	}
-	if !isOwn(r, resp.StatusCode, body) {
-		return nil, foreignFailure(foreignProblem(resp.StatusCode, resp.Header, body))
+	if !isFromNode(r, resp.StatusCode, body) {
+		return nil, proxyFailure(proxyProblem(resp.StatusCode, resp.Header, body))
 	}
-	s.noteAnswer(nil)
-	return &answer{status: resp.StatusCode, header: resp.Header, body: body, repeated: again}, nil
+	s.recordResponse(nil)
+	return &response{status: resp.StatusCode, header: resp.Header, body: body, repeated: resent}, nil
 }
 
-// noteAnswer takes the error of an answer. One answer of runlog shows that the address is right.
-func (s *servers) noteAnswer(err error) {
+// recordResponse records a response, whose error can be nil. One response of runlog shows that the address is right.
+func (s *servers) recordResponse(err error) {
 	if err == nil {
-		s.served.extend()
+		s.successes.extend()
 	}
-	if !s.reached.Load() && foreign(err) == nil {
+	if !s.reached.Load() && asProxyResponse(err) == nil {
 		s.reached.Store(true)
 	}
 }
 
-// announcePatience tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
+// announceTimeout tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
 // in time. The header has whole seconds.
-func announcePatience(req *http.Request, patience time.Duration) {
-	if patience >= time.Second {
-		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(patience.Round(time.Second/10)/time.Second)))
+func announceTimeout(req *http.Request, timeout time.Duration) {
+	if timeout >= time.Second {
+		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(timeout.Round(time.Second/10)/time.Second)))
 	}
 }
 
-// silence returns errSilent if the watchdog ended the attempt. Otherwise it returns err.
-func silence(ctx context.Context, err error) error {
+// silentOr returns errSilent if the watchdog ended the attempt. Otherwise it returns err.
+func silentOr(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), errSilent) {
 		return errSilent
 	}
@@ -305,7 +309,7 @@ type watchedBody struct {
 
 func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Request, error) {
 	u := s.all[at].String() + r.path
-	if q := s.own.query(r); len(q) > 0 {
+	if q := s.ownWrites.query(r); len(q) > 0 {
 		u += "?" + q.Encode()
 	}
 	body := r.body
@@ -346,7 +350,7 @@ func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Reques
 // pause waits before attempt n+1. It returns false if there is no time left. Within one round over all servers
 // the attempts follow each other at once. After each round it waits, longer each time. A server's Retry-After
 // may extend the wait.
-func (s *servers) pause(ctx context.Context, n int, asked time.Duration) bool {
+func (s *servers) pause(ctx context.Context, n int, retryAfter time.Duration) bool {
 	if ctx.Err() != nil {
 		return false
 	}
@@ -356,7 +360,7 @@ func (s *servers) pause(ctx context.Context, n int, asked time.Duration) bool {
 	}
 	wait := min(25*time.Millisecond<<min(round-1, 5), 500*time.Millisecond)
 	wait += rand.N(wait / 2)
-	return sleep.For(ctx, max(wait, min(asked, time.Second))) == nil
+	return sleep.For(ctx, max(wait, min(retryAfter, time.Second))) == nil
 }
 
 // get reads a JSON resource into v.

@@ -12,7 +12,7 @@ import (
 )
 
 // Errors that are not refusals. Match them with errors.Is. The returned error also wraps the error of one attempt.
-// It prefers the answer of a node to a failed connection.
+// It prefers the response of a node to a failed connection.
 var (
 	// ErrUnavailable means that no server accepted the request in time. Nothing was written.
 	ErrUnavailable = errors.New("no server accepted the request")
@@ -22,18 +22,18 @@ var (
 	ErrOutcomeUnknown = errors.New("the request may or may not have been carried out")
 )
 
-// Problem is an error answer that is not a refusal of package event. Its form is application/problem+json (RFC
+// Problem is an error response that is not a refusal of package event. Its form is application/problem+json (RFC
 // 9457).
 //
-// A Problem without a Code is an answer that is not from runlog, such as the page of a proxy. The client treats it as no
-// answer, so the error usually also matches [ErrUnavailable] or [ErrOutcomeUnknown]. It does not if the address seems
+// A Problem without a Code is a response that is not from runlog, usually from a proxy. The client treats it as no
+// response, so the error usually also matches [ErrUnavailable] or [ErrOutcomeUnknown]. It does not if the address seems
 // wrong, or if the request is too large for the proxy.
 type Problem struct {
 	Status int    `json:"status"`
 	Code   string `json:"code"`
 	Title  string `json:"title"`
 	Detail string `json:"detail"`
-	// Raw is the whole answer, including the fields that belong to the code.
+	// Raw is the whole response, including the fields that belong to the code.
 	Raw json.RawMessage `json:"-"`
 }
 
@@ -70,7 +70,7 @@ const maxProblemBytes = 2*event.MaxEventBytes + 1<<20
 // readProblem turns a response that is not the expected one into a refusal or a *Problem.
 func readProblem(resp *http.Response) error {
 	if resp.StatusCode < http.StatusMultipleChoices {
-		return readPage(resp)
+		return readProxyResponse(resp)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProblemBytes))
 	if err != nil {
@@ -85,7 +85,7 @@ func decodeProblem(status int, h http.Header, body []byte) error {
 		Type string `json:"type"`
 	}
 	if json.Unmarshal(body, &got) != nil || !strings.HasPrefix(got.Type, "urn:runlog:problem:") || got.Code == "" {
-		return foreignProblem(status, h, body)
+		return proxyProblem(status, h, body)
 	}
 	p := &got.Problem
 	p.Status, p.Raw = status, body

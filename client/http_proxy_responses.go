@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// This file tells the answers of runlog from those of a proxy, a gateway or a login page. Such a foreign answer never says
-// what has happened to a request, so it counts as no answer.
+// This file tells the responses of runlog from those of a proxy, a gateway or a login form. All of these count as proxy
+// responses. A proxy response never says what has happened to a request, so the client treats it as no response.
 
-// members has, for each route, texts of which a successful answer contains one, in every version of runlog. Other routes
-// may answer with any object.
-var members = map[string][]string{
+// expectedFields has the field names by which a route's successful response is recognised. The response contains one of
+// them, in every version of runlog. Other routes may respond with any object.
+var expectedFields = map[string][]string{
 	"access": {`"open"`}, "agents": {`"paused"`}, "agents/*": {`"agent"`}, "cancels": {`"runs"`}, "changes": {`"tail"`},
 	"claims": {`"runs"`}, "cluster": {`"nodes"`}, "interrupts": {`"interrupts"`}, "leases": {`"runs"`}, "locks/*": {`"epoch"`},
 	"runs": {`"runId"`, `"runs"`}, "runs/*": {`"runId"`}, "runs/*/calls": {`"calls"`}, "runs/*/cancel": {`"runId"`},
@@ -27,13 +27,13 @@ var members = map[string][]string{
 	"streams": {`"streams"`},
 }
 
-// withoutContent are the routes that can answer a POST with 204.
+// withoutContent are the routes that can respond to a POST with 204.
 var withoutContent = []string{"runs/*/give-back", "runs/*/place", "runs/*/wait"}
 
-// isOwn reports whether runlog answers a call with this status below 300 and this body.
-func isOwn(r *call, status int, body []byte) bool {
+// isFromNode reports whether a runlog node can have sent this response to the call. The status is below 300.
+func isFromNode(r *call, status int, body []byte) bool {
 	route := routeOf(r.path)
-	wanted, known := members[route]
+	wanted, known := expectedFields[route]
 	if status == http.StatusNoContent {
 		return !known || r.method == http.MethodDelete || slices.Contains(withoutContent, route)
 	}
@@ -44,7 +44,7 @@ func isOwn(r *call, status int, body []byte) bool {
 		(!known || slices.ContainsFunc(wanted, func(m string) bool { return bytes.Contains(body, []byte(m)) }))
 }
 
-// routeOf returns the key of a path in members.
+// routeOf returns the key of a path in expectedFields.
 func routeOf(path string) string {
 	resource, rest, hasID := strings.Cut(strings.TrimPrefix(path, "/v1/"), "/")
 	if !hasID {
@@ -56,13 +56,13 @@ func routeOf(path string) string {
 	return resource + "/*"
 }
 
-// hasType reports whether an answer is a success with this media type.
+// hasType reports whether a response is a success with this media type.
 func hasType(resp *http.Response, mediaType string) bool {
 	return resp.StatusCode == http.StatusOK && strings.HasPrefix(resp.Header.Get("Content-Type"), mediaType)
 }
 
-// foreignProblem describes a foreign answer. It has no code.
-func foreignProblem(status int, h http.Header, body []byte) *Problem {
+// proxyProblem describes a proxy response. It has no code.
+func proxyProblem(status int, h http.Header, body []byte) *Problem {
 	text := strings.Join(strings.Fields(string(body[:min(len(body), 2000)])), " ")
 	if to, _, _ := strings.Cut(h.Get("Location"), "?"); to != "" {
 		text = "redirect to " + to
@@ -74,61 +74,62 @@ func foreignProblem(status int, h http.Header, body []byte) *Problem {
 	return p
 }
 
-// readPage describes a foreign answer with a status of success, whose body can be long.
-func readPage(resp *http.Response) *Problem {
+// readProxyResponse describes a proxy response with a status of success, whose body can be long.
+func readProxyResponse(resp *http.Response) *Problem {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 2000)) // what has arrived is enough
-	return foreignProblem(resp.StatusCode, resp.Header, body)
+	return proxyProblem(resp.StatusCode, resp.Header, body)
 }
 
-// foreign returns the foreign answer in err, or nil.
-func foreign(err error) *Problem {
+// asProxyResponse returns the proxy response in err, or nil.
+func asProxyResponse(err error) *Problem {
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == "" {
 		return p
 	}
 	return nil
 }
 
-// foreignFailure classifies a foreign answer. Only with 4xx does a proxy say that it has not passed the request on. It can
+// proxyFailure classifies a proxy response. Only with 4xx does a proxy say that it has not passed the request on. It can
 // replace a timeout by any other status.
-func foreignFailure(p *Problem) *failure {
+func proxyFailure(p *Problem) *failure {
 	return &failure{err: p, ambiguous: p.Status/100 != 4 || p.Status == http.StatusRequestTimeout}
 }
 
 const (
-	// wrongAddressAfter is for how long a client that has never reached runlog accepts pages. A deploy of a proxy is shorter.
+	// wrongAddressAfter is for how long a client that has never reached runlog retries after proxy responses. A deploy of
+	// a proxy is shorter.
 	wrongAddressAfter = 3 * time.Second
 	// smallBody is a size that no proxy limits. Its 413 is then a fault like any other.
 	smallBody = 4096
 )
 
-// pages counts the foreign answers that one call gets in a row, with a status that a wrong address would give.
-type pages struct {
-	count int
-	since time.Time
-	maybe bool // an attempt before them may have been carried out
+// proxyResponseStreak counts the proxy responses that one call gets in a row, with a status that a wrong address would give.
+type proxyResponseStreak struct {
+	count        int
+	since        time.Time
+	maybeApplied bool // an attempt before them may have been carried out
 }
 
-// final notes the error of an attempt, and reports whether it is useless to repeat the call. maybe is about the earlier
-// attempts, and size is that of the request.
-func (ps *pages) final(s *servers, err error, maybe bool, size int) bool {
-	p := foreign(err)
+// final records the error of an attempt, and reports whether it is useless to repeat the call. maybeApplied is about the
+// earlier attempts, and size is that of the request.
+func (ps *proxyResponseStreak) final(s *servers, err error, maybeApplied bool, size int) bool {
+	p := asProxyResponse(err)
 	if !isLasting(p) {
-		*ps = pages{}
+		*ps = proxyResponseStreak{}
 		return false
 	}
 	if ps.count++; ps.count == 1 {
-		ps.since, ps.maybe = time.Now(), maybe
+		ps.since, ps.maybeApplied = time.Now(), maybeApplied
 	}
 	wrongAddress := !s.reached.Load() && time.Since(ps.since) >= min(wrongAddressAfter, s.retry*2/3)
 	return ps.count >= len(s.all) && (isOverLimit(p, size) || wrongAddress)
 }
 
-// isLasting reports whether p is a foreign answer whose status does not say that the fault passes.
+// isLasting reports whether p is a proxy response whose status does not say that the fault passes.
 func isLasting(p *Problem) bool {
 	return p != nil && p.Status < http.StatusInternalServerError && p.Status != http.StatusRequestTimeout && p.Status != http.StatusTooManyRequests
 }
 
-// isOverLimit reports whether a foreign answer means that a request of this size is too large for a proxy.
+// isOverLimit reports whether a proxy response means that a request of this size is too large for a proxy.
 func isOverLimit(p *Problem, size int) bool {
 	return p.Status == http.StatusRequestEntityTooLarge && size > smallBody
 }

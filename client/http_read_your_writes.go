@@ -21,12 +21,12 @@ type ownWrite struct {
 	at    time.Time
 }
 
-// add records the token of a write. A newer token is longer, or has the same length and is later in text order.
+// add records the token of a write, unless a newer one is recorded.
 func (o *ownWrites) add(h http.Header) {
 	w := &ownWrite{h.Get(tokenHeader), time.Now()}
 	for w.token != "" {
 		old := o.newest.Load()
-		if old != nil && time.Since(old.at) < ownWriteFor && (len(old.token) > len(w.token) || len(old.token) == len(w.token) && old.token >= w.token) {
+		if old != nil && time.Since(old.at) < ownWriteFor && !isNewerToken(w.token, old.token) {
 			return
 		}
 		if o.newest.CompareAndSwap(old, w) {
@@ -35,8 +35,16 @@ func (o *ownWrites) add(h http.Header) {
 	}
 }
 
+// isNewerToken compares two tokens. A newer one is longer, or has the same length and is later in text order.
+func isNewerToken(token, than string) bool {
+	if len(token) != len(than) {
+		return len(token) > len(than)
+	}
+	return token > than
+}
+
 // query returns the query of a call. For reads of runs and threads it adds the token of the newest write,
-// unless the call itself says how fresh the answer must be.
+// unless the call itself says how fresh the response must be.
 func (o *ownWrites) query(r *call) url.Values {
 	w := o.newest.Load()
 	reads := r.method == http.MethodGet && (strings.HasPrefix(r.path, "/v1/runs/") || strings.HasPrefix(r.path, "/v1/threads/"))

@@ -16,8 +16,8 @@ type follower struct {
 	request func(ctx context.Context, at uint32) (*http.Request, error)
 	// read reads a connection to its end.
 	read func(*frames) (end, error)
-	// place returns the current position. It changes whenever something is read.
-	place func() string
+	// position returns the current position. It changes whenever something is read.
+	position func() string
 }
 
 // end is the reason why a connection ended.
@@ -36,30 +36,32 @@ const (
 // makes progress, it waits longer and longer between attempts.
 func (f *follower) follow(ctx context.Context) error {
 	at := f.s.current.Load()
-	answered := time.Now()
-	var cause error // of the failures since a server has answered
-	untried := 0    // after an answer, each server gets an attempt. The one that has answered may be the only one left
-	var foreigners pages
+	lastResponse := time.Now()
+	var cause error // of the failures since a server has responded
+	untried := 0    // after a response, each server gets an attempt. The one that has responded may be the only one left
+	var proxyStreak proxyResponseStreak
 	for failures := 0; ; {
-		began, from := time.Now(), f.place()
+		began, from := time.Now(), f.position()
 		how, alive, err := f.connect(ctx, at)
 		err = f.s.withProxy(at, err)
-		cause = clearest(cause, err)
+		cause = mostInformative(cause, err)
 		untried--
 		switch {
 		case how != endLost:
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.As(err, new(finalError)), f.s.lost(failures, err), foreigners.final(f.s, err, false, 0):
+		case errors.As(err, new(finalError)), f.s.isUnreadable(failures, err), proxyStreak.final(f.s, err, false, 0):
 			return err
 		case alive:
-			answered, cause, untried = time.Now(), nil, len(f.s.all)
-		case untried <= 0 && time.Since(answered) > f.s.retry:
+			lastResponse, cause, untried = time.Now(), nil, len(f.s.all)
+		case untried <= 0 && time.Since(lastResponse) > f.s.retry:
 			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
-		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.place(), "server", f.s.all[at].Host, "error", err)
-		if f.place() != from || alive && time.Since(began) > time.Second && !errors.Is(err, errSilent) {
+		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.position(), "server", f.s.all[at].Host, "error", err)
+		madeProgress := f.position() != from
+		wasStable := alive && time.Since(began) > time.Second && !errors.Is(err, errSilent)
+		if madeProgress || wasStable {
 			failures = 0
 			continue
 		}
@@ -71,13 +73,13 @@ func (f *follower) follow(ctx context.Context) error {
 	}
 }
 
-// finalError is an error answer that every server would give.
+// finalError is an error response that every server would give.
 type finalError struct{ error }
 
 // Unwrap returns the wrapped error.
 func (e finalError) Unwrap() error { return e.error }
 
-// connect opens one connection and reads it to its end. alive is true if the server answered the request.
+// connect opens one connection and reads it to its end. alive is true if the server responded to the request.
 func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -88,7 +90,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	if err != nil {
 		return endLost, false, finalError{err}
 	}
-	announcePatience(req, f.s.attempt)
+	announceTimeout(req, f.s.attempt)
 	resp, err := f.s.http.Do(req)
 	if err != nil {
 		return endLost, false, err
@@ -98,19 +100,19 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	case resp.StatusCode == http.StatusNoContent:
 		return endRun, true, nil
 	case !hasType(resp, "text/event-stream"):
-		failed := judge(resp)
-		f.s.noteAnswer(failed.err)
+		failed := classifyResponse(resp)
+		f.s.recordResponse(failed.err)
 		if failed.final {
 			return endLost, false, finalError{failed.err}
 		}
 		return endLost, false, failed.err
 	}
-	f.s.noteAnswer(nil)
+	f.s.recordResponse(nil)
 	f.s.current.Store(at)
 	body := &watched{r: resp.Body, timer: watchdog, d: f.s.idle}
 	watchdog.Reset(f.s.idle)
 	how, err = f.read(newFrames(body))
-	return how, true, silence(ctx, err)
+	return how, true, silentOr(ctx, err)
 }
 
 // watched is a reader that restarts a timer whenever data arrives.

@@ -12,18 +12,24 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// blockedAfter is for how long a write gets pages, while runlog answers other requests, until it counts as rejected.
-// A firewall then objects to its content.
+// A proxy can reject one write for good: because of its size, or because a firewall objects to its content. A host that
+// retries would then never get on. This file detects such a write, and turns the rejection into the refusal too_large.
+//
+// A refusal promises that nothing was written, but an earlier attempt may have passed the proxy. So the client first asks
+// a node about the write, with a request that does not have its content. That request is the look-up.
+
+// blockedAfter is for how long a write must get proxy responses, while runlog serves other requests, until it counts as
+// rejected.
 const blockedAfter = time.Minute
 
-// series is a row of moments without a pause of half of blockedAfter.
-type series struct {
+// streak tracks for how long something has kept happening. A pause of half of blockedAfter begins a new streak.
+type streak struct {
 	mu          sync.Mutex
 	since, last time.Time
 }
 
 // extend adds the present moment.
-func (s *series) extend() {
+func (s *streak) extend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -33,30 +39,32 @@ func (s *series) extend() {
 	s.last = now
 }
 
-// isLong reports whether the series has lasted for blockedAfter, and still goes on.
-func (s *series) isLong() bool {
+// isLong reports whether the streak has lasted for blockedAfter, and still goes on.
+func (s *streak) isLong() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.last) < blockedAfter/2 && time.Since(s.since) >= blockedAfter
 }
 
-// blockades has what a handle knows about its writes that have got no answer from runlog yet, by the hash of their body.
-type blockades struct {
+// proxyGuard tracks the writes of one producer that have no response from runlog yet. It finds them by the hash of
+// their body.
+type proxyGuard struct {
 	mu     sync.Mutex
-	writes map[[sha256.Size]byte]blockade
+	writes map[[sha256.Size]byte]blockedWrite
 }
 
-type blockade struct {
-	pages   *series // those in a row. It is nil if the last call has ended in another way
-	status  int     // of the last page
-	unknown bool    // an attempt may have been carried out
+// blockedWrite is what is known about one such write.
+type blockedWrite struct {
+	rejections *streak // the proxy responses in a row. It is nil if the last call has ended in another way
+	status     int     // of the last proxy response
+	unknown    bool    // an attempt may have been carried out
 	// rejection is set while a look-up has no outcome. The write is not sent again, because it could meet its own fence.
 	rejection error
 }
 
-// isFinal reports whether the pages have lasted so long that they are no passing fault.
-func (b blockade) isFinal(s *servers) bool {
-	return b.pages != nil && b.pages.isLong() && s.served.isLong()
+// isFinal reports whether the proxy responses have lasted so long that they are no passing fault.
+func (b blockedWrite) isFinal(s *servers) bool {
+	return b.rejections != nil && b.rejections.isLong() && s.successes.isLong()
 }
 
 // guardedWrite is a write that a proxy may reject. A proxy knows nothing about earlier attempts, so only a node can say
@@ -72,60 +80,62 @@ type guardedWrite struct {
 }
 
 // send makes a write. If a proxy rejects it for good, the error is a refusal only if nothing was written.
-func (bs *blockades) send(s *servers, w guardedWrite) error {
-	b := bs.find(w.body)
-	rejection := cmp.Or[error](b.rejection, blocked{status: b.status})
+func (g *proxyGuard) send(s *servers, w guardedWrite) error {
+	b := g.find(w.body)
+	rejection := cmp.Or[error](b.rejection, proxyRefusal{status: b.status})
 	if b.rejection == nil && !b.isFinal(s) {
 		err := w.send()
 		limit, isOver := errors.AsType[overLimit](err)
-		if b = bs.note(w.body, b, err); !isOver {
+		b = g.record(w.body, b, err)
+		if !isOver {
 			return err
 		}
-		rejection = blocked{status: limit.Status, page: limit.Problem}
+		rejection = proxyRefusal{status: limit.Status, response: limit.Problem}
 	}
 	err := w.lookUp(rejection, b.unknown)
-	switch b.rejection = nil; {
-	case err == nil || errors.As(err, new(blocked)) || errors.Is(err, ErrCallInDoubt):
-	case !b.unknown && isLasting(foreign(err)): // the proxy blocks the whole route
+	b.rejection = nil
+	switch {
+	case err == nil || errors.As(err, new(proxyRefusal)) || errors.Is(err, ErrCallInDoubt): // the look-up has an outcome
+	case !b.unknown && isLasting(asProxyResponse(err)): // the proxy blocks the whole route
 		err = rejection
-	case w.giveUp != nil && isLasting(foreign(err)) && b.isFinal(s):
+	case w.giveUp != nil && isLasting(asProxyResponse(err)) && b.isFinal(s):
 		err = w.giveUp(rejection)
 	default: // %v, so that errors.As does not find the rejection
 		b.rejection = rejection
 		err = fmt.Errorf("%v: %w: %w", rejection, ErrOutcomeUnknown, err)
 	}
-	bs.note(w.body, b, err)
+	g.record(w.body, b, err)
 	return err
 }
 
-func (bs *blockades) find(body func() []byte) blockade {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	if len(bs.writes) == 0 {
-		return blockade{}
+func (g *proxyGuard) find(body func() []byte) blockedWrite {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.writes) == 0 {
+		return blockedWrite{}
 	}
-	return bs.writes[sha256.Sum256(body())]
+	return g.writes[sha256.Sum256(body())]
 }
 
-// note adds the end of a call to what was known about its write.
-func (bs *blockades) note(body func() []byte, b blockade, err error) blockade {
-	b.unknown = err != nil && !refused(err) && (b.unknown || errors.Is(err, ErrOutcomeUnknown))
-	if p := foreign(err); isLasting(p) && !refused(err) {
-		b.pages, b.status = cmp.Or(b.pages, new(series)), p.Status
-		b.pages.extend()
+// record adds the end of a call to what was known about its write.
+func (g *proxyGuard) record(body func() []byte, b blockedWrite, err error) blockedWrite {
+	b.unknown = err != nil && !isRefusal(err) && (b.unknown || errors.Is(err, ErrOutcomeUnknown))
+	if p := asProxyResponse(err); isLasting(p) && !isRefusal(err) {
+		b.rejections, b.status = cmp.Or(b.rejections, new(streak)), p.Status
+		b.rejections.extend()
 	} else {
-		b.pages = nil
+		b.rejections = nil
 	}
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	switch {
-	case b.unknown || b.pages != nil:
-		if bs.writes == nil {
-			bs.writes = map[[sha256.Size]byte]blockade{}
+	case b.unknown || b.rejections != nil:
+		if g.writes == nil {
+			g.writes = map[[sha256.Size]byte]blockedWrite{}
 		}
-		bs.writes[sha256.Sum256(body())] = b
-	case len(bs.writes) > 0:
-		delete(bs.writes, sha256.Sum256(body()))
+		g.writes[sha256.Sum256(body())] = b
+	case len(g.writes) > 0:
+		delete(g.writes, sha256.Sum256(body()))
 	}
 	return b
 }
@@ -133,16 +143,16 @@ func (bs *blockades) note(body func() []byte, b blockade, err error) blockade {
 // Appender makes the numbered appends of one producer that repeats each append until it is written or refused. Unlike
 // [Client.Append], it returns [event.ErrTooLarge] if a proxy rejects a batch for good, and a node says that it is not stored.
 // A [Handle] does this by itself. The zero value is ready to use.
-type Appender struct{ blockades blockades }
+type Appender struct{ proxyGuard proxyGuard }
 
 // Append writes a batch, which must have a producer. If an attempt of a rejected batch can still arrive, Append stores a
-// RAW event in its place, and raises b.Producer.Seq.
+// RAW event instead, and raises b.Producer.Seq.
 func (a *Appender) Append(ctx context.Context, c *Client, b event.Batch) (Appended, error) {
-	return a.blockades.append(ctx, c, b)
+	return a.proxyGuard.append(ctx, c, b)
 }
 
-func (bs *blockades) append(ctx context.Context, c *Client, b event.Batch) (done Appended, err error) {
-	err = bs.send(c.servers, guardedWrite{
+func (g *proxyGuard) append(ctx context.Context, c *Client, b event.Batch) (done Appended, err error) {
+	err = g.send(c.servers, guardedWrite{
 		body: func() []byte { return batchBody(b.Events) },
 		send: func() (err error) { done, err = c.Append(ctx, b); return err },
 		lookUp: func(rejection error, unknown bool) (err error) {
@@ -159,7 +169,8 @@ const fenceEvent = `{"type":"RAW","source":"runlog","event":{"omitted":"an appen
 // offset. If an attempt can still arrive, the event is stored as a fence: it uses the number up.
 func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error, unknown bool) (Appended, error) {
 	noTail := event.Offset(1<<53 - 1) // no run has this tail, so nothing is written
-	if b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(fenceEvent)}}; unknown {
+	b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(fenceEvent)}}
+	if unknown {
 		b.Expect = nil
 	}
 	_, err := c.Append(ctx, b)
@@ -172,6 +183,7 @@ func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error
 	case !errors.Is(err, event.ErrProducerConflict):
 		return Appended{}, err
 	}
+	// The number is used, so the batch is stored. Another append that must fail reveals the run's tail.
 	b.Producer, b.Expect = nil, &noTail
 	_, err = c.Append(ctx, b)
 	if conflict, ok := errors.AsType[*event.OffsetConflict](err); ok {
@@ -187,11 +199,11 @@ func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error
 // end of the run prevents that, so the calls must not count as failed. It comes with [ErrOutcomeUnknown].
 var ErrCallInDoubt = errors.New("an earlier attempt may still create the child")
 
-func callInDoubt(rejection error) error {
+func unknownCallOutcome(rejection error) error {
 	return fmt.Errorf("%v, but %w: %w", rejection, ErrCallInDoubt, ErrOutcomeUnknown)
 }
 
-// lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
+// lookUpCalls sends calls with an input that a node rejects. So it creates no child, and responds with those that exist.
 func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, unknown bool) ([]event.Call, error) {
 	probes := make([]NewCall, len(calls))
 	for i := range calls {
@@ -209,7 +221,7 @@ func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection erro
 		}
 	}
 	if unknown && missing > 0 {
-		return nil, callInDoubt(rejection)
+		return nil, unknownCallOutcome(rejection)
 	}
 	if missing == len(states) {
 		return nil, rejection
@@ -217,21 +229,21 @@ func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection erro
 	return states, nil
 }
 
-// blocked is the refusal of a proxy: because of its limit, or by its firewall, which counts as a limit.
-type blocked struct {
-	status int
-	page   error // only for a limit
+// proxyRefusal is the refusal of a proxy: because of its limit, or by its firewall, which counts as a limit.
+type proxyRefusal struct {
+	status   int
+	response error // only for a limit
 }
 
-func (b blocked) Error() string {
-	if b.page != nil {
-		return "a proxy rejected the request as too large: " + b.page.Error()
+func (b proxyRefusal) Error() string {
+	if b.response != nil {
+		return "a proxy rejected the request as too large: " + b.response.Error()
 	}
 	return fmt.Sprintf("a proxy keeps rejecting this request with the status %d, although it passes others on", b.status)
 }
 
-func (blocked) Code() string { return event.CodeTooLarge }
+func (proxyRefusal) Code() string { return event.CodeTooLarge }
 
-func (blocked) Is(target error) bool { return target == event.ErrTooLarge }
+func (proxyRefusal) Is(target error) bool { return target == event.ErrTooLarge }
 
-func (b blocked) Unwrap() error { return b.page }
+func (b proxyRefusal) Unwrap() error { return b.response }

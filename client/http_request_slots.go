@@ -13,8 +13,10 @@ import (
 	"github.com/runlog/runlog/client/internal/urgent"
 )
 
-// slotsOfAKind is how many short requests of one kind a client sends at once. Each needs a connection, and so an open file.
-const slotsOfAKind = 64
+// This file limits how many short requests a client sends at once. The others wait for a slot.
+
+// slotsPerKind is how many short requests of one kind a client sends at once. Each needs a connection, and so an open file.
+const slotsPerKind = 64
 
 // shortRequests has slots for each kind, so that a host can read and a user can cancel while thousands of runs are created.
 type shortRequests struct{ reads, writes, cancels *slots }
@@ -22,7 +24,7 @@ type shortRequests struct{ reads, writes, cancels *slots }
 // slotsFor returns nil for a call that must not wait: a poll, an append, or one that gets or uses a lease.
 func (s shortRequests) slotsFor(ctx context.Context, r *call) *slots {
 	switch route := path.Base(r.path); {
-	case r.first != nil, !r.heldUntil.IsZero(), r.header.Get("Run-Epoch") != "", urgent.Is(ctx):
+	case r.firstAttempt != nil, !r.waitUntil.IsZero(), r.header.Get("Run-Epoch") != "", urgent.Is(ctx):
 		return nil
 	case r.method == http.MethodGet:
 		return s.reads
@@ -36,15 +38,15 @@ func (s shortRequests) slotsFor(ctx context.Context, r *call) *slots {
 
 // slots lets calls take turns, in the order of their arrival.
 type slots struct {
-	taken    chan struct{}
-	answered atomic.Pointer[time.Time] // when a call last got its final answer
+	taken        chan struct{}
+	lastResponse atomic.Pointer[time.Time] // when a call last got its final response
 }
 
-func newSlots() *slots { return &slots{taken: make(chan struct{}, slotsOfAKind)} }
+func newSlots() *slots { return &slots{taken: make(chan struct{}, slotsPerKind)} }
 
-// take waits for a slot, and returns what is left of the call's time. The wait counts only since the last answer to another call. So
+// acquire waits for a slot, and returns what is left of the call's time. The wait counts only since the last response to another call. So
 // a long queue fails no call, and an outage fails all of them in about their usual time.
-func (s *slots) take(ctx context.Context, limit time.Duration) (left time.Duration, err error) {
+func (s *slots) acquire(ctx context.Context, limit time.Duration) (left time.Duration, err error) {
 	select {
 	case s.taken <- struct{}{}:
 		return limit, nil
@@ -56,7 +58,7 @@ func (s *slots) take(ctx context.Context, limit time.Duration) (left time.Durati
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%w: wait for a connection: %w", ErrUnavailable, context.Cause(ctx))
 	}
-	if last := s.answered.Load(); last != nil && last.After(since) {
+	if last := s.lastResponse.Load(); last != nil && last.After(since) {
 		since = *last
 	}
 	if left = limit - time.Since(since); left <= 0 {
@@ -69,7 +71,7 @@ func (s *slots) take(ctx context.Context, limit time.Duration) (left time.Durati
 // release frees the slot of a call that has ended with err.
 func (s *slots) release(err error) {
 	if !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrOutcomeUnknown) {
-		s.answered.Store(new(time.Now()))
+		s.lastResponse.Store(new(time.Now()))
 	}
 	<-s.taken
 }

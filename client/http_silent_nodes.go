@@ -13,11 +13,11 @@ import (
 
 const (
 	betweenProbes = 250 * time.Millisecond
-	// firstProbe is the time for the answer to a probe. It grows with each failure, so that a slow cluster still gets the requests.
+	// firstProbe is the time for the response to a probe. It grows with each failure, so that a slow cluster still gets the requests.
 	firstProbe = 500 * time.Millisecond
 )
 
-// AvoidSilentNodes moves the client's requests away from a node that does not answer, sooner than Config.AttemptTimeout does.
+// AvoidSilentNodes moves the client's requests away from a node that does not respond, sooner than Config.AttemptTimeout does.
 // It sends several cheap requests a second, and returns when ctx ends. Of concurrent calls, only one sends them. Package steps
 // calls it during a drain.
 func (c *leases) AvoidSilentNodes(ctx context.Context) {
@@ -31,26 +31,27 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 	if len(c.all) == 1 { // so that a proxy gives one to each node
 		count = 3
 	}
-	for patience := firstProbe; sleep.For(ctx, betweenProbes) == nil; {
+	for timeout := firstProbe; sleep.For(ctx, betweenProbes) == nil; {
 		at := c.current.Load()
 		var probes sync.WaitGroup
 		var silences atomic.Int32
 		for range count {
 			probes.Go(func() {
-				if _, f := c.try(ctx, at, &call{method: http.MethodGet, path: "/v1/access"}, patience); f != nil && errors.Is(f.err, errSilent) {
+				if _, f := c.try(ctx, at, &call{method: http.MethodGet, path: "/v1/access"}, timeout); f != nil && errors.Is(f.err, errSilent) {
 					silences.Add(1)
 				}
 			})
 		}
-		switch probes.Wait(); silences.Load() {
+		probes.Wait()
+		switch silences.Load() {
 		case 0:
 			continue
 		case count:
-			patience *= 2
+			timeout *= 2
 		default:
-			patience += patience / 4
+			timeout += timeout / 4
 		}
 		c.current.CompareAndSwap(at, c.next(at, 1))
-		c.movable.leave(at)
+		c.retryable.leave(at)
 	}
 }

@@ -29,20 +29,21 @@ func (c *operator) Agents(ctx context.Context) (event.AgentList, error) {
 
 // SetAgent changes the settings of an agent, and returns all of them. The agent need not have runs or hosts yet.
 func (c *operator) SetAgent(ctx context.Context, name event.AgentName, p event.AgentPatch) (event.AgentSettings, error) {
-	members := map[string]any{}
+	fields := map[string]any{}
 	if p.Paused != nil {
-		members["paused"] = *p.Paused
+		fields["paused"] = *p.Paused
 	}
 	if p.KeepWaiting != nil {
-		members["keepWaiting"] = *p.KeepWaiting
+		fields["keepWaiting"] = *p.KeepWaiting
 	}
 	if p.Concurrency != nil {
-		if members["concurrency"] = nil; *p.Concurrency != 0 {
-			members["concurrency"] = *p.Concurrency
+		fields["concurrency"] = nil // null removes the limit
+		if *p.Concurrency != 0 {
+			fields["concurrency"] = *p.Concurrency
 		}
 	}
 	var s event.AgentSettings
-	a, err := c.patchAgents(ctx, agentsPath+"/"+url.PathEscape(string(name)), members)
+	a, err := c.patchAgents(ctx, agentsPath+"/"+url.PathEscape(string(name)), fields)
 	if err == nil {
 		err = decode(a, &s)
 	}
@@ -61,10 +62,10 @@ func (c *operator) PauseAgents(ctx context.Context, paused bool) error {
 	return nil
 }
 
-func (c *operator) patchAgents(ctx context.Context, path string, members map[string]any) (*answer, error) {
-	body, err := rawjson.Marshal(members)
+func (c *operator) patchAgents(ctx context.Context, path string, fields map[string]any) (*response, error) {
+	body, err := rawjson.Marshal(fields)
 	if err != nil {
 		return nil, err
 	}
-	return c.doSince(ctx, event.LevelJobs, "the settings of agents", &call{method: http.MethodPatch, path: path, body: body, repeatable: true})
+	return c.doAtLevel(ctx, event.LevelJobs, "the settings of agents", &call{method: http.MethodPatch, path: path, body: body, repeatable: true})
 }

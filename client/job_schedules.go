@@ -46,9 +46,9 @@ func (c *schedules) DeleteSchedule(ctx context.Context, id event.ScheduleID) err
 
 func (c *schedules) oneSchedule(ctx context.Context, verb string, id event.ScheduleID, r *call) (s event.Schedule, err error) {
 	r.path, r.repeatable = schedulePath(id), true
-	var a *answer
+	var a *response
 	if err = event.CheckID("the id", string(id)); err == nil {
-		a, err = c.doSince(ctx, event.LevelJobs, "schedules", r)
+		a, err = c.doAtLevel(ctx, event.LevelJobs, "schedules", r)
 	}
 	if err == nil && a.status != http.StatusNoContent {
 		err = decode(a, &s)

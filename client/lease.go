@@ -36,12 +36,12 @@ type Acquisition struct {
 // Lease is the result of an acquisition or a renewal.
 type Lease struct {
 	Epoch event.Epoch `json:"epoch"`
-	// ExpiresInMs is the remaining time of the lease, counted from a moment between the request and the answer.
+	// ExpiresInMs is the remaining time of the lease, counted from a moment between the request and the response.
 	ExpiresInMs int64 `json:"expiresInMs"`
 	// Tail and Open describe the run. They are set only when a run's lease was acquired.
 	Tail event.Offset `json:"tail"`
 	Open *event.Open  `json:"open"`
-	// CancelRequested is set in the answer to a renewal if somebody has requested the end of the run.
+	// CancelRequested is set in the response to a renewal if somebody has requested the end of the run.
 	CancelRequested bool `json:"cancelRequested"`
 	// SkippedMs is as in [ClaimedRun]. It is set only when a run's lease was acquired.
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
@@ -80,7 +80,7 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 		if err != nil {
 			return Lease{}, err
 		}
-		answer, err := c.do(ctx, &call{method: http.MethodPost, path: path, header: header, body: body, repeatable: true})
+		resp, err := c.do(ctx, &call{method: http.MethodPost, path: path, header: header, body: body, repeatable: true})
 		if errors.Is(err, event.ErrLeaseHeld) && time.Now().Before(deadline) && sleep.For(ctx, 50*time.Millisecond) == nil {
 			continue
 		}
@@ -88,7 +88,7 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 			return Lease{}, err
 		}
 		var got Lease
-		return got, decode(answer, &got)
+		return got, decode(resp, &got)
 	}
 }
 
@@ -103,19 +103,19 @@ func (c *leases) Renew(ctx context.Context, run event.RunID, epoch event.Epoch, 
 }
 
 // renew renews a lease or a lock. patience limits one attempt. 0 means Config.AttemptTimeout.
-func (c *leases) renew(ctx context.Context, path string, epoch event.Epoch, leaseMs int64, patience time.Duration) (Lease, error) {
+func (c *leases) renew(ctx context.Context, path string, epoch event.Epoch, leaseMs int64, timeout time.Duration) (Lease, error) {
 	body, err := rawjson.Marshal(struct {
 		LeaseMs int64 `json:"leaseMs,omitempty"`
 	}{leaseMs})
 	if err != nil {
 		return Lease{}, err
 	}
-	answer, err := c.do(ctx, &call{method: http.MethodPut, path: path, header: epochHeader(epoch), body: body, repeatable: true, patience: patience})
+	resp, err := c.do(ctx, &call{method: http.MethodPut, path: path, header: epochHeader(epoch), body: body, repeatable: true, timeout: timeout})
 	if err != nil {
 		return Lease{}, err
 	}
 	var got Lease
-	return got, decode(answer, &got)
+	return got, decode(resp, &got)
 }
 
 func epochHeader(epoch event.Epoch) http.Header {
@@ -137,15 +137,15 @@ func (c *leases) Release(ctx context.Context, run event.RunID, epoch event.Epoch
 	return nil
 }
 
-// Cancel requests the end of a run. A [Handle] learns of it at once, and other holders from their next answers.
+// Cancel requests the end of a run. A [Handle] learns of it at once, and other holders from their next responses.
 // The cluster ends the run itself if the holder has not ended it within the given time (0: at once), or if no lease is
 // live. Refusals: [event.ErrRunEnded], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
 	return c.cancel(ctx, id, reason, within, false)
 }
 
-// CancelWithQuestions is Cancel, after which no approval can continue the run's work. If the run has ended with questions, it
-// cancels those that are pending. If the run is open, the questions that it has answered do not open again.
+// CancelWithQuestions is Cancel, after which no approval can continue the run's work. If the run has ended with
+// interrupts, it cancels those that are pending. If the run is open, the interrupts that it has resumed do not open again.
 func (c *leases) CancelWithQuestions(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
 	if err := c.RequireLevel(ctx, event.LevelChanges, "the cancel of interrupts"); err != nil {
 		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
@@ -153,21 +153,21 @@ func (c *leases) CancelWithQuestions(ctx context.Context, id event.RunID, reason
 	return c.cancel(ctx, id, reason, within, true)
 }
 
-func (c *leases) cancel(ctx context.Context, id event.RunID, reason string, within time.Duration, questions bool) (event.Run, error) {
+func (c *leases) cancel(ctx context.Context, id event.RunID, reason string, within time.Duration, withInterrupts bool) (event.Run, error) {
 	body, err := rawjson.Marshal(struct {
 		Reason    string `json:"reason,omitempty"`
 		WithinMs  int64  `json:"withinMs"`
 		Questions bool   `json:"questions,omitempty"`
-	}{reason, within.Milliseconds(), questions})
+	}{reason, within.Milliseconds(), withInterrupts})
 	if err != nil {
 		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
 	}
-	answer, err := c.do(ctx, &call{method: http.MethodPost, path: runPath(id, "/cancel"), body: body, repeatable: true})
+	resp, err := c.do(ctx, &call{method: http.MethodPost, path: runPath(id, "/cancel"), body: body, repeatable: true})
 	if err != nil {
 		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
 	}
 	var run event.Run
-	if err := decode(answer, &run); err != nil {
+	if err := decode(resp, &run); err != nil {
 		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
 	}
 	return run, nil

@@ -41,11 +41,11 @@ func (c *leases) RenewAll(ctx context.Context, holder event.HolderID, leaseMs in
 }
 
 // renewAll implements RenewAll. patience limits one attempt. 0 means Config.AttemptTimeout.
-func (c *leases) renewAll(ctx context.Context, holder event.HolderID, leaseMs int64, held []Held, patience time.Duration) ([]Renewed, error) {
+func (c *leases) renewAll(ctx context.Context, holder event.HolderID, leaseMs int64, held []Held, timeout time.Duration) ([]Renewed, error) {
 	var got struct {
 		Runs []Renewed `json:"runs"`
 	}
-	err := c.ofHolder(ctx, http.MethodPut, patience, struct {
+	err := c.ofHolder(ctx, http.MethodPut, timeout, struct {
 		Holder  event.HolderID `json:"holder"`
 		LeaseMs int64          `json:"leaseMs,omitempty"`
 		Runs    []Held         `json:"runs"`
@@ -68,14 +68,14 @@ func (c *leases) ReleaseAll(ctx context.Context, holder event.HolderID, takeover
 }
 
 // ofHolder sends a request about many leases of one holder.
-func (c *leases) ofHolder(ctx context.Context, method string, patience time.Duration, asked, got any) error {
-	body, err := rawjson.Marshal(asked)
+func (c *leases) ofHolder(ctx context.Context, method string, timeout time.Duration, request, got any) error {
+	body, err := rawjson.Marshal(request)
 	if err != nil {
 		return err
 	}
-	answer, err := c.do(ctx, &call{method: method, path: "/v1/leases", body: body, repeatable: true, patience: patience})
+	resp, err := c.do(ctx, &call{method: method, path: "/v1/leases", body: body, repeatable: true, timeout: timeout})
 	if err != nil {
 		return err
 	}
-	return decode(answer, got)
+	return decode(resp, got)
 }

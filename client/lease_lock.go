@@ -16,13 +16,13 @@ import (
 // Lock is a held lock that is renewed in the background. A paused holder learns late that its lock has expired.
 // Therefore send the lock's epoch to the protected resource, and let the resource reject smaller epochs.
 type Lock struct {
-	leases  *leases
-	name    event.LockName
-	epoch   event.Epoch
-	term    time.Duration
-	ctx     context.Context // for the work under the lock, like the context of a request in net/http
-	cancel  context.CancelCauseFunc
-	renewed sync.WaitGroup
+	leases    *leases
+	name      event.LockName
+	epoch     event.Epoch
+	leaseTime time.Duration
+	ctx       context.Context // for the work under the lock, like the context of a request in net/http
+	cancel    context.CancelCauseFunc
+	renewed   sync.WaitGroup
 }
 
 // ErrLockLapsed is the cause of a lock's ended context when the lock could not be renewed in time.
@@ -33,15 +33,15 @@ func lockPath(name event.LockName) string { return "/v1/locks/" + url.PathEscape
 // Lock acquires a lock at a higher epoch than ever before, and renews it until Unlock is called or ctx is done.
 // Refusal: [event.ErrLeaseHeld], when another holder still has the lock after the wait.
 func (c *leases) Lock(ctx context.Context, name event.LockName, a Acquisition) (*Lock, error) {
-	asked := time.Now()
+	requestedAt := time.Now()
 	got, err := c.acquire(ctx, lockPath(name), a)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	// The server's answer gives the duration if the caller did not choose one.
-	l := &Lock{leases: c, name: name, epoch: got.Epoch, term: time.Duration(max(a.LeaseMs, got.ExpiresInMs)) * time.Millisecond}
+	// The server's response gives the duration if the caller did not choose one.
+	l := &Lock{leases: c, name: name, epoch: got.Epoch, leaseTime: time.Duration(max(a.LeaseMs, got.ExpiresInMs)) * time.Millisecond}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
-	l.renewed.Go(func() { l.renew(asked) })
+	l.renewed.Go(func() { l.renew(requestedAt) })
 	return l, nil
 }
 
@@ -66,22 +66,22 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // renew renews the lock three times per lease time, and more often while renewals fail. Each attempt may use
 // another server. If acquiring the lock took long, it renews at once, because the time of the grant is not
 // known.
-func (l *Lock) renew(asked time.Time) {
-	last, next := time.Now(), asked.Add(l.term/3)
+func (l *Lock) renew(requestedAt time.Time) {
+	last, next := time.Now(), requestedAt.Add(l.leaseTime/3)
 	for sleep.For(l.ctx, time.Until(next)) == nil {
 		began := time.Now()
-		ctx, stop := context.WithDeadline(l.ctx, last.Add(l.term))
-		_, err := l.leases.renew(ctx, lockPath(l.name), l.epoch, 0, min(l.term/3, l.leases.attempt))
+		ctx, stop := context.WithDeadline(l.ctx, last.Add(l.leaseTime))
+		_, err := l.leases.renew(ctx, lockPath(l.name), l.epoch, 0, min(l.leaseTime/3, l.leases.attempt))
 		stop()
 		switch {
 		case err == nil:
-			last, next = began, began.Add(l.term/3)
+			last, next = began, began.Add(l.leaseTime/3)
 		case errors.Is(err, event.ErrFenced):
 			l.cancel(err)
-		case time.Since(last) >= l.term:
+		case time.Since(last) >= l.leaseTime:
 			l.cancel(fmt.Errorf("%w: %w", ErrLockLapsed, err))
 		default:
-			next = time.Now().Add(l.term / 10)
+			next = time.Now().Add(l.leaseTime / 10)
 		}
 	}
 }

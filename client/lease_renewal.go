@@ -17,23 +17,23 @@ import (
 // Each lease is renewed three times per lease time. After a failed renewal the next attempt comes sooner, so
 // that the lease does not expire in the meantime. Each request also includes the leases that are due soon.
 type renewer struct {
-	of     *renewers
-	holder event.HolderID
-	ctx    context.Context // lives from the first handle to the last; the contexts of the handles end at other times
-	end    context.CancelFunc
-	done   sync.WaitGroup
-	wake   chan struct{} // gets a token when a lease may be due earlier than expected
+	registry *renewers
+	holder   event.HolderID
+	ctx      context.Context // lives from the first handle to the last; the contexts of the handles end at other times
+	end      context.CancelFunc
+	done     sync.WaitGroup
+	wake     chan struct{} // gets a token when a lease may be due earlier than expected
 
 	mu      sync.Mutex
-	members map[*Handle]*dueLease
+	handles map[*Handle]*dueLease
 	// cancelled has the runs whose cancel the cluster has named, and when this was last needed.
 	cancelled map[event.RunID]time.Time
 }
 
 // dueLease says when a lease must be renewed next. There is at most one renewal of a lease at a time.
 type dueLease struct {
-	next    time.Time
-	renewed bool // a renewal is in progress
+	next     time.Time
+	renewing bool // a renewal is in progress
 }
 
 // maxRenewals limits the runs in one request, so that the request body stays small enough even with long run
@@ -49,15 +49,15 @@ type renewers struct {
 	cancelsRejected atomic.Pointer[time.Time] // when a node last rejected a request for cancels
 }
 
-// join starts to renew h's lease, which was requested at the time asked. It ends when ctx is done or the handle
+// join starts to renew h's lease, which was requested at requestedAt. It ends when ctx is done or the handle
 // leaves.
-func (rs *renewers) join(ctx context.Context, h *Handle, asked time.Time) {
+func (rs *renewers) join(ctx context.Context, h *Handle, requestedAt time.Time) {
 	holder := h.run.Lease.Holder
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	r := rs.all[holder]
 	if r == nil {
-		r = &renewer{of: rs, holder: holder, wake: make(chan struct{}, 1), members: map[*Handle]*dueLease{}, cancelled: map[event.RunID]time.Time{}}
+		r = &renewer{registry: rs, holder: holder, wake: make(chan struct{}, 1), handles: map[*Handle]*dueLease{}, cancelled: map[event.RunID]time.Time{}}
 		r.ctx, r.end = context.WithCancel(context.Background())
 		if rs.all == nil {
 			rs.all = map[event.HolderID]*renewer{}
@@ -69,10 +69,10 @@ func (rs *renewers) join(ctx context.Context, h *Handle, asked time.Time) {
 	r.mu.Lock()
 	h.renewer = r
 	h.unwatch = context.AfterFunc(ctx, func() { r.leave(h) })
-	r.members[h] = &dueLease{next: asked.Add(h.term() / 3)}
-	h.asked(!r.cancelled[h.run.RunID].IsZero()) // the cancel can arrive before the answer that gives the lease
+	r.handles[h] = &dueLease{next: requestedAt.Add(h.leaseTime() / 3)}
+	h.cancelIfRequested(!r.cancelled[h.run.RunID].IsZero()) // the cancel can arrive before the response that gives the lease
 	r.mu.Unlock()
-	r.hurry()
+	r.wakeUp()
 }
 
 // among returns those of the leases that a handle has.
@@ -81,7 +81,7 @@ func (rs *renewers) among(leases []Held) (own []Held) {
 	defer rs.mu.Unlock()
 	for _, r := range rs.all {
 		r.mu.Lock()
-		for h := range r.members {
+		for h := range r.handles {
 			if held := (Held{h.run.RunID, h.run.Epoch}); slices.Contains(leases, held) {
 				own = append(own, held)
 			}
@@ -94,14 +94,14 @@ func (rs *renewers) among(leases []Held) (own []Held) {
 // leave ends the renewals of h's lease. A renewal in progress is not stopped. leave may be called more than
 // once.
 func (r *renewer) leave(h *Handle) {
-	r.of.mu.Lock()
-	defer r.of.mu.Unlock()
+	r.registry.mu.Lock()
+	defer r.registry.mu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.members, h)
-	if len(r.members) == 0 && r.ctx.Err() == nil {
+	delete(r.handles, h)
+	if len(r.handles) == 0 && r.ctx.Err() == nil {
 		r.end()
-		delete(r.of.all, r.holder)
+		delete(r.registry.all, r.holder)
 	}
 }
 
@@ -112,7 +112,7 @@ func (r *renewer) wait() {
 	}
 }
 
-func (r *renewer) hurry() {
+func (r *renewer) wakeUp() {
 	select {
 	case r.wake <- struct{}{}:
 	default:
@@ -129,62 +129,63 @@ func (r *renewer) run() {
 		case <-r.ctx.Done():
 			return
 		}
-		due, wait := r.take(time.Now())
-		for some := range slices.Chunk(due, maxRenewals) {
-			r.done.Go(func() { r.renew(some) })
+		due, wait := r.takeDue(time.Now())
+		for batch := range slices.Chunk(due, maxRenewals) {
+			r.done.Go(func() { r.renew(batch) })
 		}
 		timer.Reset(wait)
 	}
 }
 
-// take returns the handles whose leases must be renewed now, and the time until the next lease may be due.
-func (r *renewer) take(now time.Time) (due []*Handle, wait time.Duration) {
+// takeDue returns the handles whose leases must be renewed now, and the time until the next lease may be due.
+func (r *renewer) takeDue(now time.Time) (due []*Handle, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	soon := time.Duration(-1)
-	for h, m := range r.members {
-		if !m.renewed && !m.next.After(now) && (soon < 0 || h.term()/3 < soon) {
-			soon = h.term() / 3
+	// If a lease is due, the request also takes all leases that are due within this window. -1 means that none is due.
+	window := time.Duration(-1)
+	for h, lease := range r.handles {
+		if !lease.renewing && !lease.next.After(now) && (window < 0 || h.leaseTime()/3 < window) {
+			window = h.leaseTime() / 3
 		}
 	}
 	wait = time.Hour
-	for h, m := range r.members {
+	for h, lease := range r.handles {
 		switch {
-		case m.renewed:
-		case soon >= 0 && !m.next.After(now.Add(soon)):
-			m.renewed = true
+		case lease.renewing:
+		case window >= 0 && !lease.next.After(now.Add(window)):
+			lease.renewing = true
 			due = append(due, h)
 		default:
-			wait = min(wait, m.next.Sub(now))
+			wait = min(wait, lease.next.Sub(now))
 		}
 	}
 	return due, wait
 }
 
 // renew renews the leases of some handles in one request.
-func (r *renewer) renew(some []*Handle) {
-	defer r.hurry()
+func (r *renewer) renew(batch []*Handle) {
+	defer r.wakeUp()
 	began := time.Now()
-	if len(some) == 1 {
-		r.renewOne(some[0])
+	if len(batch) == 1 {
+		r.renewOne(batch[0])
 		return
 	}
-	held := make([]Held, len(some))
-	shortest := r.of.leases.attempt
-	for i, h := range some {
+	held := make([]Held, len(batch))
+	shortest := r.registry.leases.attempt
+	for i, h := range batch {
 		held[i] = Held{h.run.RunID, h.run.Epoch}
-		shortest = min(shortest, h.term()/3)
+		shortest = min(shortest, h.leaseTime()/3)
 	}
-	got, err := r.of.leases.renewAll(r.ctx, r.holder, 0, held, shortest)
-	if err != nil || len(got) != len(some) {
-		r.of.leases.log.DebugContext(r.ctx, "renewals failed", "holder", r.holder, "runs", len(some), "error", err)
-		for _, h := range some {
+	got, err := r.registry.leases.renewAll(r.ctx, r.holder, 0, held, shortest)
+	if err != nil || len(got) != len(batch) {
+		r.registry.leases.log.DebugContext(r.ctx, "renewals failed", "holder", r.holder, "runs", len(batch), "error", err)
+		for _, h := range batch {
 			r.failed(h)
 		}
 		return
 	}
 	var lost []*Handle
-	for i, h := range some {
+	for i, h := range batch {
 		if got[i].OK {
 			r.succeeded(h, began, got[i].CancelRequested)
 		} else {
@@ -198,31 +199,31 @@ func (r *renewer) renew(some []*Handle) {
 
 func (r *renewer) renewOne(h *Handle) {
 	began := time.Now()
-	got, err := r.of.leases.renew(r.ctx, runPath(h.run.RunID, "/lease"), h.run.Epoch, 0, min(h.term()/3, r.of.leases.attempt))
+	got, err := r.registry.leases.renew(r.ctx, runPath(h.run.RunID, "/lease"), h.run.Epoch, 0, min(h.leaseTime()/3, r.registry.leases.attempt))
 	if err == nil {
 		r.succeeded(h, began, got.CancelRequested)
 		return
 	}
-	r.of.leases.log.DebugContext(r.ctx, "renewal failed", "run", h.run.RunID, "epoch", h.run.Epoch, "error", err)
-	h.learn(err)
+	r.registry.leases.log.DebugContext(r.ctx, "renewal failed", "run", h.run.RunID, "epoch", h.run.Epoch, "error", err)
+	h.stopIfLost(err)
 	r.failed(h)
 }
 
 func (r *renewer) succeeded(h *Handle, began time.Time, cancelRequested bool) {
 	h.confirm(began)
-	h.asked(cancelRequested)
-	r.schedule(h, began.Add(h.term()/3))
+	h.cancelIfRequested(cancelRequested)
+	r.schedule(h, began.Add(h.leaseTime()/3))
 }
 
 func (r *renewer) failed(h *Handle) {
-	r.schedule(h, time.Now().Add(min(h.term()/10, time.Second)))
+	r.schedule(h, time.Now().Add(min(h.leaseTime()/10, time.Second)))
 }
 
 // schedule sets the time of a lease's next renewal, unless its handle has left.
 func (r *renewer) schedule(h *Handle, next time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if m := r.members[h]; m != nil {
-		m.next, m.renewed = next, false
+	if lease := r.handles[h]; lease != nil {
+		lease.next, lease.renewing = next, false
 	}
 }

@@ -45,7 +45,7 @@ func (c *Client) Changes(ctx context.Context, from ChangesFrom) iter.Seq2[Placed
 		t := &changesTail{s: c.servers, next: from.Offset, wanted: from}
 		err := t.locate(ctx)
 		if err == nil {
-			f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, place: func() string { return t.next.String() }}
+			f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, position: func() string { return t.next.String() }}
 			err = f.follow(ctx)
 		}
 		if err != nil {
@@ -70,7 +70,7 @@ type changesTail struct {
 }
 
 // locate reads the first offset from the server. If the connection then breaks before the first change, the
-// next one starts at the same place.
+// next one starts at the same offset.
 func (t *changesTail) locate(ctx context.Context) error {
 	from := t.wanted
 	if from.Prefix != "" || from.ThreadPrefix != "" || from.Edits {

@@ -50,7 +50,7 @@ type NewRun struct {
 	// stops the run with its children, and it fails with the code run_timeout. It can be up to 400 days. 0 means none.
 	TimeoutMs int64 `json:"timeoutMs,omitempty"`
 	// KeepWaiting overrides TakeoverMs: the run never ends as lost, however long no host is alive. Priority orders the ready
-	// runs of one tenant, and needs the same permission as Limit. Children, answers and retries inherit both. Neither goes
+	// runs of one tenant, and needs the same permission as Limit. Children, resuming runs and retries inherit both. Neither goes
 	// together with Holder.
 	KeepWaiting bool           `json:"keepWaiting,omitempty"`
 	Priority    event.Priority `json:"priority,omitempty"`
@@ -61,9 +61,9 @@ type NewRun struct {
 	IdempotencyKey string `json:"-"`
 }
 
-// newestMember returns the name of the member that needs the highest level, and that level. The name is empty if all nodes know
-// all members.
-func (n NewRun) newestMember() (string, event.Level) {
+// newestField returns the name of the field that needs the highest level, and that level. The name is empty if all nodes know
+// all fields.
+func (n NewRun) newestField() (string, event.Level) {
 	switch {
 	case n.KeepWaiting:
 		return "keepWaiting", event.LevelJobs
@@ -101,10 +101,10 @@ type CreatedRun struct {
 // lease if Holder is set. Refusals: [event.ErrRunExists], [event.ErrThreadBusy], [event.ErrLeaseHeld],
 // [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady].
 //
-// Until all nodes support each member that is set, the error is [ErrUpgradePending].
+// Until all nodes support each field that is set, the error is [ErrUpgradePending].
 func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
-	if member, level := n.newestMember(); member != "" {
-		if err := c.RequireLevel(ctx, level, member); err != nil {
+	if field, level := n.newestField(); field != "" {
+		if err := c.RequireLevel(ctx, level, field); err != nil {
 			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
 		}
 	}
@@ -150,9 +150,9 @@ func (c *Client) PatchRun(ctx context.Context, id event.RunID, metadata json.Raw
 	}{metadata})
 }
 
-// patchRun sends a PATCH with these members.
-func (c *Client) patchRun(ctx context.Context, id event.RunID, members any) (event.Run, error) {
-	body, err := rawjson.Marshal(members)
+// patchRun sends a PATCH with these fields.
+func (c *Client) patchRun(ctx context.Context, id event.RunID, fields any) (event.Run, error) {
+	body, err := rawjson.Marshal(fields)
 	if err != nil {
 		return event.Run{}, fmt.Errorf("patch run %s: %w", id, err)
 	}

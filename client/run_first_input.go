@@ -13,7 +13,7 @@ import (
 // ErrNoFirstInput means that the cluster does not give the input of the run that began some work.
 var ErrNoFirstInput = errors.New("the run that began this work is deleted, this credential may not read it, or the node is too old")
 
-// FirstInput returns the RunAgentInput of the run with which a run's chain of answers and retries began, or [ErrNoFirstInput].
+// FirstInput returns the RunAgentInput of the run with which a run's chain of resumes and retries began, or [ErrNoFirstInput].
 // It is {} if that run had none.
 func (c *Client) FirstInput(ctx context.Context, id event.RunID) (json.RawMessage, error) {
 	var got struct{ Input *json.RawMessage }

@@ -21,7 +21,7 @@ type Transcript struct {
 	Messages []Message      `json:"messages"`
 }
 
-// Message is an AG-UI message. It has fields for the most important members, and Raw with the whole message.
+// Message is an AG-UI message. It has the most important fields, and Raw with the whole message.
 // A changed field does not change Raw, but it is part of the message's JSON.
 type Message struct {
 	ID         string          `json:"id"`
@@ -55,8 +55,8 @@ func (m *Message) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(m))
 }
 
-// MarshalJSON returns Raw with the changes of the other fields. An unchanged message keeps its bytes, and so do the members
-// that have no field, such as metadata. To drop those, set Raw to nil.
+// MarshalJSON returns Raw with the changes of the other fields. An unchanged message keeps its bytes, and so do the JSON
+// fields that the struct lacks, such as metadata. To drop those, set Raw to nil.
 func (m Message) MarshalJSON() ([]byte, error) {
 	type plain Message
 	return edited.Marshal(plain(m), m.Raw, m.received)

@@ -19,7 +19,7 @@ type Token string
 const tokenHeader = "Runlog-Token"
 
 // Read says how fresh a read must be. The zero value sees the client's own earlier writes, and otherwise the
-// state of the node that answers.
+// state of the node that responds.
 type Read struct {
 	// MinToken waits until the node has the write that returned this token.
 	MinToken Token
@@ -63,7 +63,7 @@ func runPath(id event.RunID, below string) string {
 	return "/v1/runs/" + url.PathEscape(string(id)) + below
 }
 
-func decode(a *answer, v any) error {
+func decode(a *response, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
 		return fmt.Errorf("cannot decode the server's response: %w", err)
 	}

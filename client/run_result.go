@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// NotCompleted is the error of [Client.Result] for a run that has failed, is lost, was cancelled or has asked a question.
+// NotCompleted is the error of [Client.Result] for a run that has failed, is lost, was cancelled or has ended with an interrupt.
 type NotCompleted struct {
 	Run event.Run
 }
@@ -35,21 +35,21 @@ func (e *NotCompleted) Is(target error) bool {
 const (
 	// resultWait is how long a node may hold one request for the end of a run. A node that hangs delays it by this time.
 	resultWait = 5 * time.Second
-	// resultPause is the least time between two such requests. An older node answers at once.
+	// resultPause is the least time between two such requests. An older node responds at once.
 	resultPause = 250 * time.Millisecond
 )
 
 // Result waits for the end of a run, and returns the result in its RUN_FINISHED. That is nil if the host has stored
-// none. If the run does not complete, the error is a [*NotCompleted]. If no node answers, it is [ErrUnavailable].
+// none. If the run does not complete, the error is a [*NotCompleted]. If no node responds, it is [ErrUnavailable].
 func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, error) {
 	query := url.Values{"waitMs": {strconv.FormatInt(resultWait.Milliseconds(), 10)}}
 	for {
 		var run event.Run
 		began := time.Now()
-		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, ""), query: query, repeatable: true, heldUntil: began.Add(resultWait), watches: true})
+		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, ""), query: query, repeatable: true, waitUntil: began.Add(resultWait), isLongPoll: true})
 		if err == nil {
 			err = decode(a, &run)
-		} else if isDismissal(err) {
+		} else if isNodeUnavailable(err) {
 			err = context.Cause(ctx) // poll again, because that node may be the only one left
 		}
 		if err == nil && !run.Ended {

@@ -48,7 +48,7 @@ func (c *Client) RetryKept(ctx context.Context, id event.RunID, force bool) (Cre
 
 func sendRetry(ctx context.Context, c *Client, id event.RunID, level event.Level, feature string, body []byte) (CreatedRun, error) {
 	var run CreatedRun
-	a, err := c.doSince(ctx, level, feature, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})
+	a, err := c.doAtLevel(ctx, level, feature, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})
 	if err == nil {
 		err = decode(a, &run)
 	}

@@ -66,12 +66,12 @@ func filterQuery(f event.RunFilter) url.Values {
 	return v
 }
 
-// scanPatience limits one attempt to read many runs. It is long because the node may let other scans go first.
-const scanPatience = 15 * time.Second
+// scanTimeout limits one attempt to read many runs. It is long because the node may let other scans go first.
+const scanTimeout = 15 * time.Second
 
 // scan is get for a request that reads the events of many runs.
 func (s *servers) scan(ctx context.Context, path string, q url.Values, v any) error {
-	a, err := s.do(ctx, &call{method: http.MethodGet, path: path, query: q, repeatable: true, patience: max(s.attempt, scanPatience)})
+	a, err := s.do(ctx, &call{method: http.MethodGet, path: path, query: q, repeatable: true, timeout: max(s.attempt, scanTimeout)})
 	if err != nil {
 		return err
 	}

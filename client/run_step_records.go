@@ -15,16 +15,16 @@ import (
 // Until all nodes support step records, it returns [ErrUpgradePending] at once. A host must not append a step
 // record before a call has succeeded, because an old node shows step records to every reader.
 func (c *Client) StepRecords(ctx context.Context, id event.RunID, r Read) ([]event.Record, error) {
-	past, err := c.stepRecords(ctx, id, r)
-	return past.Records, err
+	history, err := c.stepRecords(ctx, id, r)
+	return history.Records, err
 }
 
 // StepRecordsWithEarlier returns the Records and Earlier of [Client.PastSteps].
 //
 // Deprecated: Use [Client.PastSteps], which also accepts a run from [Client.Retry].
 func (c *Client) StepRecordsWithEarlier(ctx context.Context, id event.RunID, r Read) (records []event.Record, earlier []event.EarlierStep, err error) {
-	past, err := c.stepRecords(ctx, id, r, "earlier")
-	return past.Records, past.Earlier, err
+	history, err := c.stepRecords(ctx, id, r, "earlier")
+	return history.Records, history.Earlier, err
 }
 
 // PastSteps is all that a host must know of the steps before its own.
@@ -36,8 +36,8 @@ type PastSteps struct {
 }
 
 // PastSteps is like [Client.StepRecords]. It also returns the steps that the run continues from earlier runs, because it
-// is a retry or a question has opened again. The credential needs the verb write for those runs, too. Call it after the
-// run's RUN_STARTED is written, because the steps depend on its answers.
+// is a retry or an interrupt has opened again. The credential needs the verb write for those runs, too. Call it after the
+// run's RUN_STARTED is written, because the steps depend on its decisions.
 //
 // Earlier is nil if the node is too old to know such steps. The next call then begins with another node. Otherwise
 // Earlier is not nil, and usually empty.
@@ -46,7 +46,7 @@ func (c *Client) PastSteps(ctx context.Context, id event.RunID, r Read) (PastSte
 }
 
 // stepRecords reads all pages. It sets the flags in the request for the first one.
-func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags ...string) (past PastSteps, _ error) {
+func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags ...string) (history PastSteps, _ error) {
 	for from := event.Offset(0); ; {
 		query := r.query()
 		for _, flag := range flags {
@@ -70,7 +70,7 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 			Next               event.Offset        `json:"next"`
 			Tail               event.Offset        `json:"tail"`
 			Earlier            []event.EarlierStep `json:"earlier"`
-			event.RetriedSteps                     // JSON has other names for its members
+			event.RetriedSteps                     // JSON has other names for its fields
 		}
 		if err == nil {
 			err = decode(a, &page)
@@ -79,16 +79,16 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 			return PastSteps{}, fmt.Errorf("step records of run %s: %w", id, err)
 		}
 		if from == 0 {
-			past.Earlier, past.Retried = page.Earlier, page.RetriedSteps
+			history.Earlier, history.Retried = page.Earlier, page.RetriedSteps
 			if len(flags) > 0 && page.Earlier == nil {
 				c.current.Store(c.next(c.current.Load(), 1))
 			}
 		}
 		for _, e := range page.Records {
-			past.Records = append(past.Records, event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event})
+			history.Records = append(history.Records, event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event})
 		}
 		if from = page.Next; from >= page.Tail {
-			return past, nil
+			return history, nil
 		}
 	}
 }

@@ -53,7 +53,7 @@ type SyncItem struct {
 func (c *finder) Sync(ctx context.Context, q SyncQuery) iter.Seq2[SyncItem, error] {
 	return func(yield func(SyncItem, error) bool) {
 		s := syncer{c.servers, q, yield}
-		err := patiently(ctx, func() error { return c.RequireLevel(ctx, event.LevelChanges, "Sync") })
+		err := retryWhileUnavailable(ctx, func() error { return c.RequireLevel(ctx, event.LevelChanges, "Sync") })
 		for err == nil {
 			if s.From == nil {
 				err = s.relist(ctx)
@@ -70,7 +70,7 @@ func (c *finder) Sync(ctx context.Context, q SyncQuery) iter.Seq2[SyncItem, erro
 const (
 	// syncWait is how long a request waits for a change. So it is also the time between two [SyncProgress].
 	syncWait = 5 * time.Second
-	// syncPause is for a node that stops, because it answers at once.
+	// syncPause is for a node that stops, because it responds at once.
 	syncPause = 50 * time.Millisecond
 
 	codeChangesGone = "changes_gone"
@@ -146,18 +146,18 @@ func (s *syncer) poll(ctx context.Context) error {
 	return nil
 }
 
-// read is linearizable, so a node that is cut off cannot hold the program up. The node may wait before it answers.
+// read is linearizable, so a node that is cut off cannot hold the program up. The node may wait before it responds.
 func (s *syncer) read(ctx context.Context, path string, q url.Values, wait time.Duration, v any) error {
 	q.Set("consistency", "linearizable")
 	setText(q, "prefix", s.Prefix)
 	setText(q, "threadPrefix", s.ThreadPrefix)
-	return patiently(ctx, func() error {
+	return retryWhileUnavailable(ctx, func() error {
 		r := &call{method: http.MethodGet, path: path, query: q, repeatable: true}
 		if wait > 0 {
 			q.Set("waitMs", strconv.FormatInt(wait.Milliseconds(), 10))
-			r.heldUntil, r.watches = time.Now().Add(wait), true
+			r.waitUntil, r.isLongPoll = time.Now().Add(wait), true
 		} else {
-			r.patience = max(s.servers.attempt, scanPatience)
+			r.timeout = max(s.servers.attempt, scanTimeout)
 		}
 		a, err := s.servers.do(ctx, r)
 		if err != nil {
@@ -167,8 +167,8 @@ func (s *syncer) read(ctx context.Context, path string, q url.Values, wait time.
 	})
 }
 
-// patiently repeats a read for as long as no server answers.
-func patiently(ctx context.Context, read func() error) error {
+// retryWhileUnavailable repeats a read for as long as no server responds.
+func retryWhileUnavailable(ctx context.Context, read func() error) error {
 	for {
 		if err := read(); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUpgradePending) {
 			return err

@@ -20,14 +20,19 @@ import (
 //
 //   - when ctx is done: the error of ctx;
 //   - when the run does not exist, or from is beyond the tail;
-//   - when no server has answered for Config.RetryFor: [ErrUnavailable]. After a lost connection, it tries each server first.
+//   - when no server has responded for Config.RetryFor: [ErrUnavailable]. After a lost connection, it tries each server first.
 //
 // After an error, a new Tail can continue at the offset after the last record. The Epoch and Time of the
 // records are zero, because the stream does not contain them. [Client.Events] returns them.
 func (c *Client) Tail(ctx context.Context, id event.RunID, from event.Offset) iter.Seq2[event.Record, error] {
 	return func(yield func(event.Record, error) bool) {
 		t := &tail{s: c.servers, run: id, from: from, next: from}
-		f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, place: func() string { return t.next.String() }}
+		f := &follower{
+			s:        c.servers,
+			request:  t.request,
+			read:     func(f *frames) (end, error) { return t.read(f, yield) },
+			position: func() string { return t.next.String() },
+		}
 		if err := f.follow(ctx); err != nil {
 			yield(event.Record{}, fmt.Errorf("tail run %s at %d: %w", id, t.next, err))
 		}

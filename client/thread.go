@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// Thread is the state of a thread at one moment: its messages, its runs and its open questions. An unknown
+// Thread is the state of a thread at one moment: its messages, its runs and its open interrupts. An unknown
 // thread is returned as an empty one.
 //
 // Invariant: [Client.ThreadTail] from Cursor returns exactly the events that are not yet included in Thread.
@@ -38,7 +38,7 @@ type QueuedRun struct {
 	Messages []Message `json:"messages"` // of its input
 }
 
-// UnmarshalJSON decodes the server's answer.
+// UnmarshalJSON decodes the server's response.
 func (t *Thread) UnmarshalJSON(b []byte) error {
 	type plain Thread
 	v := struct {
@@ -173,9 +173,9 @@ func (c *threads) PatchThread(ctx context.Context, id event.ThreadID, metadata j
 		Metadata json.RawMessage `json:"metadata"`
 	}{metadata}
 	body, err := rawjson.Marshal(patch)
-	var a *answer
+	var a *response
 	if err == nil {
-		a, err = c.doSince(ctx, event.LevelRetries, "the metadata of threads", &call{method: http.MethodPatch, path: threadPath(id, ""), body: body})
+		a, err = c.doAtLevel(ctx, event.LevelRetries, "the metadata of threads", &call{method: http.MethodPatch, path: threadPath(id, ""), body: body})
 	}
 	var got struct{ Metadata json.RawMessage }
 	if err == nil {
@@ -201,15 +201,15 @@ type DeleteThreadOptions struct {
 	Children bool
 }
 
-// deletionPatience limits one attempt of a deletion with options, which can need many commands.
-const deletionPatience = 10 * time.Second
+// deletionTimeout limits one attempt of a deletion with options, which can need many commands.
+const deletionTimeout = 10 * time.Second
 
 // DeleteThreadWith is [Client.DeleteThread] with options. After an error, a part can be deleted. Call it again to finish the work.
 func (c *threads) DeleteThreadWith(ctx context.Context, id event.ThreadID, o DeleteThreadOptions) (err error) {
 	r := &call{method: http.MethodDelete, path: threadPath(id, ""), repeatable: true}
 	if o.Cancel || o.Children {
 		r.query = url.Values{"cancel": {strconv.FormatBool(o.Cancel)}, "children": {strconv.FormatBool(o.Children)}}
-		r.patience = max(c.attempt, deletionPatience)
+		r.timeout = max(c.attempt, deletionTimeout)
 		err = c.RequireLevel(ctx, event.LevelLifetimes, "the options cancel and children")
 	}
 	if err == nil {

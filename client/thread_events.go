@@ -38,7 +38,7 @@ func (r *threadRead) run(ctx context.Context, c *threads) (err error) {
 	if r.end, err = c.threadEnd(ctx, r.thread); err != nil {
 		return err
 	}
-	f := &follower{s: r.s, request: r.request, read: r.read, place: func() string { return r.next.String() }}
+	f := &follower{s: r.s, request: r.request, read: r.read, position: func() string { return r.next.String() }}
 	if err := f.follow(ctx); err != nil || !r.drained {
 		return err
 	}
@@ -74,7 +74,8 @@ func (r *threadRead) read(f *frames) (end, error) {
 		record, err := r.record(f)
 		switch {
 		case errors.Is(err, io.EOF) && r.next == from && !f.commented:
-			// A node sends its first events before it looks whether it must stop. Only while it waits for a leader, it sends comments.
+			// The empty response is really the end. A node sends its first events before it checks whether it must stop.
+			// The exception is a node that waits for a leader, and that one sends comments.
 			r.drained = compareCursors(r.next, r.end) < 0
 			return endRun, nil
 		case err != nil:

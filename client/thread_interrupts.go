@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Interrupts lists the questions of all threads, the newest first. The zero query selects those that wait for an answer.
-// It requests the next page when the loop needs it. The sequence ends after the last question or with an error.
+// Interrupts lists the interrupts of all threads, the newest first. The zero query selects those that wait for a decision.
+// It requests the next page when the loop needs it. The sequence ends after the last interrupt or with an error.
 func (c *threads) Interrupts(ctx context.Context, q event.InterruptQuery) iter.Seq2[event.ListedInterrupt, error] {
 	return c.InterruptsWith(ctx, q, Read{})
 }

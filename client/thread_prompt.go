@@ -9,11 +9,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// PromptQuery selects the conversation up to the question of a run.
+// PromptQuery selects the conversation up to the user message of a run.
 type PromptQuery struct {
 	Head     event.RunID // the run; for a retry, its FirstRunID
 	Format   string      // "openai", "responses", "anthropic" or "gemini"; empty: openai
-	Model    string      // it gets its own answers, if a durable fetch has stored them
+	Model    string      // it gets its own replies, if a durable fetch has stored them
 	MaxChars int         // Unicode code points; 0: the server's default
 	// If ResultsHead is set, the calls get the results that this run has before the offset ResultsAt.
 	ResultsHead event.RunID

@@ -13,7 +13,7 @@ type SummaryQuery struct {
 	// If AboveChars is not 0, a conversation with more characters needs a further summary. The newest turns that fit into
 	// KeepChars then stay. 0 means a quarter of AboveChars.
 	AboveChars, KeepChars int
-	// AtSummary is the message id of a summary of the run, in place of View.At. The conversation ends after that event.
+	// AtSummary is the message id of a summary of the run, instead of View.At. The conversation ends after that event.
 	AtSummary string
 	View
 }

@@ -20,14 +20,19 @@ import (
 //
 //   - when ctx is done: the error of ctx;
 //   - when the cursor is beyond the thread's end, or a restore has lost it: [event.ErrOffsetOutOfRange];
-//   - when no server has answered for Config.RetryFor: [ErrUnavailable].
+//   - when no server has responded for Config.RetryFor: [ErrUnavailable].
 //
 // To continue after a record, use its Cursor. Its Offset is set too. Run, Epoch and Time are not set, because
 // the stream does not contain them.
 func (c *threads) ThreadTail(ctx context.Context, id event.ThreadID, after event.ThreadCursor) iter.Seq2[event.ThreadRecord, error] {
 	return func(yield func(event.ThreadRecord, error) bool) {
 		t := &threadTail{s: c.servers, thread: id, from: after, next: after}
-		f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, place: func() string { return t.next.String() }}
+		f := &follower{
+			s:        c.servers,
+			request:  t.request,
+			read:     func(f *frames) (end, error) { return t.read(f, yield) },
+			position: func() string { return t.next.String() },
+		}
 		if err := f.follow(ctx); err != nil {
 			yield(event.ThreadRecord{}, fmt.Errorf("tail thread %s at %s: %w", id, t.next, explainCursor(err)))
 		}

@@ -50,7 +50,7 @@ func (r *Reader) Next() (Entry, error) {
 		r.open()
 	}
 	for {
-		r.lines.fresh()
+		r.lines.startEvent()
 		switch c, ok := r.peek(); {
 		case !ok, r.array && c == '}':
 			return Entry{}, r.end()
@@ -78,7 +78,7 @@ func (r *Reader) open() {
 		case c == '\n':
 			r.lines.line++
 			continue
-		case space(c):
+		case isSpace(c):
 			continue
 		default:
 			_ = text.UnreadByte()
@@ -113,7 +113,7 @@ func (r *Reader) peek() (byte, bool) {
 		if n, _ := rest.Read(c); n == 0 {
 			return 0, false
 		}
-		if !space(c[0]) {
+		if !isSpace(c[0]) {
 			return c[0], true
 		}
 	}
@@ -127,7 +127,7 @@ func (r *Reader) unread() []byte {
 
 const whiteSpace = " \t\r\n"
 
-func space(c byte) bool { return strings.IndexByte(whiteSpace, c) >= 0 }
+func isSpace(c byte) bool { return strings.IndexByte(whiteSpace, c) >= 0 }
 
 // event reads the next event.
 func (r *Reader) event() (Entry, error) {
@@ -180,15 +180,16 @@ func unexpected(rest []byte) error {
 	return fmt.Errorf("%q is not an event: an event is a JSON object", head)
 }
 
-// lineCounter converts offsets of its reader to line numbers. It also limits the size of one event.
+// lineCounter converts offsets of its reader to line numbers. It also limits the size of one event. The JSON decoder
+// reads ahead, so the counter stores the line breaks in a bit set until the decoder has passed them.
 type lineCounter struct {
-	r       io.Reader
-	err     error    // returned by r
-	read    int64    // number of bytes
-	passed  int64    // value of read when the current event began, or later
-	line    int      // of the last offset passed to at
-	counted int64    // that offset
-	breaks  []uint64 // one bit for each byte from the offset counted&^63 on: it is a line break that was not counted yet
+	r          io.Reader
+	err        error    // returned by r
+	read       int64    // number of bytes
+	eventStart int64    // value of read when the current event began, or later
+	line       int      // of the last offset passed to at
+	counted    int64    // that offset
+	breaks     []uint64 // one bit for each byte from the offset counted&^63 on: it is a line break that was not counted yet
 }
 
 // Read implements io.Reader.
@@ -216,10 +217,10 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 }
 
 // overLimit reports whether more bytes were read for the current event than an event can have.
-func (c *lineCounter) overLimit() bool { return c.read-c.passed > event.MaxEventBytes+(1<<20) }
+func (c *lineCounter) overLimit() bool { return c.read-c.eventStart > event.MaxEventBytes+(1<<20) }
 
-// fresh marks the start of the next event.
-func (c *lineCounter) fresh() { c.passed = c.read }
+// startEvent marks the start of the next event.
+func (c *lineCounter) startEvent() { c.eventStart = c.read }
 
 // at returns the line of an offset. Offsets must not decrease from call to call.
 func (c *lineCounter) at(offset int64) int {

@@ -6,8 +6,8 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// answer calls the agent for the run of ctx. It reads the metadata, unless the host has got it with the run.
-func (agent Agent) answer(ctx context.Context) error {
+// execute calls the agent for the run of ctx. It first reads the run's metadata, unless the claim has brought it.
+func (agent Agent) execute(ctx context.Context) error {
 	s, err := scopeOf(ctx)
 	if err != nil {
 		return err

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A run can resume an interrupt that asked for the approval of a tool call. This file finds that call for [History], and
+// checks that it is on the run's branch.
+
 // ErrInterruptOutdated means that a run approves a call that is not on its branch, for example after a regenerate. If the agent
 // returns this error, the run fails with the code interrupt_outdated, and the interrupt opens again.
 var ErrInterruptOutdated = errors.New("steps: the interrupt is outdated")
@@ -28,7 +31,8 @@ func (id outdatedInterrupt) Error() string {
 
 func (outdatedInterrupt) Unwrap() error { return ErrInterruptOutdated }
 
-// interruptsOfBranch returns the interrupts that the runs of a branch have asked. Those that input resolves have their calls.
+// interruptsOfBranch returns the interrupts that the runs of a branch have raised. Those that input resolves have their
+// tool calls.
 func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Interrupt, branch []event.RunID, input json.RawMessage) ([]event.Interrupt, error) {
 	isElsewhere := func(i event.Interrupt) bool { return !slices.Contains(branch, i.RunID) }
 	payloads := make(map[string]gjson.Result)
@@ -67,14 +71,14 @@ func completeCall(ctx context.Context, c *client.Client, i *event.Interrupt, id 
 	return err
 }
 
-// readAskedCall searches as the list of interrupts does: in the run that asked, and then in its branch.
-func readAskedCall(ctx context.Context, c *client.Client, asker event.RunID, id string) (*event.AskedCall, error) {
+// readAskedCall searches as the list of interrupts does: in the interrupted run, and then in its branch.
+func readAskedCall(ctx context.Context, c *client.Client, interrupted event.RunID, id string) (*event.AskedCall, error) {
 	fresh := client.View{Read: client.Read{Linearizable: true}}
-	own, err := c.Transcript(ctx, asker, fresh)
+	own, err := c.Transcript(ctx, interrupted, fresh)
 	if call := findCall(own.Messages, id); call != nil || err != nil {
 		return call, err
 	}
-	branch, err := c.Branch(ctx, asker, fresh)
+	branch, err := c.Branch(ctx, interrupted, fresh)
 	return findCall(branch.Messages, id), err
 }
 

@@ -12,7 +12,7 @@ import (
 
 // attempt is one call of the function of a step.
 type attempt struct {
-	task
+	stepCall
 	inner *scope
 	step  *Step
 
@@ -23,17 +23,17 @@ type attempt struct {
 
 // try runs the function of the step once. It returns the stored record, which has the outcome or announces a retry. An
 // error means that the work has stopped, or that the step around this one has timed out.
-func (t task) try(ctx context.Context, begin record, fn work) (record, error) {
+func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error) {
 	x := t.outer.execution
 	if err := cmp.Or(t.start(begin), t.outer.stopped()); err != nil {
 		return record{}, err
 	}
-	a := &attempt{task: t, inner: t.newScope(), step: x.newStep(t.key, t.past.begins+1)}
+	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.key, t.history.begins+1)}
 	a.step.live.muted = strings.HasPrefix(t.name(), summaryPrefix)
 	r, err := a.finish(x.spans.ofAttempt(ctx, t.name()), fn)
 	switch {
 	case err == nil:
-		x.stored(a.step)
+		x.markStored(a.step)
 	case err == errExpired:
 		a.cutOff()
 	}
@@ -42,7 +42,7 @@ func (t task) try(ctx context.Context, begin record, fn work) (record, error) {
 
 // finish calls the function, and stores how it has ended.
 func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
-	activity := a.outer.execution.activity
+	activity := a.outer.execution.openSteps
 	value, err := a.call(ctx, fn)
 	activity.end(a.inner, err != nil)
 	messages, events, fault := a.step.close()
@@ -99,15 +99,16 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 
 // outcome makes r the last record of the step.
 func (a *attempt) outcome(r record) record {
-	r.Step, r.Notes = a.name(), a.inner.noted()
+	r.Step, r.Notes = a.name(), a.inner.allNotes()
 	return r
 }
 
 // succeed stores the events of the attempt, and then its value.
 func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, error) {
 	r, all := a.outcome(a.ended), append(each(a.messages, span.end), events...)
-	switch r.Value = value; {
-	case a.callID == "":
+	r.Value = value
+	switch {
+	case a.callID == "": // only a tool has a result event
 	case value[0] == '"':
 		r.Result, all = textResult, append(all, resultEvent(a.callID, value, ""))
 	default:
@@ -117,8 +118,8 @@ func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, 
 		return a.reject(err)
 	}
 	x := a.outer.execution
-	x.earlier.noteCalls(events)
-	x.journal.noteCalls(events)
+	x.earlier.recordCalls(events)
+	x.journal.recordCalls(events)
 	return r, nil
 }
 
@@ -136,7 +137,7 @@ func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (r
 	if !again {
 		return a.storeFailure(a.outcome(r), withdrawals)
 	}
-	x.activity.awaitScope(a.inner) // the next attempt uses the same names
+	x.openSteps.awaitScope(a.inner) // the next attempt uses the same names
 	r.Retry, r.Until = a.name(), x.clock.after(delay)
 	return r, a.store(r, withdrawals...)
 }
@@ -149,7 +150,7 @@ func (a *attempt) cutOff() {
 		usage = append(usage, record{Usage: a.ended.Usage})
 	}
 	if x.store(each(a.messages, span.withdrawal), usage...) == nil { // after an error, the work has stopped
-		x.stored(a.step)
+		x.markStored(a.step)
 	}
 }
 

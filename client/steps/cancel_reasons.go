@@ -10,14 +10,15 @@ import (
 // another step has failed, or because another step has won a race. So the record of the failure names the outcome after which
 // the cancel came.
 
-// noteOutcome notes that the function of the scope gets the outcome of a step.
-func (s *scope) noteOutcome(name string) {
+// recordOutcome records that the function of the scope gets the outcome of a step.
+func (s *scope) recordOutcome(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastOutcome = name
 }
 
-// watchCancel returns a function for [record.CancelledAfter]. stop must be called.
+// watchCancel remembers the last outcome in the scope at the moment when ctx ends. cancelledAfter returns the value for
+// [record.CancelledAfter]. The caller must call stop.
 func (s *scope) watchCancel(ctx context.Context) (cancelledAfter func() *string, stop func() bool) {
 	outcome := sync.OnceValue(func() string {
 		s.mu.Lock()

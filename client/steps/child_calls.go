@@ -22,7 +22,7 @@ type Child struct {
 	Agent event.AgentName
 	// Limit lets the run wait while Limit.Max runs with the same key have a host.
 	Limit *event.Limit
-	// Timeout ends the child this long after the call, also while it waits for a host or an answer. The call then fails with
+	// Timeout ends the child this long after the call, also while it waits for a host or a decision. The call then fails with
 	// [ErrTimeout]. It can be from 1 ms to 400 days, and 0 means none. Unlike a deadline of ctx, it needs no host.
 	Timeout time.Duration
 	// Metadata labels the child for filters and for its agent. It is encoded like Input. [Defer] does not take it.
@@ -30,8 +30,8 @@ type Child struct {
 }
 
 // Call is a step that creates a child run, once, and returns the value that the child's agent gives to [Return]. If the
-// child does not complete, the result is an [*Error] with its RunID and its Cause. If the child asks a question, Call waits
-// for the run that answers it.
+// child does not complete, the result is an [*Error] with its RunID and its Cause. If the child ends with an interrupt, Call waits
+// for the run that resumes it.
 //
 // The child has its own thread. A cancel of this run cancels the child. The end of ctx or of the agent does not.
 func Call[T any](ctx context.Context, name string, child Child) (T, error) {
@@ -39,12 +39,12 @@ func Call[T any](ctx context.Context, name string, child Child) (T, error) {
 	if err != nil {
 		return *new(T), err
 	}
-	t, err := nextTask(ctx, name)
+	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return *new(T), err
 	}
 	t.timeout = child.Timeout
-	return performWait[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+	return performWait[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		if ctx.Err() != nil {
 			return record{}, cmp.Or(t.beginWait(begin, 0), ctx.Err())
 		}
@@ -87,7 +87,7 @@ func objectOf(value any, what string) (json.RawMessage, error) {
 
 // createChild stores the begin of the step, and creates its child unless that exists. It returns the state of the call,
 // which has an error if the cluster does not create the child. Any other error means that the work has stopped.
-func (t task) createChild(begin record, call client.NewCall) (event.Call, error) {
+func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, error) {
 	x := t.outer.execution
 	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
 	// The client checks this, too. But the other calls of the same request must not fail, and this one must not wait for ever.
@@ -110,7 +110,7 @@ func (t task) createChild(begin record, call client.NewCall) (event.Call, error)
 // Return sets the result of a run. The parent of a child gets it from [Call], and with Config.Result all readers do. The
 // value is stored with the end of the run, if the agent then returns nil. So an agent can end like this:
 //
-//	return steps.Return(ctx, answer)
+//	return steps.Return(ctx, result)
 //
 // Only the agent itself may call Return, and not the function of a step, because a new host can skip that function.
 func Return(ctx context.Context, value any) error {
@@ -140,7 +140,7 @@ const (
 
 // children creates the child runs of an execution. The calls that come during a request share the next one.
 type children struct {
-	turn turn
+	lock fifoLock
 
 	mu      sync.Mutex
 	waiting []*newChild
@@ -148,11 +148,11 @@ type children struct {
 
 // newChild is a call on its way to the cluster.
 type newChild struct {
-	task  task
+	task  stepCall
 	begin record
 	call  client.NewCall
 
-	// The following belong to the goroutine that has the turn.
+	// The following belong to the goroutine that holds children.lock.
 	sent  bool
 	state event.Call
 	err   error
@@ -163,7 +163,7 @@ func (cs *children) create(c *newChild) error {
 	cs.mu.Lock()
 	cs.waiting = append(cs.waiting, c)
 	cs.mu.Unlock()
-	defer cs.turn.take()()
+	defer cs.lock.acquire()()
 	for !c.sent {
 		batch := cs.next()
 		err := sendCalls(c.task.outer.execution, batch)
@@ -195,7 +195,8 @@ func sendCalls(x *execution, batch []*newChild) error {
 	var begins []record
 	var calls []client.NewCall
 	for _, c := range batch {
-		if calls = append(calls, c.call); !x.journal.past(c.begin.Begin).cutOff() {
+		calls = append(calls, c.call)
+		if !x.journal.history(c.begin.Begin).cutOff() {
 			begins = append(begins, c.begin)
 		}
 	}
@@ -207,7 +208,7 @@ func sendCalls(x *execution, batch []*newChild) error {
 	var states []event.Call
 	err := checkSize([]event.Event{{Raw: calls[0].Input}}) // a large input has a request of its own
 	if err == nil {
-		err = x.writer.ask(func(ctx context.Context) (err error) {
+		err = x.writer.request(func(ctx context.Context) (err error) {
 			states, err = x.handle.Call(ctx, calls)
 			return err
 		})

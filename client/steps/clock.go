@@ -11,7 +11,7 @@ import (
 const (
 	// maxDrift is how far the wall clock may move away from the monotonic one. More means that somebody has set it.
 	maxDrift = time.Second
-	// maxSkew is how far the cluster's clock may be ahead before the host moves the expiry of a question.
+	// maxSkew is how far the cluster's clock may be ahead before the host moves the expiry of an interrupt.
 	maxSkew = 2 * time.Second
 )
 
@@ -19,8 +19,8 @@ const (
 // converts the times of other hosts and of the cluster, so that no wrong clock ends a wait early.
 type clock struct {
 	began         time.Time     // with the monotonic clock
-	logAhead      event.Time    // at least so much is the time of the log ahead of this clock
-	ahead         time.Duration // so much is the clock of the cluster ahead
+	logAhead      event.Time    // the log's time is at least this far ahead of this clock
+	ahead         time.Duration // how far the cluster's clock is ahead
 	stamp         *clockStamp   // nil without a claim, or from an older node
 	skipped       *atomic.Int64 // how many milliseconds skips have moved this clock. nil unless the node is temporary
 	skippedBefore int64         // the skips that logAhead and ahead include
@@ -28,7 +28,7 @@ type clock struct {
 
 // clockStamp relates the time in a record to the time of the log. Its JSON is stored.
 type clockStamp struct {
-	Skew  event.Time `json:"skew"`  // at most so much was the log ahead of the host
+	Skew  event.Time `json:"skew"`  // the log's time was at most this far ahead of the host
 	Leaps event.Time `json:"leaps"` // see [client.ClaimClock]
 }
 
@@ -39,8 +39,8 @@ func newClock(claimed *client.ClaimedRun) clock {
 		return c
 	}
 	c.logAhead = floorMs(claimed.ClockAhead)
-	if told := claimed.Clock; told != nil {
-		c.ahead, c.stamp = told.ClusterAhead, &clockStamp{-floorMs(-told.MostAhead), floorMs(told.Leaps)}
+	if reported := claimed.Clock; reported != nil {
+		c.ahead, c.stamp = reported.ClusterAhead, &clockStamp{-floorMs(-reported.MostAhead), floorMs(reported.Leaps)}
 	}
 	return c
 }
@@ -91,7 +91,7 @@ func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
 func (c clock) toLog(t event.Time) event.Time   { return max(t+c.logAhead, 1) }
 func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
 
-// expiry converts the end of a question from the wall clock to that of the cluster. It never makes it earlier, because the
+// expiry converts the end of an interrupt from the wall clock to that of the cluster. It never makes it earlier, because the
 // cluster's clock can be the wrong one, and be corrected later.
 func (c clock) expiry(t time.Time) time.Time {
 	ahead := c.ahead + c.lead(time.Now())

@@ -11,24 +11,25 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// places counts the runs on which a host works. A run that only waits for its children gives up its place meanwhile.
-type places struct {
+// slotPool enforces [Host.Concurrency]. Each run on which the host works has a slot. A run that only waits for its
+// children gives up its slot meanwhile (concurrency_yield.go).
+type slotPool struct {
 	limit int
-	freed chan struct{} // gets a token when a place is left
+	freed chan struct{} // gets a token when a slot is left
 
 	mu       sync.Mutex
 	reserved int           // for the open claim
-	wanted   chan struct{} // closed when a run waits for a place. nil if that has happened, or no claim is open
-	runs     int           // with or without a place
-	taken    int           // runs with a place
-	waiting  []*place      // they get the next free places, before any claim
+	wanted   chan struct{} // closed when a run waits for a slot. nil if that has happened, or no claim is open
+	runs     int           // with or without a slot
+	taken    int           // runs with a slot
+	waiting  []*slot       // they get the next free slots, before any claim
 	left     time.Time     // when a run last ended, or when the host began
-	newest   map[event.RunID]*place
+	newest   map[event.RunID]*slot
 }
 
-// place is the work on one run at one epoch.
-type place struct {
-	of      *places
+// slot is the work on one run at one epoch. It stays with the run while the run has given up its share of the concurrency.
+type slot struct {
+	pool    *slotPool
 	claimed client.ClaimedRun
 	logger  *slog.Logger // of the host
 	stop    context.CancelCauseFunc
@@ -36,130 +37,132 @@ type place struct {
 	done    chan struct{}
 
 	// The following belong to the call of Serve.
-	instance string
-	skips    *skips
+	instance  string
+	testClock *testClock
 
-	// The following are protected by the mutex of the places.
-	taken bool
-	given chan struct{} // closed when the run has got its place back
+	// The following are protected by the mutex of the pool.
+	taken   bool
+	granted chan struct{} // closed when the run has got its slot back
 }
 
-func newPlaces(limit int) *places {
-	return &places{limit: limit, freed: make(chan struct{}, 1), left: time.Now(), newest: map[event.RunID]*place{}}
+func newSlotPool(limit int) *slotPool {
+	return &slotPool{limit: limit, freed: make(chan struct{}, 1), left: time.Now(), newest: map[event.RunID]*slot{}}
 }
 
-func (ps *places) free() int {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	return ps.limit - ps.taken
+func (pool *slotPool) free() int {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	return pool.limit - pool.taken
 }
 
-// reserve keeps up to n places for a claim. wanted is closed if a run needs one of them. The caller must call take for
+// reserve keeps up to n slots for a claim. wanted is closed if a run needs one of them. The caller must call take for
 // each run of the claim, and then unreserve.
-func (ps *places) reserve(n int) (reserved int, wanted <-chan struct{}) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	ps.reserved, ps.wanted = min(n, ps.limit-ps.taken), make(chan struct{})
-	return ps.reserved, ps.wanted
+func (pool *slotPool) reserve(n int) (reserved int, wanted <-chan struct{}) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	pool.reserved, pool.wanted = min(n, pool.limit-pool.taken), make(chan struct{})
+	return pool.reserved, pool.wanted
 }
 
-func (ps *places) unreserve() {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	ps.reserved, ps.wanted = 0, nil
-	ps.give()
+func (pool *slotPool) unreserve() {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	pool.reserved, pool.wanted = 0, nil
+	pool.grantToWaiting()
 }
 
 // emptyFor returns how long the host has been without a run.
-func (ps *places) emptyFor() (d time.Duration, empty bool) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	return time.Since(ps.left), ps.runs == 0
+func (pool *slotPool) emptyFor() (d time.Duration, empty bool) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	return time.Since(pool.left), pool.runs == 0
 }
 
-// await waits until a place is free or ctx ends. Only one goroutine may call it.
-func (ps *places) await(ctx context.Context) {
-	for ps.free() == 0 && ctx.Err() == nil {
+// await waits until a slot is free or ctx ends. Only one goroutine may call it.
+func (pool *slotPool) await(ctx context.Context) {
+	for pool.free() == 0 && ctx.Err() == nil {
 		select {
-		case <-ps.freed:
+		case <-pool.freed:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// take gives a reserved place to a run. A host can get a run again before its work at the older epoch has ended, for
+// take gives a reserved slot to a run. A host can get a run again before its work at the older epoch has ended, for
 // example after a pause. take then stops that work.
-func (ps *places) take(claimed client.ClaimedRun, stop context.CancelCauseFunc) *place {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	p := &place{of: ps, claimed: claimed, stop: stop, taken: true, done: make(chan struct{})}
-	if old := ps.newest[claimed.RunID]; old != nil {
+func (pool *slotPool) take(claimed client.ClaimedRun, stop context.CancelCauseFunc) *slot {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	p := &slot{pool: pool, claimed: claimed, stop: stop, taken: true, done: make(chan struct{})}
+	if old := pool.newest[claimed.RunID]; old != nil {
 		old.stop(&event.Fenced{CurrentEpoch: claimed.Epoch})
 		p.before = old.done
 	}
-	ps.newest[claimed.RunID] = p
-	ps.runs, ps.taken, ps.reserved = ps.runs+1, ps.taken+1, max(ps.reserved-1, 0)
+	pool.newest[claimed.RunID] = p
+	pool.runs, pool.taken, pool.reserved = pool.runs+1, pool.taken+1, max(pool.reserved-1, 0)
 	return p
 }
 
-// give gives the free places to the runs that wait. The caller holds the mutex.
-func (ps *places) give() {
-	for ; ps.taken+ps.reserved < ps.limit && len(ps.waiting) > 0; ps.taken++ {
-		p := ps.waiting[0]
-		p.taken, ps.waiting = true, slices.Delete(ps.waiting, 0, 1)
-		close(p.given)
+// grantToWaiting gives the free slots to the runs that wait. The caller holds the mutex.
+func (pool *slotPool) grantToWaiting() {
+	for pool.taken+pool.reserved < pool.limit && len(pool.waiting) > 0 {
+		p := pool.waiting[0]
+		pool.waiting = slices.Delete(pool.waiting, 0, 1)
+		p.taken = true
+		pool.taken++
+		close(p.granted)
 	}
-	if len(ps.waiting) > 0 && ps.wanted != nil {
-		close(ps.wanted)
-		ps.wanted = nil
+	if len(pool.waiting) > 0 && pool.wanted != nil {
+		close(pool.wanted)
+		pool.wanted = nil
 	}
 }
 
 // awaitTurn waits until the work at an older epoch has ended.
-func (p *place) awaitTurn() {
+func (p *slot) awaitTurn() {
 	if p.before != nil {
 		<-p.before
 	}
 }
 
-// occupy waits until the run has a place again, or ctx ends. In the second case, only leave may follow.
-func (p *place) occupy(ctx context.Context) {
-	ps, given := p.of, make(chan struct{})
-	ps.mu.Lock()
-	p.given, ps.waiting = given, append(ps.waiting, p)
-	ps.give()
-	ps.mu.Unlock()
+// occupy waits until the run has a slot again, or ctx ends. In the second case, only leave may follow.
+func (p *slot) occupy(ctx context.Context) {
+	pool, granted := p.pool, make(chan struct{})
+	pool.mu.Lock()
+	p.granted, pool.waiting = granted, append(pool.waiting, p)
+	pool.grantToWaiting()
+	pool.mu.Unlock()
 	select {
-	case <-given:
+	case <-granted:
 	case <-ctx.Done():
 	}
 }
 
-// vacate gives the place to another run.
-func (p *place) vacate() {
-	ps := p.of
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	ps.waiting = slices.DeleteFunc(ps.waiting, func(other *place) bool { return other == p })
+// vacate gives the slot to another run.
+func (p *slot) vacate() {
+	pool := p.pool
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	pool.waiting = slices.DeleteFunc(pool.waiting, func(other *slot) bool { return other == p })
 	if p.taken {
-		p.taken, ps.taken = false, ps.taken-1
-		ps.give()
+		p.taken, pool.taken = false, pool.taken-1
+		pool.grantToWaiting()
 	}
 	select {
-	case ps.freed <- struct{}{}:
+	case pool.freed <- struct{}{}:
 	default:
 	}
 }
 
-// leave notes that the work on the run has ended.
-func (p *place) leave() {
+// leave records that the work on the run has ended.
+func (p *slot) leave() {
 	p.vacate()
-	ps := p.of
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if ps.newest[p.claimed.RunID] == p {
-		delete(ps.newest, p.claimed.RunID)
+	pool := p.pool
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if pool.newest[p.claimed.RunID] == p {
+		delete(pool.newest, p.claimed.RunID)
 	}
-	ps.runs, ps.left = ps.runs-1, time.Now()
+	pool.runs, pool.left = pool.runs-1, time.Now()
 	close(p.done)
 }

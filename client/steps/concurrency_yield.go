@@ -10,52 +10,52 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// yielding gives the places of a run to other runs while the run only waits for its children. Otherwise the children
-// might never get a host. A run has one place in the concurrency of its host, and one in its limit.
-type yielding struct {
-	x      *execution
-	onHost *place // nil if the program has acquired the run itself
+// slotYielder gives the slots of a run to other runs while the run only waits for its children. Otherwise the children
+// might never get a host. A run has one slot in the concurrency of its host, and one in its limit.
+type slotYielder struct {
+	x        *execution
+	hostSlot *slot // nil if the program has acquired the run itself
 
-	turn turn
-	away atomic.Bool
+	lock    fifoLock
+	yielded atomic.Bool
 }
 
-// leave gives up the places if the run still only waits.
-func (y *yielding) leave() {
-	defer y.turn.take()()
-	y.away.Store(true) // from now on, a new step waits for the turn
+// yield gives up the slots if the run still only waits.
+func (y *slotYielder) yield() {
+	defer y.lock.acquire()()
+	y.yielded.Store(true) // from now on, a new step waits for the lock
 	if !y.x.review().yields {
-		y.away.Store(false)
+		y.yielded.Store(false)
 		return
 	}
-	if y.onHost != nil {
-		y.onHost.vacate()
+	if y.hostSlot != nil {
+		y.hostSlot.vacate()
 	}
 	if y.x.handle.Run().Limit != nil {
-		_ = y.x.writer.ask(y.x.handle.LeaveLimit) // an error stops the work
+		_ = y.x.writer.request(y.x.handle.LeaveLimit) // an error stops the work
 	}
 }
 
-// takeBack waits until the run has its places. An error means that the work has stopped.
+// reacquire waits until the run has its slots. An error means that the work has stopped.
 //
-// The limit comes first. Its place can belong to a run that needs a place on this host.
-func (y *yielding) takeBack() error {
+// The limit comes first. Its slot can belong to a run that needs a slot on this host.
+func (y *slotYielder) reacquire() error {
 	w := y.x.writer
-	if !y.away.Load() {
+	if !y.yielded.Load() {
 		return w.stopped()
 	}
-	defer y.turn.take()()
-	if y.away.Load() && y.x.handle.Run().Limit != nil {
-		_ = w.ask(y.rejoinLimit) // an error stops the work
+	defer y.lock.acquire()()
+	if y.yielded.Load() && y.x.handle.Run().Limit != nil {
+		_ = w.request(y.rejoinLimit) // an error stops the work
 	}
-	if y.away.Load() && y.onHost != nil {
-		y.onHost.occupy(w.ctx)
+	if y.yielded.Load() && y.hostSlot != nil {
+		y.hostSlot.occupy(w.ctx)
 	}
-	y.away.Store(false)
+	y.yielded.Store(false)
 	return w.stopped()
 }
 
-func (y *yielding) rejoinLimit(ctx context.Context) error {
+func (y *slotYielder) rejoinLimit(ctx context.Context) error {
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		if err := y.x.handle.RejoinLimit(ctx); !errors.Is(err, event.ErrNotReady) {
 			return err

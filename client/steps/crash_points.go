@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file tells a crash test the points of a run. Outside such a test, an execution has no probe.
+// This file reports to a crash test (package stepstest) each point at which a host could die. The test sees the run
+// through a probe. Outside such a test, an execution has none.
 
 // attachProbe gives a run from a claim its probe, if a crash test serves it. The caller must call the result.
 func (x *execution) attachProbe() (detach func()) {
@@ -27,20 +28,23 @@ func (x *execution) reach(p probe.Point, s probe.Step) {
 	}
 }
 
-func (t task) reach(p probe.Point) {
+func (t stepCall) reach(p probe.Point) {
 	if x := t.outer.execution; x.probe != nil {
 		x.reach(p, t.asProbed())
 	}
 }
 
-func (t task) asProbed() probe.Step { return probe.Step{Name: t.name(), Key: t.key, Once: !t.repeat} }
+func (t stepCall) asProbed() probe.Step {
+	return probe.Step{Name: t.name(), Key: t.key, Once: !t.repeat}
+}
 
-// probed performs the body of a step in sight of the probe.
-func (t task) probed(ctx context.Context, begin record, do body) (record, error) {
+// probed performs the body of a step, and reports its call and its return to the probe.
+func (t stepCall) probed(ctx context.Context, begin record, do body) (record, error) {
 	x := t.outer.execution
 	x.probe.Called(t.asProbed())
 	r, err := do(ctx, t, begin)
-	if x.probe.Returned(t.asProbed()); err != nil {
+	x.probe.Returned(t.asProbed())
+	if err != nil {
 		return record{}, err
 	}
 	t.reach(probe.Stored)
@@ -48,7 +52,7 @@ func (t task) probed(ctx context.Context, begin record, do body) (record, error)
 }
 
 // probedWork returns the function of a step with the points around it and inside its text.
-func (t task) probedWork(fn work) work {
+func (t stepCall) probedWork(fn work) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		s.live.afterFirst(func() { t.reach(probe.InText) })
 		t.reach(probe.Before)
@@ -64,7 +68,7 @@ func (t task) probedWork(fn work) work {
 type probedRun struct{ x *execution }
 
 func (r probedRun) Rests() (due event.Time, ok bool) {
-	_, until, ok := r.x.rests()
+	_, until, ok := r.x.idleState()
 	if until != 0 {
 		until += event.Time(r.x.clock.skippedBefore)
 	}
@@ -72,7 +76,7 @@ func (r probedRun) Rests() (due event.Time, ok bool) {
 }
 
 func (r probedRun) HasNews(ctx context.Context) bool {
-	awaited, _, ok := r.x.rests()
+	awaited, _, ok := r.x.idleState()
 	if !ok || !awaited.Message && len(awaited.Calls) == 0 {
 		return !ok
 	}

@@ -40,11 +40,11 @@ func Defer(ctx context.Context, name string, child Child, on ...event.Status) er
 		}
 	}
 	call.Defer = &client.Deferral{On: on}
-	t, err := nextTask(ctx, name)
+	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return err
 	}
-	_, err = resultOf[any](ctx, t, func(_ context.Context, t task, begin record) (record, error) {
+	_, err = resultOf[any](ctx, t, func(_ context.Context, t stepCall, begin record) (record, error) {
 		state, err := t.createChild(begin, call)
 		if err != nil {
 			return record{}, err

@@ -13,7 +13,8 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// These mistakes of an agent do not always do harm. A refusal would break programs that work, so a host warns of them.
+// The warnings about mistakes that can make a new host behave differently. The mistakes do not always do harm, so an
+// error would break programs that work.
 const (
 	sharedName = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
 		"Give the steps of each goroutine their own names"
@@ -22,7 +23,7 @@ const (
 	noFields = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
 )
 
-// warning is a mistake of which a logger has been told.
+// warning identifies a mistake that a logger has got already.
 type warning struct {
 	logger  *slog.Logger
 	mistake string
@@ -32,7 +33,7 @@ var warnings sync.Map
 
 // warnOnce logs a mistake, unless the logger has got it before.
 func warnOnce(x *execution, mistake string, details ...any) {
-	if _, told := warnings.LoadOrStore(warning{x.logger, mistake}, true); !told {
+	if _, warned := warnings.LoadOrStore(warning{x.logger, mistake}, true); !warned {
 		x.logger.Warn(mistake, append([]any{"run", x.handle.Run().RunID}, details...)...)
 	}
 }
@@ -45,7 +46,7 @@ type openNames struct {
 
 // watchName warns if another open step of the scope has the name of t. A step whose context has ended does not count: it has
 // lost a race, and its goroutine is about to end. The caller must call the result when t has ended.
-func watchName(ctx context.Context, t task) (ended func()) {
+func watchName(ctx context.Context, t stepCall) (ended func()) {
 	open, name := &t.outer.openNames, t.local[:max(strings.LastIndexByte(t.local, '#'), 0)]
 	open.mu.Lock()
 	if open.contexts == nil {
@@ -67,7 +68,7 @@ func watchName(ctx context.Context, t task) (ended func()) {
 }
 
 // checkFields warns if JSON has dropped all fields of a result, or of its elements.
-func checkFields(t task, result reflect.Type, value json.RawMessage) {
+func checkFields(t stepCall, result reflect.Type, value json.RawMessage) {
 	if bytes.Contains(value, []byte("{}")) && hidesAllFields(result, nil) {
 		warnOnce(t.outer.execution, noFields, "step", t.name(), "type", result.String())
 	}
@@ -87,15 +88,15 @@ func hidesAllFields(t reflect.Type, around []reflect.Type) bool {
 	return false
 }
 
-// checkQuestions warns if a question names a call that the conversation lacks. It reads the conversation only for a call
+// checkInterrupts warns if an interrupt names a call that the conversation lacks. It reads the conversation only for a call
 // that this host has not seen.
-func checkQuestions(x *execution, notes []note) {
+func checkInterrupts(x *execution, notes []note) {
 	for _, n := range notes {
 		var q struct{ ID, ToolCallID string }
 		if json.Unmarshal(n.Interrupt, &q) != nil || q.ToolCallID == "" || x.journal.hasMade(q.ToolCallID) {
 			continue
 		}
-		if _, told := warnings.Load(warning{x.logger, unknownCall}); told {
+		if _, warned := warnings.Load(warning{x.logger, unknownCall}); warned {
 			return
 		}
 		branch, err := x.handle.Client().Branch(x.writer.ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})

@@ -41,7 +41,7 @@ func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step)
 //
 // An effect belongs to the call, not to the run. If a run has begun this tool after an approval and then failed, the user
 // is asked again. In the next run, a tool that has finished returns its result, and fn is not called. A tool that was
-// cut off runs again with the same key if the answer is the same. After another answer, it fails with [ErrInterrupted].
+// cut off runs again with the same key if the decision is the same. After another decision, it fails with [ErrInterrupted].
 func Tool[T any](ctx context.Context, callID string, fn func(context.Context, *Step) (T, error), options ...Option) (T, error) {
 	if callID == "" {
 		return *new(T), errors.New("steps: a tool needs the id of its call")
@@ -54,7 +54,7 @@ const toolPrefix = "tool:"
 
 // performNext performs the next step with a user's name.
 func performNext[T any](ctx context.Context, name, callID string, fn func(context.Context, *Step) (T, error), options []Option) (T, error) {
-	t, err := nextTask(ctx, name)
+	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return *new(T), err
 	}
@@ -62,21 +62,21 @@ func performNext[T any](ctx context.Context, name, callID string, fn func(contex
 	return perform(ctx, t, fn)
 }
 
-func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step) (T, error)) (T, error) {
-	return resultOf[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+func perform[T any](ctx context.Context, t stepCall, fn func(context.Context, *Step) (T, error)) (T, error) {
+	return resultOf[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		return t.attempts(ctx, begin, encoded(t, fn))
 	})
 }
 
 // resultOf finishes a step, and decodes its outcome.
-func resultOf[T any](ctx context.Context, t task, do body) (result T, err error) {
+func resultOf[T any](ctx context.Context, t stepCall, do body) (result T, err error) {
 	defer watchName(ctx, t)()
 	r, err := t.finish(ctx, do)
 	if err != nil {
 		return result, err
 	}
 	r.Step = t.name() // an earlier run can have had another name for it
-	t.outer.noteOutcome(r.Step)
+	t.outer.recordOutcome(r.Step)
 	value, err := r.outcome(t.callID != "")
 	if err != nil {
 		return result, err
@@ -91,7 +91,7 @@ func resultOf[T any](ctx context.Context, t task, do body) (result T, err error)
 type work func(context.Context, *Step) (json.RawMessage, error)
 
 // encoded returns fn as work. A result that no host could decode is a fault of the step, like an event that is not valid.
-func encoded[T any](t task, fn func(context.Context, *Step) (T, error)) work {
+func encoded[T any](t stepCall, fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		result, err := fn(ctx, s)
 		if err != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// A drain is a planned stop of a host. Running steps finish, no new step begins, and then the runs are released.
+
 // ErrDrained is the cause of the agent's ended context when a drain has stopped its work; see [Config].
 var ErrDrained = errors.New("the host is draining")
 
@@ -21,8 +23,9 @@ const defaultDrainWithin = 25 * time.Second
 // node. If they fail, the leases expire.
 const lastCallsWithin = 2500 * time.Millisecond
 
-// timeDrain calls overdue when a drain has used up its time. It returns the context for the calls that follow the end of ctx.
-// That one ends a moment after overdue. The caller must call end, and then wait for goroutines.
+// timeDrain calls overdue when a drain has used up its time. It returns last, the context for the calls that a host
+// still makes after ctx has ended. last ends lastCallsWithin after overdue. The caller must call end, and then wait
+// for goroutines.
 func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (last context.Context, end func()) {
 	last, end = context.WithCancel(context.WithoutCancel(ctx))
 	if c.Drain == nil {
@@ -80,9 +83,9 @@ func (c Config) draining() bool {
 func (s *scope) admit() error {
 	x := s.execution
 	if s.parent != nil || !x.config.draining() {
-		return x.yielding.takeBack()
+		return x.yielding.reacquire()
 	}
-	x.activity.change(func() { x.activity.heldBack++ })
+	x.openSteps.change(func() { x.openSteps.heldBack++ })
 	<-x.writer.ctx.Done()
 	return x.writer.stopped()
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A new host does not have the Go error with which a step has failed. This file describes an error as JSON: its type, its
+// text, its codes, and a hash (a mark) of each error that it wraps, so that errors.Is works on every host.
+
 // cause is the stored form of a [Cause].
 type cause struct {
 	Name    string   `json:"name"`
@@ -29,8 +32,8 @@ type cause struct {
 	Public *publicText `json:"public,omitempty"`
 }
 
-// marksMember is the name of cause.Marks in JSON.
-const marksMember = "is"
+// marksField is the name of cause.Marks in JSON.
+const marksField = "is"
 
 func (c cause) encode() json.RawMessage { return encode(c).Raw }
 
@@ -48,14 +51,14 @@ func causeOf(tree []error) cause {
 		if limit, ok := e.(*event.TooLarge); ok {
 			c.Refusal = clipped(limit.Error())
 		}
-		if code := memberOf(e, isCode, "Code", "ErrorCode"); code.CanInt() {
+		if code := firstProperty(e, isCode, "Code", "ErrorCode"); code.CanInt() {
 			c.Code = code.Int()
 		} else if code.CanUint() {
 			c.Code = code.Uint()
 		} else if code.IsValid() {
 			c.Code = clipped(code.String())
 		}
-		if status := memberOf(e, reflect.Value.CanInt, "StatusCode", "HTTPStatusCode", "Status"); status.IsValid() {
+		if status := firstProperty(e, reflect.Value.CanInt, "StatusCode", "HTTPStatusCode", "Status"); status.IsValid() {
 			c.Status = status.Int()
 		}
 	}
@@ -71,21 +74,21 @@ func typeOf(err error) string {
 
 func isCode(v reflect.Value) bool { return v.Kind() == reflect.String || v.CanInt() || v.CanUint() }
 
-// memberOf returns the first method result or field of an error that fits and is not zero. The clients of providers have
+// firstProperty returns the first method result or field of an error that fits and is not zero. The clients of providers have
 // no common interface for codes, and most use fields. The result is not valid if there is none.
-func memberOf(err error, fits func(reflect.Value) bool, names ...string) reflect.Value {
+func firstProperty(err error, fits func(reflect.Value) bool, names ...string) reflect.Value {
 	if _, ok := err.(*Error); ok {
 		return reflect.Value{}
 	}
 	for _, name := range names {
-		if v := member(err, name); v.IsValid() && fits(v) && !v.IsZero() {
+		if v := methodOrField(err, name); v.IsValid() && fits(v) && !v.IsZero() {
 			return v
 		}
 	}
 	return reflect.Value{}
 }
 
-func member(err error, name string) reflect.Value {
+func methodOrField(err error, name string) reflect.Value {
 	defer func() { _ = recover() }() // it belongs to an embedded pointer that is nil
 	v := reflect.ValueOf(err)
 	if m := v.MethodByName(name); m.IsValid() && m.Type().NumIn() == 0 && m.Type().NumOut() == 1 {
@@ -143,10 +146,12 @@ const maxTree = 1000
 // treeOf returns an error and all that it wraps, in the order in which errors.Is visits them.
 func treeOf(err error) (tree []error) {
 	for rest := []error{err}; len(rest) > 0 && len(tree) < maxTree; {
-		if err, rest = rest[0], rest[1:]; err == nil {
+		err, rest = rest[0], rest[1:]
+		if err == nil {
 			continue
 		}
-		switch tree = append(tree, err); e := err.(type) {
+		tree = append(tree, err)
+		switch e := err.(type) {
 		case interface{ Unwrap() error }:
 			rest = slices.Concat([]error{e.Unwrap()}, rest)
 		case interface{ Unwrap() []error }:

@@ -39,7 +39,7 @@ type Error struct {
 	Cause Cause
 
 	interrupted bool
-	stored      string // the JSON of Cause, with the members that only one language knows
+	stored      string // the JSON of Cause, with the fields that only one language knows
 }
 
 // Cause is what every host knows of an error.
@@ -74,7 +74,7 @@ func (e *Error) Is(target error) bool {
 
 // marks returns the marks of the errors that the step has failed with.
 func (e *Error) marks() (marks []string) {
-	for _, m := range gjson.Get(e.stored, marksMember).Array() {
+	for _, m := range gjson.Get(e.stored, marksField).Array() {
 		marks = append(marks, m.Str)
 	}
 	return marks
@@ -117,7 +117,7 @@ func (e *Error) causeWith(outer cause) json.RawMessage {
 		return cause{Name: cmp.Or(clipped(e.Cause.Name), "Error"), Message: clipped(cmp.Or(e.Cause.Message, e.Text)), Marks: outer.Marks, Public: outer.Public}.encode()
 	}
 	if len(outer.Marks) > 0 {
-		all[marksMember] = encode(outer.Marks).Raw
+		all[marksField] = encode(outer.Marks).Raw
 	}
 	if outer.Public != nil {
 		all[publicField] = encode(outer.Public).Raw

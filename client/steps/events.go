@@ -8,10 +8,12 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// members are those of an event. The values are strings, or other values that can always be encoded.
-type members map[string]any
+// This file builds the AG-UI events that the package writes.
 
-// encode makes an event of [members], or of a struct with such fields.
+// fields is a JSON object, usually an event. The values are strings, or other values that can always be encoded.
+type fields map[string]any
+
+// encode makes an event of [fields], or of a struct with such fields.
 func encode(v any) event.Event {
 	raw, err := rawjson.Marshal(v)
 	if err != nil {
@@ -35,7 +37,7 @@ type span struct {
 	id   string
 }
 
-func (s span) event(suffix string, m members) event.Event {
+func (s span) event(suffix string, m fields) event.Event {
 	m["type"] = string(s.kind) + "_" + suffix
 	if s.kind == callSpan {
 		m["toolCallId"] = s.id
@@ -46,8 +48,8 @@ func (s span) event(suffix string, m members) event.Event {
 }
 
 // start returns the START of a message. metadata can be nil.
-func (s span) start(metadata members) event.Event {
-	m := members{"role": "assistant"}
+func (s span) start(metadata fields) event.Event {
+	m := fields{"role": "assistant"}
 	if s.kind == reasoningSpan {
 		m["role"] = "reasoning"
 	}
@@ -57,19 +59,19 @@ func (s span) start(metadata members) event.Event {
 	return s.event("START", m)
 }
 
-func (s span) end() event.Event { return s.event("END", members{}) }
+func (s span) end() event.Event { return s.event("END", fields{}) }
 
 // withdrawal returns the END that removes the span from the transcript.
 func (s span) withdrawal() event.Event {
-	return s.event("END", members{"metadata": members{event.WithdrawnKey: true}})
+	return s.event("END", fields{"metadata": fields{event.WithdrawnKey: true}})
 }
 
-// resultEvent returns the result of a call. content is encoded as a JSON string. mark is a member of the metadata that
+// resultEvent returns the result of a call. content is encoded as a JSON string. mark is a field of the metadata that
 // is true, or it is empty.
 func resultEvent(callID string, content any, mark string) event.Event {
-	m := members{"messageId": callID + "-result", "role": "tool", "content": content}
+	m := fields{"messageId": callID + "-result", "role": "tool", "content": content}
 	if mark != "" {
-		m["metadata"] = members{mark: true}
+		m["metadata"] = fields{mark: true}
 	}
 	e := span{callSpan, callID}.event("RESULT", m)
 	e.Header.Type = event.TypeToolCallResult // for checkSize
@@ -78,7 +80,7 @@ func resultEvent(callID string, content any, mark string) event.Event {
 
 // errorEvent returns the RUN_ERROR of a run. usage can be nil.
 func errorEvent(e event.RunError, usage json.RawMessage) event.Event {
-	m := members{"type": "RUN_ERROR", "message": e.Message, "code": e.Code}
+	m := fields{"type": "RUN_ERROR", "message": e.Message, "code": e.Code}
 	if usage != nil {
 		m["usage"] = usage
 	}
@@ -89,7 +91,7 @@ func errorEvent(e event.RunError, usage json.RawMessage) event.Event {
 // last counts.
 func finishedEvent(run event.Run, notes []note, usage, result json.RawMessage) event.Event {
 	var interrupts []json.RawMessage
-	places := map[string]int{}
+	indexes := map[string]int{}
 	metadata := map[string]json.RawMessage{}
 	for _, n := range notes {
 		maps.Copy(metadata, n.Metadata)
@@ -97,16 +99,16 @@ func finishedEvent(run event.Run, notes []note, usage, result json.RawMessage) e
 		if json.Unmarshal(n.Interrupt, &q) != nil {
 			continue // another kind of note
 		}
-		if at, ok := places[q.ID]; ok {
+		if at, ok := indexes[q.ID]; ok {
 			interrupts[at] = n.Interrupt
 			continue
 		}
-		places[q.ID] = len(interrupts)
+		indexes[q.ID] = len(interrupts)
 		interrupts = append(interrupts, n.Interrupt)
 	}
-	m := members{"type": "RUN_FINISHED", "threadId": run.ThreadID, "runId": run.RunID}
+	m := fields{"type": "RUN_FINISHED", "threadId": run.ThreadID, "runId": run.RunID}
 	if len(interrupts) > 0 {
-		m["outcome"] = members{"type": "interrupt", "interrupts": interrupts}
+		m["outcome"] = fields{"type": "interrupt", "interrupts": interrupts}
 	}
 	if usage != nil {
 		m["usage"] = usage

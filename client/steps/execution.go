@@ -23,33 +23,33 @@ type execution struct {
 	config  Config
 	host    context.Context // the one that the program has passed
 	logger  *slog.Logger
-	handle  hold
+	handle  heldRun
 	claimed *client.ClaimedRun // nil if the program has acquired the run itself
 	clock   clock
-	writer  *writer
+	writer  *runWriter
 	spans   *spans
 	journal *journal // nil until it is read
 	earlier *earlierRuns
 	probe   probe.Probe // nil outside a crash test
-	checks  bool        // it belongs to [Check], so no step may begin
+	isCheck bool        // it belongs to [Check], so no step may begin
 
 	// The following are set by prepare.
-	createdBy       event.Creator
-	answersQuestion bool // the input has a resume
+	createdBy        event.Creator
+	resumesInterrupt bool // the input has a resume
 
-	short *client.Transcript // the conversation with [Summarize], set before the agent starts
+	summarized *client.Transcript // the conversation with [Summarize], set before the agent starts
 
-	activity   *activity
-	yielding   yielding
+	openSteps  *openSteps
+	yielding   slotYielder
 	children   children
-	inboxTurn  turn
+	inboxLock  fifoLock
 	waiterOnce sync.Once
 	goroutines sync.WaitGroup  // they end with the context of the writer
 	overdue    <-chan struct{} // closed when a drain has used up its time
 	returned   atomic.Pointer[json.RawMessage]
-	named      atomic.Bool // a start record has the name of this host
+	hostNamed  atomic.Bool // a start record has the name of this host
 
-	functions    functions
+	functions    runningFunctions
 	uncountAgent func() // the agent is one of the functions until it calls a step
 
 	mu       sync.Mutex
@@ -59,10 +59,10 @@ type execution struct {
 }
 
 // newExecution returns the work on a run. p is nil, unless the run comes from a claim.
-func newExecution(host context.Context, c Config, w *writer, p *place) *execution {
-	x := &execution{config: c, host: host, handle: w.handle, writer: w, activity: newActivity(w), inboxTurn: newTurn()}
+func newExecution(host context.Context, c Config, w *runWriter, p *slot) *execution {
+	x := &execution{config: c, host: host, handle: w.handle, writer: w, openSteps: newOpenSteps(w), inboxLock: newFIFOLock()}
 	x.logger, x.unstored = slog.Default(), map[*Step]int{}
-	x.yielding.x, x.yielding.onHost, x.yielding.turn, x.children.turn = x, p, newTurn(), newTurn()
+	x.yielding.x, x.yielding.hostSlot, x.yielding.lock, x.children.lock = x, p, newFIFOLock(), newFIFOLock()
 	if p != nil {
 		x.claimed, x.logger = &p.claimed, p.logger
 	}
@@ -76,7 +76,7 @@ func newExecution(host context.Context, c Config, w *writer, p *place) *executio
 func (x *execution) prepare() error {
 	run := x.handle.Run()
 	if run.Tail == 0 {
-		if err := x.writer.append(encode(members{"type": "RUN_STARTED", "threadId": run.ThreadID, "runId": run.RunID})); err != nil {
+		if err := x.writer.append(encode(fields{"type": "RUN_STARTED", "threadId": run.ThreadID, "runId": run.RunID})); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (x *execution) prepare() error {
 	if x.earlier, err = newEarlierRuns(earlier); err != nil {
 		return err
 	}
-	for _, e := range append(each(x.journal.open, span.withdrawal), x.earlier.results(x.journal.answered)...) {
+	for _, e := range append(each(x.journal.open, span.withdrawal), x.earlier.results(x.journal.hasResult)...) {
 		if err := x.writer.append(e); err != nil && !isRejected(err) { // rejected: it is not open, or has a result
 			return err
 		}
@@ -106,7 +106,7 @@ func (x *execution) prepare() error {
 // firstRun returns the run from which a run has its input, its history and its keys. That is another one for a retry.
 func firstRun(run event.Run) event.RunID { return cmp.Or(run.FirstRunID, run.RunID) }
 
-// readRequest finds out who has created the run, and whether it answers a question. A claim has usually told both.
+// readRequest finds out who has created the run, and whether it resumes an interrupt. A claim usually has both.
 func (x *execution) readRequest(ctx context.Context) (err error) {
 	c, run := x.handle.Client(), x.handle.Run()
 	if run.RetryOf != "" && x.claimed == nil {
@@ -123,16 +123,16 @@ func (x *execution) readRequest(ctx context.Context) (err error) {
 	} else if input, err = readInput(ctx, c, run.RunID); err != nil {
 		return err
 	}
-	x.answersQuestion = hasResume(input)
+	x.resumesInterrupt = hasResume(input)
 	return nil
 }
 
-// store appends events and then records, in one append. Its errors are those of [writer.append].
+// store appends events and then records, in one append. Its errors are those of [runWriter.append].
 func (x *execution) store(events []event.Event, records ...record) error {
 	return x.storeIf(x.writer.stopped, events, records...)
 }
 
-// storeIf is like store with the check of [writer.appendIf].
+// storeIf is like store with the check of [runWriter.appendIf].
 func (x *execution) storeIf(check func() error, events []event.Event, records ...record) error {
 	events = slices.Clip(events)
 	for _, r := range records {
@@ -145,7 +145,7 @@ func (x *execution) storeIf(check func() error, events []event.Event, records ..
 		return err
 	}
 	for _, r := range records {
-		x.journal.note(r)
+		x.journal.add(r)
 	}
 	return nil
 }
@@ -161,8 +161,8 @@ func (x *execution) newStep(key string, attempt int) *Step {
 	return s
 }
 
-// stored notes that a record has the tokens of an attempt.
-func (x *execution) stored(s *Step) {
+// markStored records that a record has the tokens of an attempt.
+func (x *execution) markStored(s *Step) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	delete(x.unstored, s)
@@ -191,7 +191,7 @@ func (x *execution) requireLevel(level event.Level, feature string) (tooOld erro
 	return cmp.Or(err, tooOld)
 }
 
-// toolBegan notes that the tool of a call runs. The caller must call the result when the step has ended.
+// toolBegan records that the tool of a call runs. The caller must call the result when the step has ended.
 func (x *execution) toolBegan(callID string) (ended func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -205,9 +205,9 @@ func (x *execution) toolBegan(callID string) (ended func()) {
 	}
 }
 
-// answerCalls gives a result to the calls whose tools a cancel or a timeout has stopped. The cluster answers only the calls
-// that this run has made, and an approved call is from an earlier run.
-func (x *execution) answerCalls(ctx context.Context) {
+// closeToolCalls gives a result to the calls whose tools a cancel or a timeout has stopped. The cluster does that only
+// for the calls that this run has made, and an approved call is from an earlier run.
+func (x *execution) closeToolCalls(ctx context.Context) {
 	x.mu.Lock()
 	calls := slices.Clone(x.calls)
 	x.mu.Unlock()
@@ -266,8 +266,8 @@ func (x *execution) fail(e event.RunError, why error, notes []note) error {
 
 // storeRest stores what the stopped work has left: start records, and the tokens of attempts without an end.
 func (x *execution) storeRest(ctx context.Context) {
-	defer x.writer.turn.take()()
-	events := x.writer.unsent.take()
+	defer x.writer.lock.acquire()()
+	events := x.writer.startRecords.take()
 	if usage := x.unstoredUsage(); usage != nil {
 		events = append(events, record{Usage: usage}.event())
 	}
@@ -276,7 +276,7 @@ func (x *execution) storeRest(ctx context.Context) {
 	}
 }
 
-// timedOut reports whether the cluster has stopped the run because of its timeout. A host hears of that as of a cancel. It
+// timedOut reports whether the cluster has stopped the run because of its timeout. A host sees a timeout as a cancel. It
 // is false if the run cannot be read.
 func (x *execution) timedOut(ctx context.Context) bool {
 	run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
@@ -310,7 +310,7 @@ func (x *execution) leave(why error) error {
 		return x.failStopped(ctx, event.CodeTooLarge, why)
 	}
 	if errors.Is(why, client.ErrCancelRequested) {
-		x.answerCalls(ctx)
+		x.closeToolCalls(ctx)
 		x.awaitFunctions()
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
 		// does so when the time of the cancel is over.

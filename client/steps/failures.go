@@ -9,6 +9,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
+// This file turns the error of a step or of an agent into the fields of its record.
+
 const (
 	// maxErrorChars limits the stored text of a step's error, so that its record always fits into an append.
 	maxErrorChars = 100_000
@@ -18,6 +20,7 @@ const (
 	maxBy = 100
 )
 
+// clipped returns a text as valid UTF-8 of at most maxFailureBytes.
 func clipped(text string) string {
 	text = validText(text)
 	return strings.ToValidUTF8(text[:min(len(text), maxFailureBytes)], "")
@@ -45,7 +48,8 @@ func failureOf(err error) (f failure) {
 				f.outdated = id
 			}
 			if failed, ok := e.(*Error); ok && len(f.by) < maxBy && !slices.Contains(f.by, failed.Step) {
-				if f.by = append(f.by, failed.Step); f.inner == nil {
+				f.by = append(f.by, failed.Step)
+				if f.inner == nil {
 					f.inner = failed
 				}
 			}

@@ -1,12 +1,12 @@
 package steps
 
-// turn is a mutex for work that includes requests. Goroutines get it in the order of their calls.
-type turn chan struct{}
+// fifoLock is a mutex for work that includes requests. Goroutines get it in the order of their calls.
+type fifoLock chan struct{}
 
-func newTurn() turn { return make(turn, 1) }
+func newFIFOLock() fifoLock { return make(fifoLock, 1) }
 
-// take waits for the turn. The caller must call the result.
-func (t turn) take() (end func()) {
-	t <- struct{}{}
-	return func() { <-t }
+// acquire waits for the lock. The caller must call the result to release it.
+func (l fifoLock) acquire() (end func()) {
+	l <- struct{}{}
+	return func() { <-l }
 }

@@ -36,16 +36,16 @@ func (x *execution) failStopped(ctx context.Context, code string, why error) err
 
 // giveBack waits while the cluster cannot be reached. An expired lease would count as a crash, and bring the run here again.
 func (x *execution) giveBack(ctx context.Context, why error) error {
-	for told, unknown := false, false; ; {
+	for releaseRecorded, unknown := false, false; ; {
 		err := x.handle.Client().RequireLevel(ctx, event.LevelJobs, "giving a run back")
-		if err == nil && !told {
+		if err == nil && !releaseRecorded {
 			_, _ = x.handle.Append(ctx, record{Released: true}.event()) // only a host outside Serve counts these records
-			told = true
+			releaseRecorded = true
 		}
 		if err == nil {
-			err = x.handle.GiveBack(ctx, x.yielding.onHost.instance, why.Error())
+			err = x.handle.GiveBack(ctx, x.yielding.hostSlot.instance, why.Error())
 		}
-		if err == nil || unknown && isLost(err) { // the run has moved on before the answer came
+		if err == nil || unknown && isLost(err) { // the run has moved on before the response came
 			return nil
 		}
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)

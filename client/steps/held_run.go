@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// hold is what an execution does with its run. [client.Handle] implements it, and so does [reading].
-type hold interface {
+// heldRun is the run as an execution uses it. [client.Handle] implements it, and so does [readOnlyRun].
+type heldRun interface {
 	Run() event.Run
 	Epoch() event.Epoch
 	Client() *client.Client
@@ -29,8 +29,8 @@ type hold interface {
 	GiveBack(ctx context.Context, instance, message string) error
 }
 
-// reading is the hold of [Check]. It has no lease, and drops its appends.
-type reading struct {
+// readOnlyRun is the heldRun of [Check]. It has no lease, and drops its appends.
+type readOnlyRun struct {
 	ctx    context.Context
 	client *client.Client
 	run    event.Run
@@ -38,26 +38,28 @@ type reading struct {
 
 var errNoLease = errors.New("steps: a check has no lease")
 
-func (r reading) Run() event.Run           { return r.run }
-func (r reading) Epoch() event.Epoch       { return r.run.Epoch }
-func (r reading) Client() *client.Client   { return r.client }
-func (r reading) Context() context.Context { return r.ctx }
-func (reading) LeaseConfirmed() bool       { return false }
+func (r readOnlyRun) Run() event.Run           { return r.run }
+func (r readOnlyRun) Epoch() event.Epoch       { return r.run.Epoch }
+func (r readOnlyRun) Client() *client.Client   { return r.client }
+func (r readOnlyRun) Context() context.Context { return r.ctx }
+func (readOnlyRun) LeaseConfirmed() bool       { return false }
 
-func (reading) Append(context.Context, ...event.Event) (client.Appended, error) {
+func (readOnlyRun) Append(context.Context, ...event.Event) (client.Appended, error) {
 	return client.Appended{}, nil
 }
 
-func (reading) Call(context.Context, []client.NewCall) ([]event.Call, error) { return nil, errNoLease }
-func (reading) Inbox(context.Context) (client.Inbox, error)                  { return client.Inbox{}, errNoLease }
+func (readOnlyRun) Call(context.Context, []client.NewCall) ([]event.Call, error) {
+	return nil, errNoLease
+}
+func (readOnlyRun) Inbox(context.Context) (client.Inbox, error) { return client.Inbox{}, errNoLease }
 
-func (reading) Await(context.Context, client.Awaited, time.Duration) (client.Arrived, error) {
+func (readOnlyRun) Await(context.Context, client.Awaited, time.Duration) (client.Arrived, error) {
 	return client.Arrived{}, errNoLease
 }
 
-func (reading) Settle(context.Context) error                                   { return nil }
-func (reading) LeaveLimit(context.Context) error                               { return errNoLease }
-func (reading) RejoinLimit(context.Context) error                              { return errNoLease }
-func (reading) Release(context.Context, *int64) error                          { return errNoLease }
-func (reading) ReleaseUntil(context.Context, event.Time, client.Awaited) error { return errNoLease }
-func (reading) GiveBack(context.Context, string, string) error                 { return errNoLease }
+func (readOnlyRun) Settle(context.Context) error                                   { return nil }
+func (readOnlyRun) LeaveLimit(context.Context) error                               { return errNoLease }
+func (readOnlyRun) RejoinLimit(context.Context) error                              { return errNoLease }
+func (readOnlyRun) Release(context.Context, *int64) error                          { return errNoLease }
+func (readOnlyRun) ReleaseUntil(context.Context, event.Time, client.Awaited) error { return errNoLease }
+func (readOnlyRun) GiveBack(context.Context, string, string) error                 { return errNoLease }

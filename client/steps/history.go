@@ -16,10 +16,10 @@ import (
 
 // Conversation is what came before the agent's work.
 type Conversation struct {
-	// Messages are those of the run's branch, up to the user's message. They have no answers that the user has
+	// Messages are those of the run's branch, up to the user's message. They have no replies that the user has
 	// replaced, and nothing that a host of this run has written.
 	Messages []client.Message
-	// Interrupts are the questions of the earlier runs of the branch, with their answers. Those that this run has resolved have
+	// Interrupts are those of the earlier runs of the branch, with their decisions. Those that this run has resolved have
 	// ToolCall. Take the arguments of an approved call from there, because later runs can change Messages.
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
@@ -33,10 +33,10 @@ type Conversation struct {
 
 // History reads the conversation for the agent that got ctx. It waits while the cluster cannot be reached. The
 // credential needs the verb read on the thread. For a model, use [Prompt]: these messages can include instructions that a
-// page has sent.
+// frontend has sent.
 //
 // If the run with an approval fails, is cancelled or is lost, the user is asked again. If the tool has finished in that
-// run, Messages has its result, whatever the new answer is. So run or deny only the calls that have no result.
+// run, Messages has its result, whatever the new decision is. So run or deny only the calls that have no result.
 //
 // If the run approves a call of another branch, the error is [ErrInterruptOutdated].
 func History(ctx context.Context) (c Conversation, err error) {
@@ -45,11 +45,11 @@ func History(ctx context.Context) (c Conversation, err error) {
 		return c, err
 	}
 	x := s.execution
-	if x.activity.enter(s, "") == nil { // the run does not leave its host during the read
-		defer x.activity.exit(s, "")
+	if x.openSteps.enter(s, "") == nil { // the run does not leave its host during the read
+		defer x.openSteps.exit(s, "")
 	}
 	err = x.writer.retry(func(ctx context.Context) (err error) {
-		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run(), x.claimed, x.short)
+		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run(), x.claimed, x.summarized)
 		return err
 	})
 	if err != nil {
@@ -57,7 +57,7 @@ func History(ctx context.Context) (c Conversation, err error) {
 	}
 	for _, o := range x.earlier.tools {
 		// Only older versions store this outcome without a begin. Their programs take the result from Tool.
-		own := x.journal.past(toolPrefix + escape(o.ToolCallID) + "#1")
+		own := x.journal.history(toolPrefix + escape(o.ToolCallID) + "#1")
 		if !o.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
 			c.CutOff = append(c.CutOff, o.ToolCallID)
 		} else if o.Result != nil {
@@ -69,21 +69,23 @@ func History(ctx context.Context) (c Conversation, err error) {
 }
 
 // addResult puts the result of an earlier tool behind its call, and behind the results that follow the call.
-func (c *Conversation) addResult(o *origin) {
+func (c *Conversation) addResult(o *earlierStep) {
 	var result struct {
 		MessageID         string
 		Content, Metadata json.RawMessage
 	}
 	_ = json.Unmarshal(o.Result, &result) // the node has made the event
-	m := members{"id": result.MessageID, "role": "tool", "toolCallId": o.ToolCallID, "content": result.Content}
+	m := fields{"id": result.MessageID, "role": "tool", "toolCallId": o.ToolCallID, "content": result.Content}
 	if result.Metadata != nil {
 		m["metadata"] = result.Metadata
 	}
 	var message client.Message
-	_ = message.UnmarshalJSON(encode(m).Raw) // its members have the right types
+	_ = message.UnmarshalJSON(encode(m).Raw) // its fields have the right types
 	for at, m := range slices.Backward(c.Messages) {
 		if slices.ContainsFunc(m.ToolCalls, func(call client.MessageCall) bool { return call.ID == o.ToolCallID }) {
-			for at++; at < len(c.Messages) && c.Messages[at].Role == "tool"; at++ {
+			at++
+			for at < len(c.Messages) && c.Messages[at].Role == "tool" {
+				at++
 			}
 			c.Messages = slices.Insert(c.Messages, at, message)
 			return
@@ -92,24 +94,24 @@ func (c *Conversation) addResult(o *origin) {
 }
 
 // readConversation reads what the claim has not told. claimed and short can be nil.
-func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun, short *client.Transcript) (Conversation, error) {
+func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun, summarized *client.Transcript) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
 	if err != nil {
 		return Conversation{}, err
 	}
-	var known []client.Message
-	if short != nil {
-		known = short.Messages
+	var messages []client.Message
+	if summarized != nil {
+		messages = summarized.Messages
 	} else if claimed != nil {
-		known = claimed.Messages
+		messages = claimed.Messages
 	}
-	if claimed != nil && known != nil && len(claimed.Input) > len("{}") && len(thread.Interrupts) == 0 {
-		return Conversation{Messages: slices.Clone(known), Input: claimed.Input}, nil
+	if claimed != nil && messages != nil && len(claimed.Input) > len("{}") && len(thread.Interrupts) == 0 {
+		return Conversation{Messages: slices.Clone(messages), Input: claimed.Input}, nil
 	}
 	var branch client.SummarizedBranch
-	if short != nil {
-		branch, err = c.SummarizedBranch(ctx, short.RunID, client.SummaryQuery{View: client.View{At: &short.Offset, Read: fresh}})
+	if summarized != nil {
+		branch, err = c.SummarizedBranch(ctx, summarized.RunID, client.SummaryQuery{View: client.View{At: &summarized.Offset, Read: fresh}})
 	} else {
 		branch.Branch, err = c.Branch(ctx, firstRun(run), client.View{At: new(event.Offset(1)), Read: fresh})
 	}
@@ -120,8 +122,8 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 	if err != nil {
 		return Conversation{}, err
 	}
-	asked, err := interruptsOfBranch(ctx, c, thread.Interrupts, branch.RunIDs, input)
-	return Conversation{Messages: branch.Messages, Interrupts: asked, Input: input}, err
+	interrupts, err := interruptsOfBranch(ctx, c, thread.Interrupts, branch.RunIDs, input)
+	return Conversation{Messages: branch.Messages, Interrupts: interrupts, Input: input}, err
 }
 
 // readInput returns the RunAgentInput of a run, or nil.
@@ -151,18 +153,18 @@ type Question struct {
 	Reason     string `json:"reason"` // empty means "input_required"
 	Message    string `json:"message,omitempty"`
 	ToolCallID string `json:"toolCallId,omitempty"` // the call that needs an approval
-	// ExpiresAt is the time after which the question can only be cancelled. The zero value means never.
+	// ExpiresAt is the time after which the interrupt can only be cancelled. The zero value means never.
 	ExpiresAt time.Time `json:"expiresAt,omitzero"`
-	// NeedsWrite lets only a credential with the verb write on the thread answer. Others can only cancel the question.
+	// NeedsWrite lets only a credential with the verb write on the thread resolve it. Others can only cancel the interrupt.
 	// Without it, the user who asks for a refund can also approve it.
 	NeedsWrite bool `json:"-"`
-	// Expects is empty or "approval". With "approval", the cluster rejects a resolved answer unless the member approved of its
+	// Expects is empty or "approval". With "approval", the cluster rejects a resolved decision unless the field approved of its
 	// payload is a boolean. Below level 13, [Interrupt] then returns [client.ErrUpgradePending].
 	Expects string `json:"-"`
 }
 
 // Interrupt makes the run end with the status waiting when the agent has returned. It does not stop the agent. The
-// next run of the thread finds the answer in its [History].
+// next run of the thread finds the decision in its [History].
 func Interrupt(ctx context.Context, q Question) error {
 	s, err := scopeOf(ctx)
 	if err != nil {
@@ -174,31 +176,31 @@ func Interrupt(ctx context.Context, q Question) error {
 	if q.Expects != "" && q.Expects != "approval" {
 		return fmt.Errorf(`steps: the interrupt %s can expect only "approval", not %q`, q.ID, q.Expects)
 	}
-	if err := s.execution.activity.enter(s, ""); err != nil {
+	if err := s.execution.openSteps.enter(s, ""); err != nil {
 		return err
 	}
-	defer s.execution.activity.exit(s, "")
+	defer s.execution.openSteps.exit(s, "")
 	q.Reason, q.ExpiresAt = cmp.Or(q.Reason, "input_required"), s.execution.clock.expiry(q.ExpiresAt)
-	asked := struct {
+	interrupt := struct {
 		Question
-		Metadata members `json:"metadata,omitempty"`
-	}{q, members{}}
+		Metadata fields `json:"metadata,omitempty"`
+	}{q, fields{}}
 	if q.NeedsWrite {
 		if err := s.execution.requireLevel(event.LevelRetries, "an interrupt that needs write"); err != nil {
 			return err
 		}
-		asked.Metadata[event.NeedsKey] = "write"
+		interrupt.Metadata[event.NeedsKey] = "write"
 	}
 	if q.Expects != "" {
 		if err := s.execution.requireLevel(event.LevelLifetimes, "an interrupt that expects an approval"); err != nil {
 			return err
 		}
-		asked.Metadata[event.ExpectsKey] = q.Expects
+		interrupt.Metadata[event.ExpectsKey] = q.Expects
 	}
-	raw, err := rawjson.Marshal(asked)
+	raw, err := rawjson.Marshal(interrupt)
 	if err != nil {
 		return fmt.Errorf("steps: the interrupt %s: %w", q.ID, err)
 	}
-	s.note(note{Interrupt: raw})
+	s.addNotes(note{Interrupt: raw})
 	return nil
 }

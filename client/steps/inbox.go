@@ -38,16 +38,16 @@ func (in Input) MarshalJSON() ([]byte, error) {
 }
 
 // Inbox is a step that takes the runs that are queued behind this one, and returns their inputs, oldest first. Their new
-// messages become part of this run's transcript, at this place. Those runs end as completed, without an answer of their
+// messages become part of this run's transcript, at this position. Those runs end as completed, without a reply of their
 // own. A message that no inbox takes becomes the next turn of the thread.
 //
-// Inbox stops before a run with a parent, an answer to an interrupt, a future start or another agent. If there is no run
+// Inbox stops before a run with a parent, a decision on an interrupt, a future start or another agent. If there is no run
 // to take, it waits up to d for one, and then returns none. A negative d counts as 0.
 //
 // An inbox takes nothing after its context has ended. So if it races other steps, cancel its context as soon as one of
 // them has won. If it returns inputs all the same, it has taken them, and the agent must use them.
 func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
-	t, err := nextTask(ctx, name)
+	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 	if d > 0 {
 		until = clock.after(d)
 	}
-	return performWait[[]Input](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+	return performWait[[]Input](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		until := t.waitsUntil(until)
 		if err := t.beginWait(begin, until); err != nil {
 			return record{}, err
@@ -64,9 +64,10 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 		for w := (&wait{message: true}); ; {
 			r, err := t.takeInbox(ctx, clock.now().UnixMilli() >= int64(until))
 			if r.Step != "" {
-				t.outer.execution.activity.ended.Store(w) // the first look does not wait for the waiter
+				t.outer.execution.openSteps.ended.Store(w) // the first check does not wait for the waiter
 			}
-			if w.settle(); err != nil || r.Step != "" {
+			w.settle()
+			if err != nil || r.Step != "" {
 				return r, err
 			}
 			w = &wait{until: until, message: true}
@@ -78,13 +79,13 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 }
 
 // takeInbox takes the queued runs, and stores the step's record in the same append. If there are none, it stores a
-// record only if this is the last look. Otherwise the result is empty.
-func (t task) takeInbox(ctx context.Context, last bool) (record, error) {
+// record only if this is the last check. Otherwise the result is empty.
+func (t stepCall) takeInbox(ctx context.Context, last bool) (record, error) {
 	x := t.outer.execution
-	defer x.inboxTurn.take()()
-	for refused := []event.Event(nil); ; {
+	defer x.inboxLock.acquire()()
+	for rejected := []event.Event(nil); ; {
 		var inbox client.Inbox
-		err := x.writer.ask(func(ctx context.Context) (err error) {
+		err := x.writer.request(func(ctx context.Context) (err error) {
 			inbox, err = x.handle.Inbox(ctx)
 			return err
 		})
@@ -99,18 +100,18 @@ func (t task) takeInbox(ctx context.Context, last bool) (record, error) {
 		if !isRejected(err) {
 			return r, err
 		}
-		same := refused != nil && slices.EqualFunc(refused, inbox.Events, func(a, b event.Event) bool { return string(a.Raw) == string(b.Raw) })
+		same := rejected != nil && slices.EqualFunc(rejected, inbox.Events, func(a, b event.Event) bool { return string(a.Raw) == string(b.Raw) })
 		if same || len(inbox.Events) == 0 || !errors.Is(err, event.ErrInvalidEvent) {
 			return t.storeOutcome(failureOf(withCode(err)).ofStep(record{}))
 		}
-		refused = inbox.Events // somebody has cancelled one of the runs
+		rejected = inbox.Events // somebody has cancelled one of the runs
 	}
 }
 
 // storeTaken stores the record of an inbox with the events that take its runs, unless the inbox has lost a race. The result
 // of the winner can be on its way to the goroutine that cancels ctx. So the inbox waits a moment in which no other step can
 // store a result.
-func (t task) storeTaken(ctx context.Context, r record, events []event.Event) error {
+func (t stepCall) storeTaken(ctx context.Context, r record, events []event.Event) error {
 	x := t.outer.execution
 	return x.storeIf(func() error {
 		if len(events) > 0 && ctx.Done() != x.writer.ctx.Done() {

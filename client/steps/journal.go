@@ -16,40 +16,40 @@ import (
 // journal is what the earlier hosts of a run have stored. It also has what this host stores inside steps, because their
 // next attempts need it.
 type journal struct {
-	mu    sync.Mutex
-	pasts pasts
+	mu        sync.Mutex
+	histories stepHistories
 
-	excused  event.Epoch // the epoch in which a step last finished, plus the releases since then
-	replayed int         // the number of steps that earlier hosts have called
+	progressEpoch event.Epoch // see takeovers: the epoch in which a step last finished, plus the releases since then
+	replayed      int         // the number of steps that earlier hosts have called
 
 	tokens       tokens          // of all records of this run
 	made         map[string]bool // the ids of the calls that this host has stored
 	retriedCalls map[string]bool // the ids of the calls in the failed runs that this one continues
 
 	// The following are known only if the events were read.
-	open     []span
-	calls    map[string]event.Offset // the first TOOL_CALL_START with each id
-	answered map[string]bool         // the ids of the calls with a TOOL_CALL_RESULT
+	open      []span
+	calls     map[string]event.Offset // the first TOOL_CALL_START with each id
+	hasResult map[string]bool         // the ids of the calls with a TOOL_CALL_RESULT
 }
 
-func (j *journal) past(name string) past {
+func (j *journal) history(name string) stepHistory {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.pasts.steps[name]
+	return j.histories.steps[name]
 }
 
 // expected returns the calls of one scope.
 func (j *journal) expected(prefix string) []expectedCall {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.pasts.expected(prefix)
+	return j.histories.expected(prefix)
 }
 
 // hasOnly reports whether the names of all recorded steps have a prefix.
 func (j *journal) hasOnly(prefix string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for name := range j.pasts.steps {
+	for name := range j.histories.steps {
 		if !strings.HasPrefix(name, prefix) {
 			return false
 		}
@@ -57,21 +57,21 @@ func (j *journal) hasOnly(prefix string) bool {
 	return true
 }
 
-// note adds a record that this host has stored.
-func (j *journal) note(r record) {
+// add adds a record that this host has stored.
+func (j *journal) add(r record) {
 	j.tokens.addList(r.Usage)
 	if r.Retry != "" || prefixOf(r.name()) != "" {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.pasts.add(&r, 0, 0)
+		j.histories.add(&r, 0, 0)
 	}
 }
 
 // takeovers returns the number of takeovers in a row without a finished step.
-func (j *journal) takeovers(epoch event.Epoch) int { return epoch.Leases() - j.excused.Leases() }
+func (j *journal) takeovers(epoch event.Epoch) int { return epoch.Leases() - j.progressEpoch.Leases() }
 
-// noteCalls notes the calls that this host has stored.
-func (j *journal) noteCalls(events []event.Event) {
+// recordCalls records the calls that this host has stored.
+func (j *journal) recordCalls(events []event.Event) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, e := range events {
@@ -90,15 +90,15 @@ func (j *journal) hasMade(callID string) bool {
 
 func newJournal() *journal {
 	return &journal{
-		pasts: newPasts(), excused: 1, made: map[string]bool{}, retriedCalls: map[string]bool{},
-		calls: map[string]event.Offset{}, answered: map[string]bool{},
+		histories: newStepHistories(), progressEpoch: 1, made: map[string]bool{}, retriedCalls: map[string]bool{},
+		calls: map[string]event.Offset{}, hasResult: map[string]bool{},
 	}
 }
 
 // readJournal reads a run that this host has just acquired. It also returns the steps of earlier runs that count for it.
 func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal, []event.EarlierStep, error) {
-	past, err := c.PastSteps(ctx, run.RunID, client.Read{Linearizable: true})
-	stored, earlier := past.Records, past.Earlier
+	history, err := c.PastSteps(ctx, run.RunID, client.Read{Linearizable: true})
+	stored, earlier := history.Records, history.Earlier
 	if err == nil && earlier == nil {
 		err = checkNoEarlierRuns(ctx, c, run)
 	}
@@ -106,11 +106,11 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 		return nil, nil, err
 	}
 	j := newJournal()
-	if err := j.addRetried(past.Retried); err != nil {
+	if err := j.addRetried(history.Retried); err != nil {
 		return nil, nil, fmt.Errorf("the runs before run %s: %w", run.RunID, err)
 	}
 	tools, err := j.addRecords(stored)
-	j.replayed = len(j.pasts.steps)
+	j.replayed = len(j.histories.steps)
 	mayBeOpen := run.Open == nil || len(run.Open.Messages)+len(run.Open.ToolCalls) > 0
 	if err == nil && run.Tail > 1 && (len(tools) > 0 || len(earlier) > 0 || mayBeOpen) {
 		err = j.readEvents(ctx, c, run.RunID, tools)
@@ -132,18 +132,18 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 			r.Notes[i].Usage = nil // the failed run has counted these tokens
 		}
 		if r.optional = stored.Optional; r.name() != "" {
-			j.pasts.add(r, 0, 0)
+			j.histories.add(r, 0, 0)
 		}
 	}
-	for name, p := range j.pasts.steps {
-		p.forgiven = p.failures
-		j.pasts.steps[name] = p
+	for name, p := range j.histories.steps {
+		p.failuresBeforeRetry = p.failures
+		j.histories.steps[name] = p
 	}
 	for _, id := range retried.Calls {
 		j.retriedCalls[id] = true
 	}
 	for _, id := range retried.Results {
-		j.answered[id] = true
+		j.hasResult[id] = true
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 		}
 		if r.name() == "" {
 			if r.Released {
-				j.excused++
+				j.progressEpoch++
 			}
 			continue
 		}
@@ -170,9 +170,9 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 		if first, ok := firsts[prefix]; !ok || first.Epoch != s.Epoch {
 			firsts[prefix] = s
 		}
-		j.pasts.add(r, s.Offset, time.Duration(s.Time-firsts[prefix].Time)*time.Millisecond)
+		j.histories.add(r, s.Offset, time.Duration(s.Time-firsts[prefix].Time)*time.Millisecond)
 		if r.Step != "" && !r.Interrupted { // a step that crashes each host would otherwise count as progress
-			j.excused = s.Epoch
+			j.progressEpoch = s.Epoch
 		}
 		if r.Result != "" {
 			tools[s.Offset-1] = r
@@ -207,7 +207,7 @@ var (
 	ends   = map[event.Type]spanKind{event.TypeTextMessageEnd: textSpan, event.TypeReasoningMessageEnd: reasoningSpan, event.TypeToolCallEnd: callSpan}
 )
 
-// track notes that an event starts or ends a span, or answers a call.
+// track records that an event starts or ends a span, or gives a call its result.
 func (j *journal) track(stored event.Record) {
 	e, _ := event.ParseEvent(stored.Raw) // the cluster has checked it
 	id := e.Header.ID
@@ -219,6 +219,6 @@ func (j *journal) track(stored event.Record) {
 	} else if kind, ok := ends[e.Header.Type]; ok {
 		j.open = slices.DeleteFunc(j.open, func(s span) bool { return s == span{kind, id} })
 	} else if e.Header.Type == event.TypeToolCallResult {
-		j.answered[id] = true
+		j.hasResult[id] = true
 	}
 }

@@ -17,7 +17,7 @@ const maxDeltas = event.MaxBatchEvents / 2
 
 // liveText streams the messages and the progress of one attempt. Text that arrives during an append shares the next one.
 type liveText struct {
-	writer *writer
+	writer *runWriter
 	muted  bool // it streams only progress
 
 	mu      sync.Mutex
@@ -36,17 +36,18 @@ type liveText struct {
 type delta struct {
 	message  span
 	text     []byte
-	metadata members // of the START, if this delta begins its message
+	metadata fields // of the START, if this delta begins its message
 	progress *event.Event
 }
 
-func newLiveText(w *writer) *liveText {
+func newLiveText(w *runWriter) *liveText {
 	l := &liveText{writer: w}
 	l.changed.L = &l.mu
 	return l
 }
 
-func (l *liveText) say(message span, text string) {
+// write adds text to a message. It waits while too much text is unsent.
+func (l *liveText) write(message span, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	text = l.partial[message] + text
@@ -72,8 +73,8 @@ func (l *liveText) say(message span, text string) {
 	}
 }
 
-// begin gives a message its place, also if it never gets text.
-func (l *liveText) begin(message span, metadata members) {
+// begin gives a message its position, also if it never gets text.
+func (l *liveText) begin(message span, metadata fields) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.sending && l.isFull() {
@@ -172,7 +173,7 @@ func (l *liveText) send() {
 				started, events = append(started, d.message), append(events, d.message.start(d.metadata))
 			}
 			if len(d.text) > 0 {
-				events = append(events, d.message.event("CONTENT", members{"delta": string(d.text)}))
+				events = append(events, d.message.event("CONTENT", fields{"delta": string(d.text)}))
 			}
 		}
 		err := l.writer.append(events...)

@@ -14,9 +14,10 @@ import (
 
 var errReturned = errors.New("steps: the agent has returned, so no step can begin")
 
-// activity knows what the open steps of a run do. A step is open from its call until it returns.
-type activity struct {
-	writer  *writer
+// openSteps tracks the open steps of a run, so that the host knows when the run only waits. A step is open from its call
+// until it returns.
+type openSteps struct {
+	writer  *runWriter
 	changed chan struct{}        // gets a token after a change that can concern the waiter
 	ended   atomic.Pointer[wait] // the wait that has got its result last
 
@@ -28,19 +29,19 @@ type activity struct {
 	heldBack  int             // open steps that a drain does not let start
 	parked    waits           // open steps that wait
 	closed    bool            // no step can begin
-	// unanswered counts the results after which no step was called. The goroutines that got them may still work.
-	unanswered int
-	last       time.Time // of the last change
+	// unusedResults counts the results after which no step was called. The goroutines that got them may still work.
+	unusedResults int
+	last          time.Time // of the last change
 }
 
-func newActivity(w *writer) *activity {
-	a := &activity{writer: w, changed: make(chan struct{}, 1), named: map[string]bool{}}
+func newOpenSteps(w *runWriter) *openSteps {
+	a := &openSteps{writer: w, changed: make(chan struct{}, 1), named: map[string]bool{}}
 	a.exited.L = &a.mu
 	return a
 }
 
 // change calls f with the mutex, and tells the waiter.
-func (a *activity) change(f func()) {
+func (a *openSteps) change(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f()
@@ -51,8 +52,8 @@ func (a *activity) change(f func()) {
 	a.wake()
 }
 
-// wake makes the waiter look at the waits again.
-func (a *activity) wake() {
+// wake makes the waiter check the waits again.
+func (a *openSteps) wake() {
 	select {
 	case a.changed <- struct{}{}:
 	default:
@@ -60,44 +61,46 @@ func (a *activity) wake() {
 }
 
 // onlyWaits reports whether steps are open, and none of them works. The caller holds the mutex.
-func (a *activity) onlyWaits() bool {
+func (a *openSteps) onlyWaits() bool {
 	return a.open > 0 && a.open == a.enclosing+a.heldBack+len(a.parked) && !slices.ContainsFunc(a.parked, (*wait).unwanted)
 }
 
 // enter opens a step in a scope. If it returns nil, the caller must call exit.
-func (a *activity) enter(s *scope, name string) (err error) {
+func (a *openSteps) enter(s *scope, name string) (err error) {
 	a.change(func() {
-		if err = s.stopped(); a.closed {
+		err = s.stopped()
+		if a.closed {
 			err = errReturned
 		}
 		if err == nil {
 			a.count(s, 1)
 			a.named[name] = true
-			a.unanswered = max(a.unanswered-1, 0)
+			a.unusedResults = max(a.unusedResults-1, 0)
 		}
 	})
 	return err
 }
 
-func (a *activity) exit(s *scope, name string) {
+func (a *openSteps) exit(s *scope, name string) {
 	a.change(func() {
 		a.count(s, -1)
 		delete(a.named, name)
-		if a.unanswered++; s.open == 0 {
+		a.unusedResults++
+		if s.open == 0 {
 			a.exited.Broadcast()
 		}
 	})
 }
 
 // names returns the names of the open steps.
-func (a *activity) names() []string {
+func (a *openSteps) names() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.named)), func(name string) bool { return name == "" })
 }
 
 // count adds n to the open steps of a scope. The caller holds the mutex.
-func (a *activity) count(s *scope, n int) {
+func (a *openSteps) count(s *scope, n int) {
 	if s.encloses() {
 		a.enclosing--
 	}
@@ -110,8 +113,8 @@ func (a *activity) count(s *scope, n int) {
 // encloses reports whether the scope is a step that may only wait for the steps inside it.
 func (s *scope) encloses() bool { return s.parent != nil && s.open > 0 && !s.done }
 
-// end notes that the function of a scope has returned or timed out. This ends its sleeps, inboxes and calls.
-func (a *activity) end(s *scope, failed bool) {
+// end records that the function of a scope has returned or timed out. This ends its sleeps, inboxes and calls.
+func (a *openSteps) end(s *scope, failed bool) {
 	s.failed.Store(failed)
 	a.change(func() {
 		if s.encloses() {
@@ -123,7 +126,7 @@ func (a *activity) end(s *scope, failed bool) {
 }
 
 // awaitScope waits until a scope has no open step.
-func (a *activity) awaitScope(s *scope) {
+func (a *openSteps) awaitScope(s *scope) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for s.open > 0 {
@@ -132,7 +135,7 @@ func (a *activity) awaitScope(s *scope) {
 }
 
 // close waits until no step is open, and then allows no more.
-func (a *activity) close() {
+func (a *openSteps) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for a.open > 0 {
@@ -141,17 +144,17 @@ func (a *activity) close() {
 	a.closed = true
 }
 
-func (a *activity) park(w *wait) { a.change(func() { a.parked = append(a.parked, w) }) }
+func (a *openSteps) park(w *wait) { a.change(func() { a.parked = append(a.parked, w) }) }
 
-// note is [waits.note] for the parked waits.
-func (a *activity) note(arrived client.Arrived, messageAt event.Time) {
+// recordArrivals is [waits.recordArrivals] for the parked waits.
+func (a *openSteps) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.parked.note(arrived, messageAt)
+	a.parked.recordArrivals(arrived, messageAt)
 }
 
 // unpark reports whether the wait was still parked.
-func (a *activity) unpark(w *wait) (found bool) {
+func (a *openSteps) unpark(w *wait) (found bool) {
 	a.change(func() {
 		at := slices.Index(a.parked, w)
 		if found = at >= 0; found {
@@ -161,9 +164,9 @@ func (a *activity) unpark(w *wait) (found bool) {
 	return found
 }
 
-// resume notes that a step continues a wait of an earlier host. The caller must call the result when the wait is parked
+// resume records that a step continues a wait of an earlier host. The caller must call the result when the wait is parked
 // or has ended, and may call it again.
-func (a *activity) resume(s *scope) (resumed func()) {
+func (a *openSteps) resume(s *scope) (resumed func()) {
 	a.change(func() { s.resuming++ })
 	return sync.OnceFunc(func() { a.change(func() { s.resuming-- }) })
 }

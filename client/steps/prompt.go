@@ -16,7 +16,7 @@ import (
 
 // PromptOptions changes the result of [Prompt]. The zero value has the defaults.
 type PromptOptions struct {
-	// Model is the model that you will ask. If the durable fetch of JavaScript or Python has stored earlier answers of this
+	// Model is the model that you will ask. If the durable fetch of JavaScript or Python has stored earlier replies of this
 	// model, it gets them as it has sent them. The credential then needs the verb write on the thread.
 	Model string
 	// MaxChars keeps only the newest messages that fit into so many characters, at least 1,000. 0 means 10,000,000.
@@ -29,9 +29,9 @@ type PromptOptions struct {
 }
 
 // Prompt is a step that returns the conversation up to the user's message, for the API of a provider. format is "openai",
-// "responses", "anthropic" or "gemini". Each host gets the same prompt. Add this run's answers and their results yourself.
+// "responses", "anthropic" or "gemini". Each host gets the same prompt. Add this run's replies and their results yourself.
 //
-// The calls of earlier runs have the results that this run has given them so far. So after a question, first call [Tool]
+// The calls of earlier runs have the results that this run has given them so far. So after an interrupt, first call [Tool]
 // for the approved and the denied calls. Prompt waits while the cluster cannot be reached.
 func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt, error) {
 	s, err := scopeOf(ctx)
@@ -44,15 +44,15 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 	if err != nil {
 		return client.Prompt{}, err
 	}
-	if x.activity.enter(s, "") == nil { // the run does not leave its host during the read
-		defer x.activity.exit(s, "")
+	if x.openSteps.enter(s, "") == nil { // the run does not leave its host during the read
+		defer x.openSteps.exit(s, "")
 	}
 	q := client.PromptQuery{
 		Head: firstRun(run), Format: format, Model: o.Model, MaxChars: o.MaxChars,
 		ResultsHead: end.RunID, ResultsAt: end.At, Read: client.Read{Linearizable: true},
 	}
-	if x.short != nil {
-		q.Head, q.SummarizedAt = x.short.RunID, x.short.Offset
+	if x.summarized != nil {
+		q.Head, q.SummarizedAt = x.summarized.RunID, x.summarized.Offset
 	}
 	p, err := readPrompt(x, q)
 	if p.Omitted > 0 && !slices.ContainsFunc(p.Messages, isDialogue) {
@@ -104,7 +104,7 @@ func withoutThinking(messages []json.RawMessage) (plain []json.RawMessage) {
 				content = append(content, json.RawMessage(block.Raw))
 			}
 		}
-		plain = append(plain, encode(members{"role": gjson.GetBytes(m, "role").Str, "content": content}).Raw)
+		plain = append(plain, encode(fields{"role": gjson.GetBytes(m, "role").Str, "content": content}).Raw)
 	}
 	return plain
 }

@@ -8,7 +8,7 @@ import (
 // Reasoning is like [Step.Text] for the step's reasoning message.
 func (s *Step) Reasoning(delta string) {
 	if delta != "" {
-		s.live.say(s.ids.reasoning(false), delta)
+		s.live.write(s.ids.reasoning(false), delta)
 	}
 }
 
@@ -21,14 +21,14 @@ func (s *Step) SignReasoning(signature string) {
 	}
 	message := s.ids.reasoning(true)
 	s.live.begin(message, nil)
-	s.Emit(encode(members{"type": "REASONING_ENCRYPTED_VALUE", "subtype": "message", "entityId": message.id, "encryptedValue": signature}))
+	s.Emit(encode(fields{"type": "REASONING_ENCRYPTED_VALUE", "subtype": "message", "entityId": message.id, "encryptedValue": signature}))
 }
 
 // RedactedReasoning adds a reasoning message with the data of Anthropic's block redacted_thinking, for [Prompt].
 func (s *Step) RedactedReasoning(data string) {
 	s.ids.reasoning(true) // earlier reasoning without a signature stays a message of its own
 	// All packages store the data where the AI SDK has it.
-	s.live.begin(s.ids.reasoning(true), members{"ai-sdk": members{"providerMetadata": members{"anthropic": members{"redactedData": data}}}})
+	s.live.begin(s.ids.reasoning(true), fields{"ai-sdk": fields{"providerMetadata": fields{"anthropic": fields{"redactedData": data}}}})
 }
 
 // messageIDs names the messages of an attempt. Reasoning that follows a signature begins a new pair of a reasoning message
@@ -41,7 +41,7 @@ type messageIDs struct {
 	signed bool // the reasoning of this pair has ended
 }
 
-func (m *messageIDs) answer() string {
+func (m *messageIDs) assistant() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.current()

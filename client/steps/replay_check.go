@@ -42,17 +42,18 @@ type DivergedRun struct {
 	Message string
 }
 
-// checkVerdict is the result for one run.
-type checkVerdict struct {
+// checkOutcome is the result for one run.
+type checkOutcome struct {
 	compared bool
 	diverged DivergedRun // empty if the agent makes all recorded calls
 }
 
 const (
-	// checkLanes is how many runs a check reads and replays at once.
-	checkLanes = 16
-	// laneFor is how long an agent keeps its lane. After that it probably waits for a missing call, and these waits must overlap.
-	laneFor = 100 * time.Millisecond
+	// checkWorkers is how many runs a check reads and replays at once.
+	checkWorkers = 16
+	// workerFor is how long an agent keeps its worker. After that it probably waits for a missing call, and these waits
+	// must overlap.
+	workerFor = 100 * time.Millisecond
 	// checkWithin limits the reads of one run, and then its agent.
 	checkWithin = 30 * time.Second
 )
@@ -77,33 +78,36 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var result CheckResult
-	var verdicts []*checkVerdict
+	var outcomes []*checkOutcome
 	var replays sync.WaitGroup
-	lanes := make(chan struct{}, checkLanes)
+	workers := make(chan struct{}, checkWorkers)
 	for run, err := range c.Runs(ctx, event.RunQuery{Status: event.StatusRunning, Ascending: true}) {
 		if err != nil || ctx.Err() != nil {
 			fail(err)
 			break
 		}
-		if !o.selects(run) || o.Max > 0 && len(verdicts) == o.Max {
+		if !o.selects(run) || o.Max > 0 && len(outcomes) == o.Max {
 			result.LeftOut++
 			continue
 		}
-		lanes <- struct{}{}
-		verdict, free := new(checkVerdict), sync.OnceFunc(func() { <-lanes })
+		workers <- struct{}{}
+		outcome, free := new(checkOutcome), sync.OnceFunc(func() { <-workers })
 		replays.Go(func() {
 			defer free()
 			var err error
-			if *verdict, err = replay(ctx, c, Config{Summarize: o.Summarize}, agent, run, free); err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
+			*outcome, err = replay(ctx, c, Config{Summarize: o.Summarize}, agent, run, free)
+			isGone := errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound)
+			if err != nil && !isGone {
 				fail(fmt.Errorf("check run %s: %w", run.RunID, err))
 			}
 		})
-		verdicts = append(verdicts, verdict)
+		outcomes = append(outcomes, outcome)
 	}
-	if replays.Wait(); ctx.Err() != nil {
+	replays.Wait()
+	if ctx.Err() != nil {
 		return CheckResult{}, context.Cause(ctx)
 	}
-	for _, v := range verdicts {
+	for _, v := range outcomes {
 		if !v.compared {
 			result.Skipped++
 			continue
@@ -121,27 +125,27 @@ func (o CheckOptions) selects(run event.Run) bool {
 }
 
 // replay calls the agent as the next host of a run would.
-func replay(host context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeLane func()) (checkVerdict, error) {
+func replay(host context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeWorker func()) (checkOutcome, error) {
 	if run.Tail == 0 {
-		return checkVerdict{}, nil
+		return checkOutcome{}, nil
 	}
 	// The run can have grown since the list. Nothing open needs a withdrawal.
 	run.Epoch, run.Tail, run.Lease, run.Open, run.Wait = run.Epoch+1, max(run.Tail, 2), &event.Lease{}, &event.Open{}, nil
 	ctx, stop := context.WithCancelCause(host)
-	x := newExecution(host, config, newWriter(ctx, reading{ctx, c, run}, stop), nil)
-	x.checks = true
+	x := newExecution(host, config, newRunWriter(ctx, readOnlyRun{ctx, c, run}, stop), nil)
+	x.isCheck = true
 	defer x.close()
 	limit := time.AfterFunc(checkWithin, func() { stop(errTooSlow) })
 	defer limit.Stop()
 	if err := x.prepare(); err != nil {
-		return checkVerdict{}, err
+		return checkOutcome{}, err
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(run)})
 	if !root.continued {
-		return checkVerdict{}, nil
+		return checkOutcome{}, nil
 	}
 	limit.Reset(checkWithin)
-	defer time.AfterFunc(laneFor, freeLane).Stop()
+	defer time.AfterFunc(workerFor, freeWorker).Stop()
 	x.goroutines.Go(func() {
 		root.order.await(ctx)
 		stop(errChecked)
@@ -151,13 +155,13 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	}))
 	missing, made := root.order.next()
 	if made == nil {
-		return checkVerdict{compared: true}, nil
+		return checkOutcome{compared: true}, nil
 	}
 	message, err := x.explain(missing.name, err)
 	if err != nil {
-		return checkVerdict{}, err
+		return checkOutcome{}, err
 	}
-	return checkVerdict{compared: true, diverged: DivergedRun{run.RunID, missing.name, message}}, nil
+	return checkOutcome{compared: true, diverged: DivergedRun{run.RunID, missing.name, message}}, nil
 }
 
 // explain says why a checked agent has ended without the call of a step. An error means that the cluster can be the reason.

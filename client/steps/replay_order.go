@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// A new host must repeat all step calls of the earlier hosts before it starts new work. This file waits for these calls,
+// and reports a divergence if one does not come.
+
 // ErrDiverged matches the error of a run whose agent does not call a step that an earlier host has called. The text of the
 // error names the step. [Host.Serve] gives such a run back, so that a host with other code can continue it. If there is none,
 // or if the run came from [Run], it fails with the code steps_diverged. See [Changed] and [Check].
@@ -33,10 +36,10 @@ const (
 	callRound  = 5 * time.Millisecond
 )
 
-// patience returns how long the host waits for a call. In tests, the time of the earlier hosts can include a skip.
-func (x *execution) patience(c expectedCall) time.Duration {
+// maxWaitFor returns how long the host waits for a call. In tests, the time of the earlier hosts can include a skip.
+func (x *execution) maxWaitFor(c expectedCall) time.Duration {
 	switch {
-	case x.checks || x.probe != nil:
+	case x.isCheck || x.probe != nil:
 		return testGrace + min(c.after, grace)
 	case x.clock.skipped != nil:
 		return grace + min(c.after, grace)
@@ -50,9 +53,9 @@ type expectedCall struct {
 	after time.Duration // the longest time that a host has needed for this call
 }
 
-// order holds new work back until the code of a scope has repeated the calls of the earlier hosts. It does not order
+// replayOrder holds new work back until the code of a scope has repeated the calls of the earlier hosts. It does not order
 // stored results, because nothing tells when a goroutine has acted on one.
-type order struct {
+type replayOrder struct {
 	mu       sync.Mutex
 	expected []expectedCall           // in the order of their records. The first ones may have been made
 	missing  map[string]chan struct{} // by name. The call closes the channel
@@ -60,16 +63,16 @@ type order struct {
 	caughtUp func() // if it is set, the last missing call runs it
 }
 
-func newOrder(expected []expectedCall) *order {
-	o := &order{expected: expected, missing: map[string]chan struct{}{}}
+func newReplayOrder(expected []expectedCall) *replayOrder {
+	o := &replayOrder{expected: expected, missing: map[string]chan struct{}{}}
 	for _, c := range expected {
 		o.missing[c.name] = make(chan struct{})
 	}
 	return o
 }
 
-// call notes that this host has called a step.
-func (o *order) call(name string) {
+// call records that this host has called a step.
+func (o *replayOrder) call(name string) {
 	o.mu.Lock()
 	made, wasMissing := o.missing[name]
 	if wasMissing {
@@ -84,7 +87,7 @@ func (o *order) call(name string) {
 }
 
 // next returns the first call that this host has not made yet. made is nil if there is none.
-func (o *order) next() (c expectedCall, made <-chan struct{}) {
+func (o *replayOrder) next() (c expectedCall, made <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	at := slices.IndexFunc(o.expected, func(c expectedCall) bool { return o.missing[c.name] != nil })
@@ -97,7 +100,7 @@ func (o *order) next() (c expectedCall, made <-chan struct{}) {
 }
 
 // await returns when this host has made all calls, or when ctx ends.
-func (o *order) await(ctx context.Context) {
+func (o *replayOrder) await(ctx context.Context) {
 	for _, made := o.next(); made != nil && ctx.Err() == nil; _, made = o.next() {
 		select {
 		case <-made:
@@ -107,8 +110,8 @@ func (o *order) await(ctx context.Context) {
 }
 
 // completes reports whether other goroutines make all missing calls while the caller waits. Then the earlier hosts have called no
-// step that comes after the caller's place. Nothing tells whether such goroutines exist, so it waits only briefly for each call.
-func (o *order) completes() bool {
+// step that comes after the caller's position. Nothing tells whether such goroutines exist, so it waits only briefly for each call.
+func (o *replayOrder) completes() bool {
 	for rounds := 0; ; {
 		_, made := o.next()
 		if made == nil || rounds == callRounds {
@@ -137,7 +140,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 		case <-s.expiry():
 		case <-ended:
 			return s.stopped()
-		case <-time.After(s.execution.patience(c)):
+		case <-time.After(s.execution.maxWaitFor(c)):
 			w.stop(divergence(s.prefix + c.name))
 		}
 	}
@@ -145,7 +148,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 }
 
 // Changed lets new code add, remove or rename steps while runs of the old code are open. It returns false if an earlier
-// host has passed this point with the old code, and otherwise true. All hosts of a run get the same answer:
+// host has passed this point with the old code, and otherwise true. All hosts of a run get the same result:
 //
 //	check, err := steps.Changed(ctx, "fraud-check")
 //	if err == nil && check {
@@ -153,7 +156,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 //	}
 //
 // The name counts in the agent, or in the step whose context is ctx. The first call decides, and later calls get the
-// same answer. Before it answers false, it waits 100 ms, because the recorded steps can be those of other goroutines.
+// same result. Before it returns false, it waits 100 ms, because the recorded steps can be those of other goroutines.
 func Changed(ctx context.Context, name string) (bool, error) {
 	if name == "" {
 		return false, errors.New("steps: a change needs a name")
@@ -162,9 +165,9 @@ func Changed(ctx context.Context, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	t := task{outer: s, local: changePrefix + escape(name) + "#1", repeat: true}
+	t := stepCall{outer: s, local: changePrefix + escape(name) + "#1", repeat: true}
 	return s.decide(t.local, func() (bool, error) {
-		if !s.past(t.local).called() && !s.order.completes() {
+		if !s.history(t.local).called() && !s.order.completes() {
 			return false, nil
 		}
 		return perform(ctx, t, func(context.Context, *Step) (bool, error) { return true, nil })

@@ -36,7 +36,7 @@ func (r Retry) When(worthIt func(error) bool) Retry {
 
 // WithRetry returns a function for [Do] or [Tool] whose step tries again if fn fails, panics or times out:
 //
-//	answer, err := steps.Do(ctx, "model", steps.WithRetry(steps.Retry{Attempts: 5}, askModel))
+//	reply, err := steps.Do(ctx, "model", steps.WithRetry(steps.Retry{Attempts: 5}, askModel))
 //
 // All attempts have the same [Step.Key]. The messages of a failed attempt are withdrawn, and only the last error is the
 // step's result. Steps inside it that have succeeded do not run again. Between two attempts the step waits like [Sleep].
@@ -60,9 +60,9 @@ const maxRetryDelay = time.Hour
 
 // delay returns the time between a step's error and its next attempt. failures counts this error, too.
 func (r Retry) delay(failures int, err error) time.Duration {
-	var told interface{ RetryAfter() time.Duration }
-	if errors.As(err, &told) && told.RetryAfter() > 0 {
-		return told.RetryAfter()
+	var withDelay interface{ RetryAfter() time.Duration }
+	if errors.As(err, &withDelay) && withDelay.RetryAfter() > 0 {
+		return withDelay.RetryAfter()
 	}
 	first := cmp.Or(r.Delay, time.Second)
 	grown := math.Ldexp(float64(first), failures-1) * (1 + rand.Float64()/4)
@@ -70,7 +70,7 @@ func (r Retry) delay(failures int, err error) time.Duration {
 }
 
 // attempts runs the function of a step until the step has an outcome. An error means that it has none.
-func (t task) attempts(ctx context.Context, begin record, fn work) (record, error) {
+func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, error) {
 	if t.callID != "" {
 		defer t.outer.execution.toolBegan(t.callID)()
 	}
@@ -81,11 +81,12 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 	defer stop()
 	t.cancelledAfter = cancelledAfter
 	for {
-		if t.past.failures > 0 && !t.past.cutOff() {
-			w := &wait{until: t.outer.execution.clock.stored(t.past.until, t.past.stamp), retries: true}
+		if t.history.failures > 0 && !t.history.cutOff() {
+			w := &wait{until: t.outer.execution.clock.stored(t.history.until, t.history.stamp), retries: true}
 			err := t.park(ctx, w)
-			if w.settle(); err != nil && ctx.Err() != nil { // if the work has stopped, this stores nothing
-				r := *cmp.Or(t.past.lastError, &record{})
+			w.settle()
+			if err != nil && ctx.Err() != nil { // if the work has stopped, this stores nothing
+				r := *cmp.Or(t.history.lastError, &record{})
 				r.Step, r.Error = t.name(), cmp.Or(r.Error, new(context.Cause(ctx).Error()))
 				return t.storeFailure(r, nil)
 			}
@@ -100,18 +101,18 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 		if err != nil || r.Retry == "" {
 			return r, err
 		}
-		t.past.add(&begin)
-		t.past.add(&r)
+		t.history.add(&begin)
+		t.history.add(&r)
 	}
 }
 
 // nextAttempt reports whether the step gets another attempt after an error, and how long it waits for it.
 func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay time.Duration, again bool) {
-	failures := a.past.counted() + 1
-	asked := slices.ContainsFunc(a.inner.noted(), func(n note) bool { return n.Interrupt != nil })
+	failures := a.history.counted() + 1
+	interrupted := slices.ContainsFunc(a.inner.allNotes(), func(n note) bool { return n.Interrupt != nil })
 	var notStored bool
 	_ = isolated(func() error { notStored = errors.Is(why, ErrResultNotStored); return nil }) // the methods of an error can panic
-	if failures >= r.Attempts || asked || notStored || ctx.Err() != nil || a.outer.stopped() != nil {
+	if failures >= r.Attempts || interrupted || notStored || ctx.Err() != nil || a.outer.stopped() != nil {
 		return 0, false
 	}
 	broken := isolated(func() error {
@@ -125,18 +126,18 @@ func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay ti
 	return delay, again
 }
 
-// retryWith notes that the function of [WithRetry] runs or has failed, or else that it has succeeded.
+// retryWith records that the function of [WithRetry] runs or has failed, or else that it has succeeded.
 func (s *Step) retryWith(r Retry, succeeded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.retry, s.spared = r, succeeded
+	s.retry, s.retrySucceeded = r, succeeded
 }
 
 // retries returns how the step tries again after this attempt has failed or timed out.
 func (s *Step) retries(timedOut bool) Retry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.spared && !timedOut { // the error is not that of the function
+	if s.retrySucceeded && !timedOut { // the error is not that of the function
 		return Retry{}
 	}
 	return s.retry

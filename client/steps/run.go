@@ -25,7 +25,7 @@ type Config struct {
 	// ends with [ErrDrained] or [ErrWaiting], and the run is released. An agent that returns before that ends its run as usual.
 	Drain <-chan struct{}
 	// DrainWithin limits a drain. After this time, the agent is stopped wherever it is. 0 means 25 s. If the cluster
-	// does not answer, the host gives up 2.5 s later.
+	// does not respond, the host gives up 2.5 s later.
 	DrainWithin time.Duration
 	// Result puts the value of [Return] into RUN_FINISHED. All readers of the run can then see it, and
 	// [client.Client.Result] returns it.
@@ -50,7 +50,7 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //
 // The result says what became of the run:
 //
-//   - nil: it has finished, or it waits for the answer to an [Interrupt].
+//   - nil: it has finished, or it waits for the decision on an [Interrupt].
 //   - the agent's error: it has failed with the code agent_failed. Only writers get the text of the error; see
 //     [client.Client.Steps]. A panic or a runtime.Goexit in the agent's goroutine counts as an error.
 //     A [PublicError] gives readers its own text and code.
@@ -69,10 +69,10 @@ func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Co
 }
 
 // run implements Run. p is nil, unless h comes from a claim. The cluster then counts the takeovers.
-func (c Config) run(host context.Context, h *client.Handle, p *place, agent func(context.Context) error) error {
+func (c Config) run(host context.Context, h *client.Handle, p *slot, agent func(context.Context) error) error {
 	defer h.Close()
 	ctx, stop := context.WithCancelCause(host)
-	x := newExecution(host, c, newWriter(ctx, h, stop), p)
+	x := newExecution(host, c, newRunWriter(ctx, h, stop), p)
 	defer x.close()
 	defer x.limitDrain()()
 	defer x.followSkips(h, p)()
@@ -91,13 +91,14 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	root.order.caughtUp = x.timeReplay(began)
 	x.uncountAgent = x.functions.begin()
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
-	if x.reach(probe.End, probe.Step{}); err == nil {
-		checkQuestions(x, root.noted())
-		if err = x.finish(root.noted()); err == nil {
+	x.reach(probe.End, probe.Step{})
+	if err == nil {
+		checkInterrupts(x, root.allNotes())
+		if err = x.finish(root.allNotes()); err == nil {
 			return nil
 		}
 	}
-	return x.fail(event.RunError{Message: agentFailedMessage, Code: agentFailedCode}, err, root.noted())
+	return x.fail(event.RunError{Message: agentFailedMessage, Code: agentFailedCode}, err, root.allNotes())
 }
 
 // What readers get for an error that is not public.
@@ -118,17 +119,18 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 		}
 		return agent(ctx)
 	})
-	if x.uncountAgent(); err == nil {
+	x.uncountAgent()
+	if err == nil {
 		err = root.catchUp()
 	}
-	x.activity.end(root, err != nil)
+	x.openSteps.end(root, err != nil)
 	defer time.AfterFunc(warnAfter, func() {
 		if x.writer.stopped() == nil {
 			x.logger.Warn("runlog: the agent has returned 10 s ago, but its run still waits for steps. steps.WithTimeout (timeoutMs) limits a step",
-				"run", x.handle.Run().RunID, "steps", x.activity.names())
+				"run", x.handle.Run().RunID, "steps", x.openSteps.names())
 		}
 	}).Stop()
-	x.activity.close()
+	x.openSteps.close()
 	return err
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// FirstInput returns the RunAgentInput of the run that began the work, through any chain of questions and retries. Whoever
-// answers a question cannot change it. It is {} if that run had none. If somebody has deleted that run, the error is
+// FirstInput returns the RunAgentInput of the run that began the work, through any chain of interrupts and retries. Whoever
+// resumes an interrupt cannot change it. It is {} if that run had none. If somebody has deleted that run, the error is
 // [client.ErrNoFirstInput].
 func FirstInput(ctx context.Context) (input json.RawMessage, err error) {
 	s, err := scopeOf(ctx)
@@ -20,10 +20,10 @@ func FirstInput(ctx context.Context) (input json.RawMessage, err error) {
 		return nil, err
 	}
 	x := s.execution
-	if x.activity.enter(s, "") == nil { // the run does not leave its host during the read
-		defer x.activity.exit(s, "")
+	if x.openSteps.enter(s, "") == nil { // the run does not leave its host during the read
+		defer x.openSteps.exit(s, "")
 	}
-	if !x.answersQuestion {
+	if !x.resumesInterrupt {
 		if input, err = inputOf(ctx); input == nil && err == nil {
 			input = json.RawMessage("{}")
 		}
@@ -36,27 +36,28 @@ func FirstInput(ctx context.Context) (input json.RawMessage, err error) {
 	return input, err
 }
 
-// declaredInput returns the input of a [TypedAgent]. An answer gains the members of the first input that it lacks.
+// declaredInput returns the input of a [TypedAgent]. If the run resumes an interrupt, its input gains the fields of the
+// first input that it lacks.
 func declaredInput(ctx context.Context) (json.RawMessage, error) {
 	own, err := inputOf(ctx)
 	if err != nil || !hasResume(own) {
 		return own, err
 	}
 	first, err := FirstInput(ctx)
-	if errors.Is(err, client.ErrNoFirstInput) { // the answer may repeat the input
+	if errors.Is(err, client.ErrNoFirstInput) { // the resuming run may repeat the input
 		s, _ := scopeOf(ctx) // inputOf has found it
 		s.execution.logger.Warn("runlog: an agent gets only the fields of a decision", "error", err)
 		return own, nil
 	}
 	var all []string
-	answer := gjson.ParseBytes(own)
-	given := answer.Map()
+	resuming := gjson.ParseBytes(own)
+	given := resuming.Map()
 	for name, value := range gjson.ParseBytes(first).ForEach {
 		if name.Str != "messages" && !given[name.Str].Exists() {
 			all = append(all, name.Raw+":"+value.Raw)
 		}
 	}
-	for name, value := range answer.ForEach { // they come last, because the decoder ignores the case of names
+	for name, value := range resuming.ForEach { // they come last, because the decoder ignores the case of names
 		all = append(all, name.Raw+":"+value.Raw)
 	}
 	return json.RawMessage("{" + strings.Join(all, ",") + "}"), err

@@ -12,25 +12,25 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// retryPause is the time between two calls that the cluster has not answered. Each call has retries of its own.
+// retryPause is the time between two calls that the cluster has not responded to. Each call has retries of its own.
 const retryPause = 250 * time.Millisecond
 
-// writer appends the events of a run until the work stops. Its appends have no unknown outcome while the work goes on.
-type writer struct {
-	handle hold
+// runWriter appends the events of a run until the work stops. Its appends have no unknown outcome while the work goes on.
+type runWriter struct {
+	handle heldRun
 	// ctx ends when the work must stop. Appends use it and not the context of their step, because a step that has
 	// exceeded a deadline of its own must still store this failure.
 	ctx  context.Context
 	stop context.CancelCauseFunc
 	last context.Context // of the calls after the work has stopped
-	turn turn            // of the appends
+	lock fifoLock        // of the appends
 
-	unsent unsent
+	startRecords startRecordBuffer
 }
 
-func newWriter(ctx context.Context, h hold, stop context.CancelCauseFunc) *writer {
-	w := &writer{handle: h, ctx: ctx, stop: stop, last: context.WithoutCancel(ctx), turn: newTurn()}
-	w.unsent.flush = func() {
+func newRunWriter(ctx context.Context, h heldRun, stop context.CancelCauseFunc) *runWriter {
+	w := &runWriter{handle: h, ctx: ctx, stop: stop, last: context.WithoutCancel(ctx), lock: newFIFOLock()}
+	w.startRecords.flush = func() {
 		if err := w.append(); err != nil {
 			w.stop(err)
 		}
@@ -39,14 +39,14 @@ func newWriter(ctx context.Context, h hold, stop context.CancelCauseFunc) *write
 }
 
 // close stops the work, and waits for an append of start records.
-func (w *writer) close() {
+func (w *runWriter) close() {
 	w.stop(nil)
-	defer w.turn.take()()
-	w.unsent.take()
+	defer w.lock.acquire()()
+	w.startRecords.take()
 }
 
 // stopped returns why the work must stop, or nil.
-func (w *writer) stopped() error {
+func (w *runWriter) stopped() error {
 	if why := context.Cause(w.handle.Context()); why != nil {
 		w.stop(why) // Run does this too, but in another goroutine
 	}
@@ -55,19 +55,19 @@ func (w *writer) stopped() error {
 
 // append stores the unsent start records, and then events in one append. If [isRejected] is true for the error, none of
 // the events was stored. After any other error, the work has stopped.
-func (w *writer) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
+func (w *runWriter) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
 
 // appendIf is like append, but calls check when no other append can come before this one. An error of check is the result.
 // check must also return the error of stopped.
-func (w *writer) appendIf(check func() error, events []event.Event) error {
-	defer w.turn.take()()
+func (w *runWriter) appendIf(check func() error, events []event.Event) error {
+	defer w.lock.acquire()()
 	if err := check(); err != nil {
 		return err
 	}
 	if err := checkSize(events); err != nil {
 		return err
 	}
-	starts := w.unsent.take()
+	starts := w.startRecords.take()
 	all := slices.Concat(starts, events)
 	if len(starts) > 0 && checkSize(all) != nil {
 		if err := w.send(starts); err != nil {
@@ -77,39 +77,39 @@ func (w *writer) appendIf(check func() error, events []event.Event) error {
 	}
 	err := w.send(all)
 	if isRejected(err) && len(events) > 0 {
-		w.unsent.putBack(starts)
+		w.startRecords.putBack(starts)
 	}
 	return err
 }
 
-// send makes one append, if there are events. The caller has the turn.
-func (w *writer) send(events []event.Event) error {
+// send makes one append, if there are events. The caller holds w.lock.
+func (w *runWriter) send(events []event.Event) error {
 	if len(events) == 0 {
 		return nil
 	}
-	kept := false // the handle has the events, and their outcome is unknown
+	unsettled := false // the handle has the events, and their outcome is unknown
 	err := w.retry(func(ctx context.Context) (err error) {
-		if kept {
+		if unsettled {
 			err = w.handle.Settle(ctx)
 		} else {
 			_, err = w.handle.Append(ctx, events...)
 		}
-		kept = (kept || errors.Is(err, client.ErrOutcomeUnknown)) && !isRefusal(err)
+		unsettled = (unsettled || errors.Is(err, client.ErrOutcomeUnknown)) && !isRefusal(err)
 		return err
 	})
 	if err == nil || isRejected(err) {
 		return err
 	}
 	// The work has stopped during the append. If this was the end of the run, the host must learn that it is stored.
-	if kept && w.handle.Settle(w.last) == nil {
+	if unsettled && w.handle.Settle(w.last) == nil {
 		return nil
 	}
 	w.stop(err)
 	return w.stopped()
 }
 
-// ask makes a request that is not an append. Its errors are those of append.
-func (w *writer) ask(call func(context.Context) error) error {
+// request makes a request that is not an append. Its errors are those of append.
+func (w *runWriter) request(call func(context.Context) error) error {
 	err := w.retry(call)
 	if err == nil || isRejected(err) {
 		return err
@@ -118,8 +118,8 @@ func (w *writer) ask(call func(context.Context) error) error {
 	return w.stopped()
 }
 
-// retry repeats a call until the cluster answers it or the work stops.
-func (w *writer) retry(call func(context.Context) error) error {
+// retry repeats a call until the cluster responds or the work stops.
+func (w *runWriter) retry(call func(context.Context) error) error {
 	for {
 		err := call(w.ctx)
 		if err == nil || !isTransient(err) {
@@ -136,7 +136,7 @@ func isTransient(err error) bool {
 	if isRefusal(err) || errors.Is(err, client.ErrCallInDoubt) {
 		return false
 	}
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" { // without a code, it is the page of a proxy
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" { // without a code, it is a proxy response
 		return p.Status >= http.StatusInternalServerError || p.Status == http.StatusTooManyRequests || p.Status == http.StatusRequestTimeout
 	}
 	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrUpgradePending)

@@ -11,32 +11,36 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// functions counts the calls of user code that can still have an effect, also those whose step has timed out.
-type functions struct {
+// The function of a step can still run after a cancel or a timeout. Work that starts at the end of the run, such as a
+// deferred child, must not overlap with it. This file delays the end of the run for such functions.
+
+// runningFunctions counts the calls of user code that can still have an effect, also those whose step has timed out.
+type runningFunctions struct {
 	mu      sync.Mutex
 	running int
 	onIdle  func()
 }
 
 // begin counts a call until its result is called for the first time.
-func (f *functions) begin() (end func()) {
+func (f *runningFunctions) begin() (end func()) {
 	f.change(func() { f.running++ })
 	return sync.OnceFunc(func() { f.change(func() { f.running-- }) })
 }
 
 // whenIdle calls fn as soon as nothing runs.
-func (f *functions) whenIdle(fn func()) { f.change(func() { f.onIdle = fn }) }
+func (f *runningFunctions) whenIdle(fn func()) { f.change(func() { f.onIdle = fn }) }
 
-func (f *functions) change(apply func()) {
+func (f *runningFunctions) change(apply func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if apply(); f.running == 0 && f.onIdle != nil {
+	apply()
+	if f.running == 0 && f.onIdle != nil {
 		f.onIdle()
 	}
 }
 
-// lookEvery is the time between two reads of a run that waits for its functions.
-const lookEvery = 500 * time.Millisecond
+// pollEvery is the time between two reads of a run that waits for its functions.
+const pollEvery = 500 * time.Millisecond
 
 // awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the
 // run when the time of the cancel is over.
@@ -56,7 +60,8 @@ func (x *execution) awaitFunctionsBefore(ctx context.Context, end event.Status) 
 func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Run) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if x.functions.whenIdle(cancel); ctx.Err() != nil {
+	x.functions.whenIdle(cancel)
+	if ctx.Err() != nil {
 		return
 	}
 	x.goroutines.Go(func() {
@@ -71,6 +76,6 @@ func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Ru
 		if !waits(run) && !isTransient(err) {
 			return
 		}
-		_ = sleep.For(ctx, lookEvery) // the loop looks at ctx
+		_ = sleep.For(ctx, pollEvery) // the loop checks ctx
 	}
 }

@@ -27,13 +27,13 @@ type scope struct {
 	began     time.Time
 	deadline  time.Time // the end of its timeout, or of one around it. Zero: none
 	continued bool      // earlier hosts have called steps in it
-	order     *order
+	order     *replayOrder
 	returned  chan struct{} // closed when its function has returned
 	failed    atomic.Bool   // it has returned an error
 	brake     brake
 	openNames openNames
 
-	// The following are protected by the mutex of the activity.
+	// The following are protected by the mutex of openSteps.
 	open     int  // steps directly inside it
 	resuming int  // those of them that continue a wait of an earlier host, and are not parked yet
 	done     bool // returned is closed
@@ -47,9 +47,9 @@ type scope struct {
 
 // source is where a step first began. It is in an earlier run for a tool that this run continues, and for the steps in it.
 type source struct {
-	runID event.RunID
-	name  string // empty for the agent
-	pasts pasts  // of the earlier run
+	runID     event.RunID
+	name      string        // empty for the agent
+	histories stepHistories // of the earlier run
 }
 
 func (s source) inner(local string) source {
@@ -68,15 +68,15 @@ func innerPrefix(name string) string {
 // newScope returns the scope of a step, or that of the agent if name is empty.
 func newScope(x *execution, parent *scope, name string, from source) *scope {
 	prefix := innerPrefix(name)
-	expected := append(from.pasts.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
+	expected := append(from.histories.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
 	return &scope{
 		execution: x, parent: parent, prefix: prefix, source: from, began: time.Now(), continued: len(expected) > 0,
-		order: newOrder(expected), returned: make(chan struct{}), uses: map[string]int{}, changes: map[string]func() (bool, error){},
+		order: newReplayOrder(expected), returned: make(chan struct{}), uses: map[string]int{}, changes: map[string]func() (bool, error){},
 	}
 }
 
 // newScope returns the scope of the step's next attempt.
-func (t task) newScope() *scope {
+func (t stepCall) newScope() *scope {
 	outer := t.outer
 	s := newScope(outer.execution, outer, t.name(), t.source)
 	s.inTool, s.once, s.deadline = outer.inTool || t.callID != "", outer.once || !t.repeat, outer.deadline
@@ -86,9 +86,9 @@ func (t task) newScope() *scope {
 	return s
 }
 
-// past returns what earlier hosts have stored about a step directly in this scope, in this run and in the source.
-func (s *scope) past(local string) past {
-	p, before := s.execution.journal.past(s.prefix+local), s.source.pasts.steps[s.source.inner(local).name]
+// history returns what earlier hosts have stored about a step directly in this scope, in this run and in the source.
+func (s *scope) history(local string) stepHistory {
+	p, before := s.execution.journal.history(s.prefix+local), s.source.histories.steps[s.source.inner(local).name]
 	p = p.following(before)
 	p.outcome = cmp.Or(p.outcome, before.outcome)
 	p.cancelled = p.cancelled || before.cancelled
@@ -126,7 +126,7 @@ func (s *scope) number(name string) string {
 	return name + "#" + strconv.Itoa(s.uses[name])
 }
 
-// decide returns the answer of the first decision with this name.
+// decide returns the result of the first decision with this name.
 func (s *scope) decide(name string, decision func() (bool, error)) (bool, error) {
 	s.mu.Lock()
 	if s.changes[name] == nil {
@@ -137,8 +137,8 @@ func (s *scope) decide(name string, decision func() (bool, error)) (bool, error)
 	return first()
 }
 
-// note adds notes to this scope and to those around it.
-func (s *scope) note(notes ...note) {
+// addNotes adds notes to this scope and to those around it.
+func (s *scope) addNotes(notes ...note) {
 	for ; s != nil; s = s.parent {
 		s.mu.Lock()
 		s.notes = append(s.notes, notes...)
@@ -146,7 +146,7 @@ func (s *scope) note(notes ...note) {
 	}
 }
 
-func (s *scope) noted() []note {
+func (s *scope) allNotes() []note {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.notes)

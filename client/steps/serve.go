@@ -16,11 +16,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Agent answers one run for [Host.Serve]. It finds the user's message in its [History]. run has the ids, the epoch, Agent
+// Agent executes one run for [Host.Serve]. It finds the user's message in its [History]. run has the ids, the epoch, Agent
 // and Metadata. For the child of a [Defer], it also has CallerStatus. For the run of a schedule, it has ScheduledAt.
 type Agent func(ctx context.Context, run event.Run) error
 
-// Host says which runs a process answers, and how many at once. The zero value has the defaults.
+// Host says which runs a process executes, and how many at once. The zero value has the defaults.
 type Host struct {
 	// Config applies to each run. A drain also ends the claims.
 	Config
@@ -52,7 +52,7 @@ func Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	return Host{}.Serve(ctx, c, agent)
 }
 
-// Serve claims the runs that were created for a host to answer, and works on each one like [Config.Run]. This includes
+// Serve claims the runs that were created for a host to execute, and works on each one like [Config.Run]. This includes
 // the runs of hosts that have died or stopped. Serve waits while the cluster cannot be reached, or has an older version.
 //
 // If the agent cannot follow the records of a run, Serve gives that run back, and does not get it again; see [ErrDiverged].
@@ -61,7 +61,7 @@ func Serve(ctx context.Context, c *client.Client, agent Agent) error {
 //
 //   - ctx has ended. The agents are stopped at once, and their runs are released. The result is nil;
 //   - a drain has ended, or the host was idle. The result is nil;
-//   - the cluster has rejected a claim, or did not answer until the idle time was over. The result is that error.
+//   - the cluster has rejected a claim, or did not respond until the idle time was over. The result is that error.
 func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	if h.Concurrency < 0 || h.Idle < 0 {
 		return errors.New("steps: Concurrency and Idle must not be negative")
@@ -70,8 +70,8 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 		return err
 	}
 	h.Concurrency, h.Holder, h.Logger = cmp.Or(h.Concurrency, maxClaimed), cmp.Or(h.Holder, newHolder()), cmp.Or(h.Logger, slog.Default())
-	s := &serving{Host: h, client: c, agent: agent, places: newPlaces(h.Concurrency), instance: rand.Text()}
-	s.skips.client, s.skips.goroutines = c, &s.goroutines
+	s := &serving{Host: h, client: c, agent: agent, slots: newSlotPool(h.Concurrency), instance: rand.Text()}
+	s.testClock.client, s.testClock.goroutines = c, &s.goroutines
 	var timer sync.WaitGroup
 	defer timer.Wait()
 	last, end := h.timeDrain(ctx, &timer, func() {})
@@ -100,8 +100,8 @@ func newHolder() event.HolderID {
 const (
 	// maxClaimed is the most runs that one claim may ask for.
 	maxClaimed = 1000
-	// fewClaimed is how many runs a claim asks for, unless half more than the last claim has got is more. So the
-	// fastest host does not take a whole burst.
+	// A claim asks for 1.5 times as many runs as the last one has got, and at least for fewClaimed. So the fastest host
+	// does not take a whole burst.
 	fewClaimed = 4
 	// claimWait is how long a node may hold one claim. A node that hangs delays the host by this time.
 	claimWait = 5 * time.Second
@@ -118,9 +118,9 @@ type serving struct {
 	Host
 	client     *client.Client
 	agent      Agent
-	places     *places
+	slots      *slotPool
 	instance   string // by this name the cluster knows the runs that the host has given back
-	skips      skips
+	testClock  testClock
 	last       context.Context // of the calls after the end of the claims
 	goroutines sync.WaitGroup
 }
@@ -134,14 +134,14 @@ func (s *serving) newClaim() client.Claim {
 
 // claimAll claims runs until ctx ends, the host is idle, or the cluster rejects a claim.
 func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) error {
-	for portion := fewClaimed; !s.draining() && s.awaitPlace(ctx); {
+	for portion := fewClaimed; !s.draining() && s.awaitSlot(ctx); {
 		began := time.Now()
 		runs, err := s.claim(ctx, portion)
 		portion = max(fewClaimed, len(runs)*3/2)
 		for _, run := range runs {
 			begin(run)
 		}
-		s.places.unreserve()
+		s.slots.unreserve()
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -154,15 +154,15 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 	return nil
 }
 
-// claim makes one claim, and repeats it until the cluster answers. If it gives up, it leaves no run to this host.
+// claim makes one claim, and repeats it until the cluster responds. If it gives up, it leaves no run to this host.
 func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
 	if s.Summarize != nil {
 		claim.AboveChars = s.Summarize.AboveChars
 	}
 	var wanted <-chan struct{}
-	if claim.Max, wanted = s.places.reserve(min(portion, maxClaimed)); claim.Max == 0 {
-		return nil, nil // a run has just taken its place back
+	if claim.Max, wanted = s.slots.reserve(min(portion, maxClaimed)); claim.Max == 0 {
+		return nil, nil // a run has just taken its slot back
 	}
 	unknown := false // an attempt may have got runs
 	for warned := false; ; warned = true {
@@ -191,25 +191,29 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 	}
 }
 
-// claimUntil sends a claim, and ends its wait when wanted is closed. A repetition of the claim does that. An abort could
-// lose runs. The repetition can overtake the claim, so it is sent again until the claim returns.
+// claimUntil sends a claim, and ends its wait when wanted is closed. To abort the request could lose runs. Instead, it
+// sends the same claim without a wait, which ends the first one. That retry can overtake the claim, so it is sent again
+// until the claim returns.
 func (s *serving) claimUntil(ctx context.Context, claim client.Claim, wanted <-chan struct{}) ([]client.ClaimedRun, error) {
 	open, closeClaim := context.WithCancel(ctx)
-	var repetitions sync.WaitGroup
+	var retries sync.WaitGroup
 	var repeated []client.ClaimedRun
-	repetitions.Go(func() {
+	retries.Go(func() {
 		select {
 		case <-wanted:
 		case <-open.Done():
 		}
 		again := claim
-		for again.Max, again.Wait = 0, 0; open.Err() == nil && len(repeated) == 0; _ = sleep.For(open, fullAfter) {
+		again.Max, again.Wait = 0, 0
+		for open.Err() == nil && len(repeated) == 0 {
 			repeated, _ = s.client.Claim(ctx, again) // the claim itself reports an error
+			_ = sleep.For(open, fullAfter)
 		}
 	})
 	runs, err := s.client.Claim(ctx, claim)
 	closeClaim()
-	if repetitions.Wait(); len(repeated) > 0 {
+	retries.Wait()
+	if len(repeated) > 0 {
 		return repeated, nil
 	}
 	return runs, err
@@ -217,7 +221,7 @@ func (s *serving) claimUntil(ctx context.Context, claim client.Claim, wanted <-c
 
 // wait returns how long the next claim may wait. The claim ends in time for an idle host to return.
 func (s *serving) wait() time.Duration {
-	idle, empty := s.places.emptyFor()
+	idle, empty := s.slots.emptyFor()
 	switch {
 	case s.Idle == 0:
 		return claimWait
@@ -228,11 +232,11 @@ func (s *serving) wait() time.Duration {
 }
 
 func (s *serving) isIdle() bool {
-	idle, empty := s.places.emptyFor()
+	idle, empty := s.slots.emptyFor()
 	return s.Idle > 0 && empty && idle >= s.Idle
 }
 
-// withdraw ends a claim whose answer has not arrived, and releases its runs.
+// withdraw ends a claim whose response has not arrived, and releases its runs.
 func (s *serving) withdraw(claim client.Claim) {
 	claim.Max, claim.Wait = 0, 0
 	runs, _ := s.client.Claim(s.last, claim) // after an error, the leases expire
@@ -257,13 +261,13 @@ func (s *serving) release(runs []client.ClaimedRun) {
 	}
 }
 
-// awaitPlace waits until the host can take a run. It returns false if ctx has ended.
-func (s *serving) awaitPlace(ctx context.Context) bool {
-	if s.places.free() == 0 {
+// awaitSlot waits until the host can take a run. It returns false if ctx has ended.
+func (s *serving) awaitSlot(ctx context.Context) bool {
+	if s.slots.free() == 0 {
 		full, stop := context.WithCancel(ctx)
 		defer stop()
 		s.goroutines.Go(func() { s.showAlive(full) })
-		s.places.await(ctx)
+		s.slots.await(ctx)
 	}
 	return ctx.Err() == nil
 }
@@ -290,13 +294,13 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	}
 	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
-	p := s.places.take(claimed, stop)
-	p.logger, p.instance, p.skips = s.Logger, s.instance, &s.skips
+	p := s.slots.take(claimed, stop)
+	p.logger, p.instance, p.testClock = s.Logger, s.instance, &s.testClock
 	s.goroutines.Go(func() {
 		defer p.leave()
 		defer stop(nil)
 		p.awaitTurn()
-		err := s.run(ctx, h, p, s.agent.answer)
+		err := s.run(ctx, h, p, s.agent.execute)
 		switch {
 		case s.OnEnd != nil:
 			if broken := isolated(func() error { s.OnEnd(h.Run(), err); return nil }); broken != nil {

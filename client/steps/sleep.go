@@ -11,10 +11,10 @@ import (
 )
 
 // Sleep is a step that returns after d, never earlier. The time counts from the call on the first host. A negative d
-// counts as 0, so it can come from time.Until. The run keeps its place in its thread. The package comment says when a run
+// counts as 0, so it can come from time.Until. The run keeps its position in its thread. The package comment says when a run
 // that waits leaves its host.
 func Sleep(ctx context.Context, name string, d time.Duration) error {
-	t, err := nextTask(ctx, name)
+	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -27,15 +27,15 @@ func SleepUntil(ctx context.Context, name string, until time.Time) error {
 	if until.IsZero() {
 		return fmt.Errorf("steps: the sleep %s has the zero time", name)
 	}
-	t, err := nextTask(ctx, name)
+	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return err
 	}
 	return t.sleep(ctx, t.outer.execution.clock.at(until))
 }
 
-func (t task) sleep(ctx context.Context, until event.Time) error {
-	_, err := performWait[any](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+func (t stepCall) sleep(ctx context.Context, until event.Time) error {
+	_, err := performWait[any](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		w := &wait{until: t.waitsUntil(until)}
 		if err := t.beginWait(begin, w.until); err != nil {
 			return record{}, err
@@ -50,9 +50,9 @@ func (t task) sleep(ctx context.Context, until event.Time) error {
 }
 
 // performWait performs a step as a wait.
-func performWait[T any](ctx context.Context, t task, do body) (T, error) {
+func performWait[T any](ctx context.Context, t stepCall, do body) (T, error) {
 	t.waits = true
-	result, err := resultOf[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+	result, err := resultOf[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		r, err := do(ctx, t, begin)
 		if err == nil || t.outer.stopped() != nil || ctx.Err() == nil {
 			return r, err
@@ -67,7 +67,7 @@ func performWait[T any](ctx context.Context, t task, do body) (T, error) {
 
 // giveUp stores that the context of a wait has ended. An exceeded deadline is a failure, as in any other step. After a
 // cancel, the wait has lost a race or its caller has failed. On later hosts it must not return before its cancel.
-func (t task) giveUp(ctx context.Context) (record, error) {
+func (t stepCall) giveUp(ctx context.Context) (record, error) {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return t.storeOutcome(failureOf(context.Cause(ctx)).ofStep(record{}))
 	}
@@ -78,16 +78,16 @@ func (t task) giveUp(ctx context.Context) (record, error) {
 }
 
 // waitsUntil returns the time that an earlier host has stored for this wait, or else the given one.
-func (t task) waitsUntil(own event.Time) event.Time {
-	if t.past.cutOff() {
-		return t.outer.execution.clock.stored(t.past.until, t.past.stamp)
+func (t stepCall) waitsUntil(own event.Time) event.Time {
+	if t.history.cutOff() {
+		return t.outer.execution.clock.stored(t.history.until, t.history.stamp)
 	}
 	return own
 }
 
 // beginWait stores the begin of a wait, unless an earlier host has done so.
-func (t task) beginWait(begin record, until event.Time) error {
-	if t.outer.execution.journal.past(t.name()).cutOff() {
+func (t stepCall) beginWait(begin record, until event.Time) error {
+	if t.outer.execution.journal.history(t.name()).cutOff() {
 		return nil
 	}
 	begin.Until = until

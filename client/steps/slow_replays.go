@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A new host replays all steps of a run, and so does each wake after a wait. This file warns if that has become slow.
+
 const (
 	// slowReplay is the longest replay of which a host does not warn.
 	slowReplay = time.Second
@@ -19,7 +21,7 @@ const (
 	maxSlowRuns = 10_000
 )
 
-// slowRun is a run of which a logger has been told.
+// slowRun identifies a run of which a logger has been warned.
 type slowRun struct {
 	logger *slog.Logger
 	id     event.RunID
@@ -27,7 +29,7 @@ type slowRun struct {
 
 var slowRuns struct {
 	sync.Mutex
-	told map[slowRun]bool
+	warned map[slowRun]bool
 }
 
 // timeReplay returns the function that says that this host has caught up with the earlier ones. That function warns of a slow
@@ -51,12 +53,12 @@ func (x *execution) timeReplay(began time.Time) (caughtUp func()) {
 func (r slowRun) isNew() bool {
 	slowRuns.Lock()
 	defer slowRuns.Unlock()
-	if slowRuns.told[r] {
+	if slowRuns.warned[r] {
 		return false
 	}
-	if slowRuns.told == nil || len(slowRuns.told) == maxSlowRuns {
-		slowRuns.told = map[slowRun]bool{}
+	if slowRuns.warned == nil || len(slowRuns.warned) == maxSlowRuns {
+		slowRuns.warned = map[slowRun]bool{}
 	}
-	slowRuns.told[r] = true
+	slowRuns.warned[r] = true
 	return true
 }

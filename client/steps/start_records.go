@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A start record says that an attempt of a step has begun. Most steps need not wait until it is stored, so this file
+// buffers such records for the next append.
+
 const (
 	// startRecordDelay is the longest time that a start record waits for another append.
 	startRecordDelay = 20 * time.Millisecond
@@ -15,8 +18,8 @@ const (
 	maxUnsentBytes = 16 << 10
 )
 
-// unsent has the start records of steps that did not wait for them. They go first in the next append.
-type unsent struct {
+// startRecordBuffer has the start records of steps that did not wait for them. They go first in the next append.
+type startRecordBuffer struct {
 	flush func() // makes an append
 
 	mu     sync.Mutex
@@ -26,7 +29,7 @@ type unsent struct {
 }
 
 // add reports whether the record fits.
-func (u *unsent) add(e event.Event) bool {
+func (u *startRecordBuffer) add(e event.Event) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.bytes+len(e.Raw) > maxUnsentBytes {
@@ -37,14 +40,14 @@ func (u *unsent) add(e event.Event) bool {
 }
 
 // putBack returns records that an append has taken and not stored.
-func (u *unsent) putBack(events []event.Event) {
+func (u *startRecordBuffer) putBack(events []event.Event) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.insert(0, events...)
 }
 
 // insert adds records, and starts the timer for the first one. The caller holds the mutex.
-func (u *unsent) insert(at int, events ...event.Event) {
+func (u *startRecordBuffer) insert(at int, events ...event.Event) {
 	if len(u.events) == 0 && len(events) > 0 {
 		u.timer = time.AfterFunc(startRecordDelay, u.flush)
 	}
@@ -54,7 +57,7 @@ func (u *unsent) insert(at int, events ...event.Event) {
 	}
 }
 
-func (u *unsent) take() []event.Event {
+func (u *startRecordBuffer) take() []event.Event {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	events := u.events
@@ -68,28 +71,28 @@ func (u *unsent) take() []event.Event {
 // start stores the start record of an attempt. An error means that the function must not be called.
 //
 // If nothing depends on the record, the step does not wait for it. A quick step then needs only one append.
-func (t task) start(begin record) error {
+func (t stepCall) start(begin record) error {
 	x := t.outer.execution
 	if t.needsStartRecord() || !x.handle.LeaseConfirmed() { // a host that was replaced fails here, so it starts nothing new
 		return t.store(begin)
 	}
-	if begin = x.withHost(begin); !x.writer.unsent.add(begin.event()) {
+	if begin = x.withHost(begin); !x.writer.startRecords.add(begin.event()) {
 		return t.store(begin)
 	}
-	x.journal.note(begin)
+	x.journal.add(begin)
 	return nil
 }
 
-// needsStartRecord reports whether a crash without the start record could repeat an effect. After the answer to a
-// question, the next run finds the keys of steps in these records, and learns from them which tools have begun.
-func (t task) needsStartRecord() bool {
+// needsStartRecord reports whether a crash without the start record could repeat an effect. If a run that resumes an
+// interrupt fails, the next run finds the keys of steps in these records, and learns from them which tools have begun.
+func (t stepCall) needsStartRecord() bool {
 	x := t.outer.execution
-	return !t.repeat || x.answersQuestion || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
+	return !t.repeat || x.resumesInterrupt || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
 }
 
 // withHost adds the name of the host to its first start record.
 func (x *execution) withHost(r record) record {
-	if r.Begin != "" && !x.named.Swap(true) {
+	if r.Begin != "" && !x.hostNamed.Swap(true) {
 		r.Host = x.handle.Run().Lease.Holder
 	}
 	return r

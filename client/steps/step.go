@@ -15,7 +15,7 @@ import (
 // returned or timed out. If one of them gets something that cannot be stored, the step fails when its function returns.
 type Step struct {
 	// Key is different for each step, and the same in each attempt. It also stays the same if a later run repeats the
-	// step after the same answer to an interrupt. Use it as an idempotency key.
+	// step after the same decision on an interrupt. Use it as an idempotency key.
 	Key string
 	// Attempt counts the attempts of all hosts, from 1. After a crash, a number can come again, unless the step has [NoRepeat].
 	Attempt int
@@ -24,21 +24,21 @@ type Step struct {
 	live   *liveText
 	tokens tokens
 
-	mu     sync.Mutex
-	events []event.Event // to be stored with the record
-	fault  error         // the first thing that cannot be stored
-	retry  Retry         // set by the function of [WithRetry]
-	spared bool          // that function has succeeded
+	mu             sync.Mutex
+	events         []event.Event // to be stored with the record
+	fault          error         // the first thing that cannot be stored
+	retry          Retry         // set by the function of [WithRetry]
+	retrySucceeded bool          // that function has succeeded
 }
 
 // Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent
 // yet. If the step fails or is cut off, the message is withdrawn: it leaves the transcript.
-func (s *Step) Text(delta string) { s.live.say(span{textSpan, s.ids.answer()}, delta) }
+func (s *Step) Text(delta string) { s.live.write(span{textSpan, s.ids.assistant()}, delta) }
 
 // Progress stores a CUSTOM event at once, in order with the step's text. It stays if the step fails or is cut off. An
 // event that is too large or too deep for the cluster is dropped.
 func (s *Step) Progress(name string, value any) {
-	raw, err := rawjson.Marshal(members{"type": "CUSTOM", "name": name, "value": value})
+	raw, err := rawjson.Marshal(fields{"type": "CUSTOM", "name": name, "value": value})
 	if err != nil {
 		s.add(fmt.Errorf("the value of the progress %s: %w", name, err))
 		return
@@ -67,9 +67,9 @@ func (s *Step) ToolCall(id, name string, arguments any) {
 		text = string(raw)
 	}
 	call := span{callSpan, id}
-	start := call.event("START", members{"toolCallName": name, "parentMessageId": s.ids.answer()})
-	start.Header = event.Header{Type: event.TypeToolCallStart, ID: id} // for noteCalls
-	s.add(nil, start, call.event("ARGS", members{"delta": cmp.Or(text, "{}")}), call.end())
+	start := call.event("START", fields{"toolCallName": name, "parentMessageId": s.ids.assistant()})
+	start.Header = event.Header{Type: event.TypeToolCallStart, ID: id} // for recordCalls
+	s.add(nil, start, call.event("ARGS", fields{"delta": cmp.Or(text, "{}")}), call.end())
 }
 
 // Emit adds AG-UI events, such as a STATE_DELTA. They are stored with the step's result, or never.

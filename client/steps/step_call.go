@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// task is one call of a step.
-type task struct {
+// stepCall is one call of a step by the agent. It returns the stored outcome if there is one, and otherwise runs the step.
+type stepCall struct {
 	outer   *scope
 	local   string // the numbered name inside the outer scope
 	callID  string // empty, unless it is a tool
@@ -17,38 +17,38 @@ type task struct {
 	waits   bool          // it is a sleep, an inbox or a call
 	timeout time.Duration // of each attempt, or of a child. 0: none
 
-	resumed        func()         // see [activity.resume]
+	resumed        func()         // see [openSteps.resume]
 	cancelledAfter func() *string // see [scope.watchCancel]. It is nil before the first attempt
 
 	// The following are set by inherit.
-	past           past
+	history        stepHistory
 	source         source
 	key            string
 	earlierOutcome *record // of this step in an earlier run
-	answered       bool    // an earlier run has given the call a result
+	hasResult      bool    // an earlier run has given the call a result
 }
 
-// nextTask returns the next step with a user's name in the scope of ctx.
-func nextTask(ctx context.Context, name string) (task, error) {
+// nextStepCall returns the next step with a user's name in the scope of ctx.
+func nextStepCall(ctx context.Context, name string) (stepCall, error) {
 	if name == "" {
-		return task{}, errors.New("steps: a step needs a name")
+		return stepCall{}, errors.New("steps: a step needs a name")
 	}
 	s, err := scopeOf(ctx)
 	if err != nil {
-		return task{}, err
+		return stepCall{}, err
 	}
-	return task{outer: s, local: s.number(name), repeat: true}, nil
+	return stepCall{outer: s, local: s.number(name), repeat: true}, nil
 }
 
-func (t task) name() string { return t.outer.prefix + t.local }
+func (t stepCall) name() string { return t.outer.prefix + t.local }
 
 // body is what a step does if it has no outcome yet. It returns the stored record with the outcome, or an error.
-type body func(ctx context.Context, t task, begin record) (record, error)
+type body func(ctx context.Context, t stepCall, begin record) (record, error)
 
 // finish returns the record with the outcome of the step. After an error, the step has none.
-func (t task) finish(ctx context.Context, do body) (record, error) {
+func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	x := t.outer.execution
-	if err := x.activity.enter(t.outer, t.name()); err != nil {
+	if err := x.openSteps.enter(t.outer, t.name()); err != nil {
 		return record{}, err
 	}
 	x.uncountAgent()
@@ -58,21 +58,21 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 	}
 	t.inherit()
 	t.resumed = func() {}
-	resumes := t.waits && t.past.cutOff() && t.past.outcome == nil && !t.past.cancelled
+	resumes := t.waits && t.history.cutOff() && t.history.outcome == nil && !t.history.cancelled
 	if resumes {
-		t.resumed = x.activity.resume(t.outer)
+		t.resumed = x.openSteps.resume(t.outer)
 		defer t.resumed()
 	}
 	t.outer.order.call(t.local)
-	if t.past.cancelled {
-		x.activity.exit(t.outer, t.name()) // the end of the run does not wait for this step
+	if t.history.cancelled {
+		x.openSteps.exit(t.outer, t.name()) // the end of the run does not wait for this step
 		return record{}, t.awaitCancel(ctx)
 	}
-	defer x.activity.exit(t.outer, t.name())
+	defer x.openSteps.exit(t.outer, t.name())
 	switch {
-	case t.past.outcome != nil:
-		t.outer.note(t.past.outcome.Notes...)
-		return *t.past.outcome, nil
+	case t.history.outcome != nil:
+		t.outer.addNotes(t.history.outcome.Notes...)
+		return *t.history.outcome, nil
 	case t.earlierOutcome != nil: // this has no effect, so it waits for nothing
 		return t.adopt(begin, *t.earlierOutcome)
 	}
@@ -80,7 +80,7 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 	if err == nil {
 		err = t.catchUp(ctx)
 	}
-	if err == nil && !t.repeat && (t.past.cutOff() || t.past.severed) {
+	if err == nil && !t.repeat && (t.history.cutOff() || t.history.cutOffEarlier) {
 		return t.interrupt(begin)
 	}
 	if err == nil && !resumes {
@@ -89,7 +89,7 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 	switch {
 	case err != nil:
 		return record{}, err
-	case x.checks: // a wait can still lose its race, and the agent then goes on
+	case x.isCheck: // a wait can still lose its race, and the agent then goes on
 		return record{}, t.awaitCancel(ctx)
 	case x.probe != nil:
 		return t.probed(ctx, begin, do)
@@ -99,7 +99,7 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 
 // catchUp holds the step back until its scope has repeated the calls of earlier hosts. A wait whose context has ended only
 // gives up, so it has no effect. It must not be held back, because the agent can wait for it before its next call.
-func (t task) catchUp(ctx context.Context) error {
+func (t stepCall) catchUp(ctx context.Context) error {
 	if t.waits {
 		return t.outer.catchUpUnless(ctx.Done())
 	}
@@ -108,7 +108,7 @@ func (t task) catchUp(ctx context.Context) error {
 
 // awaitCancel is a step that must not run, for example because an earlier host has cancelled it. It returns when this host
 // cancels it.
-func (t task) awaitCancel(ctx context.Context) error {
+func (t stepCall) awaitCancel(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -119,7 +119,7 @@ func (t task) awaitCancel(ctx context.Context) error {
 }
 
 // store appends events, and then a record of the step.
-func (t task) store(r record, before ...event.Event) error {
+func (t stepCall) store(r record, before ...event.Event) error {
 	if err := t.outer.stopped(); err != nil {
 		return err
 	}
@@ -127,9 +127,9 @@ func (t task) store(r record, before ...event.Event) error {
 }
 
 // adopt stores the outcome that the step has had in an earlier run. The call of a tool has its result already.
-func (t task) adopt(begin, r record) (record, error) {
+func (t stepCall) adopt(begin, r record) (record, error) {
 	r.Step, r.Result, r.TookMs, r.Usage = t.name(), "", nil, nil
-	t.outer.note(r.Notes...)
+	t.outer.addNotes(r.Notes...)
 	err := t.outer.execution.store(nil, begin, r)
 	if isRejected(err) {
 		return r, nil // a tool's result can be too large for a record. The next host finds it in the earlier run, too
@@ -138,21 +138,21 @@ func (t task) adopt(begin, r record) (record, error) {
 }
 
 // interrupt stores that a step was cut off and must not run again.
-func (t task) interrupt(begin record) (record, error) {
+func (t stepCall) interrupt(begin record) (record, error) {
 	x := t.outer.execution
 	r := record{Step: t.name(), Interrupted: true}
 	var before []event.Event
-	if !x.journal.past(t.name()).called() { // an earlier run has begun it
+	if !x.journal.history(t.name()).called() { // an earlier run has begun it
 		before = append(before, begin.event())
 	}
-	if t.answered {
+	if t.hasResult {
 		return r, t.store(r, before...)
 	}
 	return t.storeFailure(r, before)
 }
 
 // storeFailure stores the first events of a failure, the result of its call, and its record.
-func (t task) storeFailure(r record, before []event.Event) (record, error) {
+func (t stepCall) storeFailure(r record, before []event.Event) (record, error) {
 	if r.Error != nil && t.cancelledAfter != nil {
 		r.CancelledAfter = t.cancelledAfter()
 	}
@@ -170,7 +170,7 @@ func (t task) storeFailure(r record, before []event.Event) (record, error) {
 }
 
 // storeOutcome stores the outcome of a step that has no function. If the cluster rejects it, that is the step's failure.
-func (t task) storeOutcome(r record) (record, error) {
+func (t stepCall) storeOutcome(r record) (record, error) {
 	r.Step = t.name()
 	err := t.store(r)
 	if isRejected(err) {

@@ -59,7 +59,7 @@ const (
 type note struct {
 	Interrupt json.RawMessage `json:"interrupt,omitempty"`
 	// Only hosts in other languages write the following, and only older ones write Usage.
-	Usage    members                    `json:"usage,omitempty"` // of one call of a model
+	Usage    fields                     `json:"usage,omitempty"` // of one call of a model
 	Metadata map[string]json.RawMessage `json:"metadata,omitempty"`
 }
 

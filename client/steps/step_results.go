@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file encodes and decodes the results of steps. encoding/json turns each number in an interface into a float64,
+// which rounds large integers. The decoder here keeps them exact.
+
 // ErrResultNotStored matches the [Error] of a step whose function has returned, but whose result or events are no valid
 // JSON, are too large, or break the grammar. The function has had its effect. So it does not run again: not with
 // [WithRetry], and not in a retry of the run.
@@ -52,9 +55,12 @@ const exactDigits = 15
 func hasManyDigits(value []byte) bool {
 	digits := 0
 	for _, c := range value {
-		if digits++; c < '0' || c > '9' {
+		if c < '0' || c > '9' {
 			digits = 0
-		} else if digits > exactDigits {
+			continue
+		}
+		digits++
+		if digits > exactDigits {
 			return true
 		}
 	}

@@ -53,15 +53,15 @@ func timeoutOf(options []Option) (d time.Duration) {
 
 // checkTimeout refuses a timeout outside the range, unless an earlier host has begun the step. A later host can get such a
 // time from time.Until, and must still continue the step.
-func (t task) checkTimeout() error {
-	if t.timeout != 0 && !t.past.called() && (t.timeout < minTimeout || t.timeout > maxTimeout) {
+func (t stepCall) checkTimeout() error {
+	if t.timeout != 0 && !t.history.called() && (t.timeout < minTimeout || t.timeout > maxTimeout) {
 		return fmt.Errorf("steps: the timeout of %s must be from 1 ms to 400 days", t.name())
 	}
 	return nil
 }
 
 // timeoutMs returns the timeout in whole milliseconds within the range, or 0 if there is none.
-func (t task) timeoutMs() int64 {
+func (t stepCall) timeoutMs() int64 {
 	if t.timeout == 0 {
 		return 0
 	}
@@ -69,7 +69,7 @@ func (t task) timeoutMs() int64 {
 }
 
 // timedOut returns r with the failure of an attempt whose time is over.
-func (t task) timedOut(r record) record {
+func (t stepCall) timedOut(r record) record {
 	text := fmt.Sprintf("the step %s has timed out after %d ms", t.name(), t.timeoutMs())
 	r.Error, r.Code, r.Cause = &text, event.CodeStepTimeout, cause{Name: "TimeoutError", Message: text, Code: event.CodeStepTimeout}.encode()
 	return r

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// This file deals with an agent that goes on after its work has stopped: one that does not return, or that keeps calling
+// steps.
+
 // stopped returns why no step in the scope may begin or store an outcome, or nil.
 func (s *scope) stopped() error {
 	if err := s.execution.writer.stopped(); err != nil || !s.expired() {
@@ -41,13 +44,13 @@ func (x *execution) awaitAgent(returned <-chan error) error {
 	case err := <-returned:
 		return err
 	case <-time.After(urgentWithin):
-		x.logger.Warn("runlog: the work on a run has stopped, but its agent has not returned", "run", x.handle.Run().RunID, "steps", x.activity.names())
+		x.logger.Warn("runlog: the work on a run has stopped, but its agent has not returned", "run", x.handle.Run().RunID, "steps", x.openSteps.names())
 		return x.writer.stopped()
 	}
 }
 
 const (
-	// freeRefusals is how many calls of a scope are refused at once. Each later one takes refusalPause.
+	// freeRefusals is how many calls of a scope are rejected at once. Each later one takes refusalPause.
 	freeRefusals = 100
 	refusalPause = 5 * time.Millisecond
 	// brakeFor is how long calls are slowed down. It is less than urgentWithin, so deferred functions run before Run returns.
@@ -61,13 +64,14 @@ type brake struct {
 	since    time.Time
 }
 
-// apply counts a call that is refused. It can end the calling goroutine, whose deferred functions then run. Goroutines
+// apply counts a call that is rejected. It can end the calling goroutine, whose deferred functions then run. Goroutines
 // that make only a few calls each are done before that.
 func (b *brake) apply() {
 	if b.refusals.Add(1) <= freeRefusals {
 		return
 	}
-	if b.once.Do(func() { b.since = time.Now() }); time.Since(b.since) >= brakeFor {
+	b.once.Do(func() { b.since = time.Now() })
+	if time.Since(b.since) >= brakeFor {
 		runtime.Goexit()
 	}
 	time.Sleep(refusalPause)

@@ -48,7 +48,7 @@ type summaries struct {
 	newest *storedSummary
 }
 
-// summarize repeats the summaries of earlier hosts, writes those that are due, and sets [execution.short].
+// summarize repeats the summaries of earlier hosts, writes those that are due, and sets [execution.summarized].
 func summarize(ctx context.Context, root *scope) error {
 	x := root.execution
 	if x.config.Summarize == nil {
@@ -58,14 +58,14 @@ func summarize(ctx context.Context, root *scope) error {
 		return err
 	}
 	s := summaries{Summarize: x.config.Summarize, x: x}
-	mayBegin := !x.answersQuestion && x.journal.hasOnly(summaryPrefix)
+	mayBegin := !x.resumesInterrupt && x.journal.hasOnly(summaryPrefix)
 	for n := 1; ; n++ {
-		t := task{outer: root, local: summaryPrefix + strconv.Itoa(n), repeat: true}
+		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), repeat: true}
 		var due *client.NextSummary
-		if !root.past(t.local).called() {
+		if !root.history(t.local).called() {
 			branch, err := s.read(mayBegin)
 			if due = branch.NextSummary; due == nil {
-				x.short = &branch.Transcript
+				x.summarized = &branch.Transcript
 				return err
 			}
 		}
@@ -92,8 +92,8 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("steps: Summarize.Write must return a text that is not empty")
 	}
-	id, content := "summary-"+step.ids.first, members{"text": text, "before": due.Before}
-	step.Emit(encode(members{"type": "ACTIVITY_SNAPSHOT", "messageId": id, "activityType": "runlog.summary", "content": content}))
+	id, content := "summary-"+step.ids.first, fields{"text": text, "before": due.Before}
+	step.Emit(encode(fields{"type": "ACTIVITY_SNAPSHOT", "messageId": id, "activityType": "runlog.summary", "content": content}))
 	return &storedSummary{s.x.handle.Run().RunID, id}, nil
 }
 

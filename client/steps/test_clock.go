@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// skips moves the clocks of a host's runs when a test moves the time of a temporary node. With other nodes it does nothing.
-type skips struct {
+// testClock moves the clocks of a host's runs when a test moves the time of a temporary node. Such a move is a skip. With
+// other nodes it does nothing.
+type testClock struct {
 	client     *client.Client
 	goroutines *sync.WaitGroup
 
@@ -23,7 +24,7 @@ type skips struct {
 }
 
 // followSkips lets the clock of a run follow the skips. p is nil, unless h comes from a claim. The caller must call the result.
-func (x *execution) followSkips(h *client.Handle, p *place) (end func()) {
+func (x *execution) followSkips(h *client.Handle, p *slot) (end func()) {
 	total, ok := h.SkippedMs()
 	if !ok {
 		return func() {}
@@ -31,14 +32,14 @@ func (x *execution) followSkips(h *client.Handle, p *place) (end func()) {
 	x.clock.skipped = new(atomic.Int64)
 	if p != nil {
 		x.clock.skippedBefore = total
-		return p.skips.join(x)
+		return p.testClock.join(x)
 	}
 	// Without a claim, the records do not relate their times to the log. So the clock of each host includes all skips.
-	return (&skips{client: h.Client(), goroutines: &x.goroutines, total: total}).join(x)
+	return (&testClock{client: h.Client(), goroutines: &x.goroutines, total: total}).join(x)
 }
 
 // join adds a run. The caller must call the result.
-func (s *skips) join(x *execution) (leave func()) {
+func (s *testClock) join(x *execution) (leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.runs) == 0 {
@@ -47,7 +48,7 @@ func (s *skips) join(x *execution) (leave func()) {
 		s.goroutines.Go(func() { s.follow(ctx) })
 	}
 	s.runs[x] = true
-	x.skipTo(s.total) // the answer to its claim can be older
+	x.skipTo(s.total) // the response to its claim can be older
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -57,11 +58,11 @@ func (s *skips) join(x *execution) (leave func()) {
 	}
 }
 
-// follow answers the rounds of the node until ctx ends.
-func (s *skips) follow(ctx context.Context) {
-	for told := (client.Skips{}); ctx.Err() == nil; {
+// follow polls the node for skips until ctx ends. Each request tells the node which runs only wait.
+func (s *testClock) follow(ctx context.Context) {
+	for latest := (client.Skips{}); ctx.Err() == nil; {
 		var err error
-		told, err = s.client.AwaitSkips(ctx, told.Round, s.advance(told.SkippedMs))
+		latest, err = s.client.AwaitSkips(ctx, latest.Round, s.advance(latest.SkippedMs))
 		if err != nil && (!isTransient(err) || sleep.For(ctx, retryPause) != nil) {
 			return
 		}
@@ -69,13 +70,13 @@ func (s *skips) follow(ctx context.Context) {
 }
 
 // advance moves the clocks, and returns the runs that still only wait.
-func (s *skips) advance(total int64) (waiting []client.Held) {
+func (s *testClock) advance(total int64) (waiting []client.Held) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total = max(s.total, total)
 	for x := range s.runs {
 		x.skipTo(s.total)
-		if _, _, ok := x.rests(); ok {
+		if _, _, ok := x.idleState(); ok {
 			waiting = append(waiting, client.Held{RunID: x.handle.Run().RunID, Epoch: x.handle.Epoch()})
 		}
 	}
@@ -86,13 +87,13 @@ func (s *skips) advance(total int64) (waiting []client.Held) {
 func (x *execution) skipTo(total int64) {
 	if ms := total - x.clock.skippedBefore; ms > x.clock.skipped.Load() {
 		x.clock.skipped.Store(ms)
-		x.activity.wake()
+		x.openSteps.wake()
 	}
 }
 
-// rests reports whether nothing happens in the run until one of its waits is over. It returns what they wait for.
-func (x *execution) rests() (awaited client.Awaited, until event.Time, ok bool) {
-	a, now := x.activity, x.clock.now()
+// idleState reports whether nothing happens in the run until one of its waits is over. It returns what they wait for.
+func (x *execution) idleState() (awaited client.Awaited, until event.Time, ok bool) {
+	a, now := x.openSteps, x.clock.now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	awaited, until = a.parked.awaited()

@@ -61,33 +61,33 @@ func UsageSoFar(ctx context.Context, name string) (Usage, error) {
 	})
 }
 
-// tokens has a sum for each provider and model. Hosts in other languages can have more members than [Usage].
+// tokens has a sum for each provider and model. Hosts in other languages can have more fields than [Usage].
 type tokens struct {
 	mu   sync.Mutex
-	sums []members
+	sums []fields
 }
 
 // addList adds the usage of a record. It ignores other forms, which older packages have stored under this name.
 func (t *tokens) addList(list json.RawMessage) {
-	var calls []members
+	var calls []fields
 	if list != nil && json.Unmarshal(list, &calls) == nil {
 		t.add(calls...)
 	}
 }
 
-func (t *tokens) add(calls ...members) {
+func (t *tokens) add(calls ...fields) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := func(m members, name string) string { s, _ := m[name].(string); return s }
+	text := func(m fields, name string) string { s, _ := m[name].(string); return s }
 	for _, call := range calls {
 		if call == nil {
 			continue
 		}
-		at := slices.IndexFunc(t.sums, func(sum members) bool {
+		at := slices.IndexFunc(t.sums, func(sum fields) bool {
 			return text(sum, "provider") == text(call, "provider") && text(sum, "model") == text(call, "model")
 		})
 		if at < 0 {
-			at, t.sums = len(t.sums), append(t.sums, members{})
+			at, t.sums = len(t.sums), append(t.sums, fields{})
 		}
 		for name, value := range call {
 			switch v := value.(type) {

@@ -10,14 +10,14 @@ import (
 // spans names the spans that the cluster will export for a run, so that the program's own spans get them as parents. It is nil
 // if the cluster exports no runs.
 type spans struct {
-	handle hold
+	handle heldRun
 	trace  traceparent.Parent
 
 	mu    sync.Mutex
 	begun map[string]int // the attempts of this host, by step
 }
 
-func newSpans(h hold) *spans {
+func newSpans(h heldRun) *spans {
 	trace, ok := traceparent.In(h.Run().Metadata)
 	if !ok {
 		return nil

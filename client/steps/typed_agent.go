@@ -15,14 +15,14 @@ import (
 //	const research = steps.TypedAgent[Topic, Report]("research")
 //
 // Both values travel as JSON, so the other side can use another language. In must be a struct or a map. The methods set the
-// fields Agent and Input of their options, and refuse options that have other values there.
+// fields Agent and Input of their options, and reject options that have other values there.
 type TypedAgent[In, Out any] event.AgentName
 
 // Agent returns an agent that gives fn its input, and passes its result to [Return]. An input that does not fit fails the run
 // before its first step.
 //
-// In a run that answers a question, the input also has the members of the first input that the answer lacks, except messages.
-// Whoever answers can replace them, so take amounts and recipients from [TypedAgent.FirstInput]. If the first run is
+// In a run that resumes an interrupt, the input also has the fields of the first input that it lacks, except messages.
+// Whoever resumes can replace them, so take amounts and recipients from [TypedAgent.FirstInput]. If the first run is
 // deleted, they have their zero values, and the host logs a warning.
 func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, input In) (Out, error)) Agent {
 	return func(ctx context.Context, run event.Run) error {
@@ -54,7 +54,7 @@ func (a TypedAgent[In, Out]) FirstInput(ctx context.Context) (input In, err erro
 // Serve is [Host.Serve] for the runs of this agent. It sets h.Result, so all readers of a run can see its result. To avoid
 // that, pass [TypedAgent.Agent] to Host.Serve.
 func (a TypedAgent[In, Out]) Serve(ctx context.Context, c *client.Client, h Host, fn func(ctx context.Context, run event.Run, input In) (Out, error)) error {
-	if err := a.claim(&h.Agent, false); err != nil {
+	if err := a.setName(&h.Agent, false); err != nil {
 		return err
 	}
 	h.Result = true
@@ -69,7 +69,7 @@ func (a TypedAgent[In, Out]) CreateRun(ctx context.Context, c *client.Client, in
 	return c.CreateRun(ctx, n)
 }
 
-// Result is [client.Client.Result] for a run of this agent. It refuses the run of another one.
+// Result is [client.Client.Result] for a run of this agent. It rejects the run of another one.
 func (a TypedAgent[In, Out]) Result(ctx context.Context, c *client.Client, id event.RunID) (result Out, err error) {
 	run, err := c.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}})
 	if err != nil {
@@ -95,7 +95,7 @@ func (a TypedAgent[In, Out]) PutSchedule(ctx context.Context, c *client.Client, 
 
 // Call is [Call] for a child of this agent.
 func (a TypedAgent[In, Out]) Call(ctx context.Context, name string, input In, child Child) (Out, error) {
-	if err := a.claim(&child.Agent, child.Input != nil); err != nil {
+	if err := a.setName(&child.Agent, child.Input != nil); err != nil {
 		return *new(Out), err
 	}
 	child.Input = input
@@ -104,15 +104,15 @@ func (a TypedAgent[In, Out]) Call(ctx context.Context, name string, input In, ch
 
 // Defer is [Defer] for a child of this agent.
 func (a TypedAgent[In, Out]) Defer(ctx context.Context, name string, input In, child Child, on ...event.Status) error {
-	if err := a.claim(&child.Agent, child.Input != nil); err != nil {
+	if err := a.setName(&child.Agent, child.Input != nil); err != nil {
 		return err
 	}
 	child.Input = input
 	return Defer(ctx, name, child, on...)
 }
 
-// claim puts the name into options, unless they have a value that would be ignored.
-func (a TypedAgent[In, Out]) claim(name *event.AgentName, hasInput bool) error {
+// setName puts the name into options, unless they have a value that would be ignored.
+func (a TypedAgent[In, Out]) setName(name *event.AgentName, hasInput bool) error {
 	switch {
 	case *name != "" && *name != event.AgentName(a):
 		return fmt.Errorf("steps: the options for the agent %q name the agent %q", a, *name)
@@ -123,9 +123,9 @@ func (a TypedAgent[In, Out]) claim(name *event.AgentName, hasInput bool) error {
 	return nil
 }
 
-// fill is claim for options that have the input as JSON.
+// fill is setName for options that have the input as JSON.
 func (a TypedAgent[In, Out]) fill(name *event.AgentName, raw *json.RawMessage, input In) (err error) {
-	if err = a.claim(name, *raw != nil); err == nil {
+	if err = a.setName(name, *raw != nil); err == nil {
 		*raw, err = objectOf(input, "the input of "+string(a))
 	}
 	return err

@@ -11,27 +11,30 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// origin is a step that an earlier run has begun. That run had the answer to an interrupt, and then failed, was
-// cancelled or was lost. The node decides which steps these are, and what their records say.
-type origin struct {
+// If a run resumes an interrupt and then fails, is cancelled or is lost, the interrupt opens again. The next run must not
+// repeat the effects of that run. This file lets its steps continue those of the earlier run.
+
+// earlierStep is a step that such an earlier run has begun. The node decides which steps these are, and what their
+// records say.
+type earlierStep struct {
 	event.EarlierStep
-	pasts pasts // the names begin with Name
+	histories stepHistories // the names begin with Name
 }
 
 // isCall reports whether o is a tool for a call with this id.
-func (o *origin) isCall(id string) bool { return id == o.ToolCallID || id == o.OriginalID }
+func (o *earlierStep) isCall(id string) bool { return id == o.ToolCallID || id == o.OriginalID }
 
 // earlierRuns has the steps of earlier runs that count for this run.
 type earlierRuns struct {
-	tools []*origin
-	steps map[string]*origin // the steps outside tools, by their names
+	tools []*earlierStep
+	steps map[string]*earlierStep // the steps outside tools, by their names
 
 	mu   sync.Mutex
-	used map[*origin]bool // the id of its call now means another call
+	used map[*earlierStep]bool // the id of its call now means another call
 }
 
 // checkNoEarlierRuns is for a node that is too old to tell what earlier runs have done. It returns
-// [client.ErrUpgradePending] if another run may have had an answer to an interrupt that this run answers.
+// [client.ErrUpgradePending] if another run may have resumed an interrupt that this run resumes.
 func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) error {
 	raw, err := readInput(ctx, c, run.RunID)
 	if err != nil || !hasResume(raw) {
@@ -49,24 +52,24 @@ func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) er
 	return nil
 }
 
-// hasResume reports whether a RunAgentInput answers a question.
+// hasResume reports whether a RunAgentInput resumes an interrupt.
 func hasResume(input json.RawMessage) bool {
 	var in map[string]json.RawMessage // a struct would also take "Resume", which the cluster ignores
-	var answers []json.RawMessage
-	return json.Unmarshal(input, &in) == nil && json.Unmarshal(in["resume"], &answers) == nil && len(answers) > 0
+	var decisions []json.RawMessage
+	return json.Unmarshal(input, &in) == nil && json.Unmarshal(in["resume"], &decisions) == nil && len(decisions) > 0
 }
 
 func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
-	e := &earlierRuns{steps: map[string]*origin{}, used: map[*origin]bool{}}
+	e := &earlierRuns{steps: map[string]*earlierStep{}, used: map[*earlierStep]bool{}}
 	for _, step := range steps {
-		o := &origin{step, newPasts()}
+		o := &earlierStep{step, newStepHistories()}
 		for _, stored := range step.Records {
 			r, err := parseCopied(stored.Event, stored.Events)
 			if err != nil {
 				return nil, fmt.Errorf("the step %s of run %s: %w", step.Name, step.RunID, err)
 			}
 			if r.name() != "" {
-				o.pasts.add(r, 0, 0)
+				o.histories.add(r, 0, 0)
 			}
 		}
 		if step.ToolCallID == "" {
@@ -78,11 +81,11 @@ func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
 	return e, nil
 }
 
-// results returns the results that the branch lacks, without those of the calls that this run has answered.
-func (e *earlierRuns) results(answered map[string]bool) (events []event.Event) {
+// results returns the results that the branch lacks, without those of the calls that have a result in this run.
+func (e *earlierRuns) results(hasResult map[string]bool) (events []event.Event) {
 	for _, o := range e.tools {
 		// The node has made the event. If the tool has no result, the parser fails.
-		if result, err := event.ParseEvent(o.Result); err == nil && !answered[result.Header.ID] {
+		if result, err := event.ParseEvent(o.Result); err == nil && !hasResult[result.Header.ID] {
 			events = append(events, result)
 		}
 	}
@@ -90,10 +93,10 @@ func (e *earlierRuns) results(answered map[string]bool) (events []event.Event) {
 }
 
 // take returns the earlier tool of a call, or nil. Only the first step that asks for it gets it.
-func (e *earlierRuns) take(callID string) *origin {
+func (e *earlierRuns) take(callID string) *earlierStep {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var found *origin
+	var found *earlierStep
 	for _, o := range e.tools {
 		if o.isCall(callID) && !e.used[o] && (found == nil || o.ToolCallID == callID) {
 			found = o
@@ -105,8 +108,8 @@ func (e *earlierRuns) take(callID string) *origin {
 	return found
 }
 
-// noteCalls notes the calls that a step has stored. They are new, also if an earlier run has used their ids.
-func (e *earlierRuns) noteCalls(events []event.Event) {
+// recordCalls records the calls that a step has stored. They are new, also if an earlier run has used their ids.
+func (e *earlierRuns) recordCalls(events []event.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, o := range e.tools {
@@ -117,28 +120,30 @@ func (e *earlierRuns) noteCalls(events []event.Event) {
 }
 
 // inherit finds what earlier hosts and earlier runs know of a step.
-func (t *task) inherit() {
-	t.past, t.source = t.outer.past(t.local), t.outer.source.inner(t.local)
+func (t *stepCall) inherit() {
+	t.history, t.source = t.outer.history(t.local), t.outer.source.inner(t.local)
 	t.key = event.StepKey(t.source.runID, t.source.name)
 	if t.callID != "" {
 		t.inheritTool()
 	} else if o := t.outer.execution.earlier.steps[t.name()]; o != nil && !t.outer.inTool {
 		t.key = event.StepKey(o.RunID, o.Name)
-		if before := o.pasts.steps[o.Name]; !t.repeat && (before.outcome != nil || !before.rests || before.severed) {
-			t.past.begins, t.earlierOutcome = max(t.past.begins, 1), before.outcome
+		if before := o.histories.steps[o.Name]; !t.repeat && (before.outcome != nil || !before.betweenAttempts || before.cutOffEarlier) {
+			t.history.begins, t.earlierOutcome = max(t.history.begins, 1), before.outcome
 		}
 	}
 }
 
 // inheritTool lets a tool continue the one that an earlier run has begun for its call.
-func (t *task) inheritTool() {
+func (t *stepCall) inheritTool() {
 	x := t.outer.execution
-	own := x.journal.past(t.name())
+	own := x.journal.history(t.name())
 	o := x.earlier.take(t.callID)
-	if at, made := x.journal.calls[t.callID]; o == nil || made && (!own.called() || at < own.first) || x.journal.retriedCalls[t.callID] {
+	at, made := x.journal.calls[t.callID]
+	isNewCall := made && (!own.called() || at < own.first) || x.journal.retriedCalls[t.callID]
+	if o == nil || isNewCall {
 		return // some models use the id of a call again
 	}
-	before := o.pasts.steps[o.Name]
-	t.source, t.answered, t.earlierOutcome = source{o.RunID, o.Name, o.pasts}, o.Answered, before.outcome
-	t.past, t.key = own.following(before), event.StepKey(o.RunID, o.Name)
+	before := o.histories.steps[o.Name]
+	t.source, t.hasResult, t.earlierOutcome = source{o.RunID, o.Name, o.histories}, o.Answered, before.outcome
+	t.history, t.key = own.following(before), event.StepKey(o.RunID, o.Name)
 }

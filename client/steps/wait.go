@@ -14,7 +14,8 @@ import (
 
 var errAbandoned = errors.New("steps: the function that has begun this wait has returned")
 
-// wait is a step that waits for a time, a message or a call. The execution's [waiter] ends it.
+// wait is a step that waits for a time, a message or a child. The step parks it, which blocks the step. The execution's
+// [waiter] ends the parked waits one after another.
 type wait struct {
 	until   event.Time // on the clock of the execution. 0: none
 	message bool
@@ -22,13 +23,13 @@ type wait struct {
 	retries bool   // it is a step between two attempts. Such a step goes on when the function around it returns
 
 	// The following are set by park.
-	ctx     context.Context
-	scope   *scope
-	keeps   bool          // the wait needs this host
-	over    chan struct{} // closed when the step may store its result
-	settled chan struct{} // gets a token when it has done so, or has given up
+	ctx       context.Context
+	scope     *scope
+	needsHost bool          // the wait needs this host
+	over      chan struct{} // closed when the step may store its result
+	settled   chan struct{} // gets a token when it has done so, or has given up
 
-	// The following are protected by the mutex of the activity while the wait is parked.
+	// The following are protected by the mutex of the openSteps while the wait is parked.
 	call      event.Call
 	messageAt event.Time // when this host has learned of a message
 }
@@ -59,16 +60,16 @@ func (w *wait) unwanted() bool {
 
 // park blocks until the wait is over. After nil, the caller must settle the wait. An error means that ctx has ended, that
 // the work has stopped, or that nobody needs the result any more.
-func (t task) park(ctx context.Context, w *wait) error {
+func (t stepCall) park(ctx context.Context, w *wait) error {
 	x := t.outer.execution
 	deadline, _ := ctx.Deadline()
 	ofHost, _ := x.writer.ctx.Deadline()
 	w.ctx, w.scope, w.over, w.settled = ctx, t.outer, make(chan struct{}), make(chan struct{}, 1)
-	w.keeps = t.outer.parent != nil || !deadline.Equal(ofHost) // a deadline would begin again on the next host
+	w.needsHost = t.outer.parent != nil || !deadline.Equal(ofHost) // a deadline would begin again on the next host
 	// In a crash test, a second call of the agent would show its mistakes without a crash.
-	w.keeps = w.keeps || x.probe != nil
+	w.needsHost = w.needsHost || x.probe != nil
 	t.reach(probe.Waits)
-	x.activity.park(w)
+	x.openSteps.park(w)
 	t.resumed()
 	x.startWaiter()
 
@@ -86,9 +87,10 @@ func (t task) park(ctx context.Context, w *wait) error {
 	case <-t.outer.expiry():
 	case <-x.writer.ctx.Done():
 	}
-	x.activity.unpark(w)
-	if w.settle(); ctx.Err() != nil && !t.outer.expired() {
-		_ = x.yielding.takeBack() // the caller goes on. An error is that of the writer
+	x.openSteps.unpark(w)
+	w.settle()
+	if ctx.Err() != nil && !t.outer.expired() {
+		_ = x.yielding.reacquire() // the caller goes on. An error is that of the writer
 	}
 	return cmp.Or(t.outer.stopped(), t.outer.abandoned(ctx))
 }
@@ -123,9 +125,9 @@ func (ws waits) awaited() (a client.Awaited, until event.Time) {
 	return a, until
 }
 
-// rivals returns what the cluster must be asked before w ends because of its time. Such things can have happened earlier,
-// without an answer to the open request.
-func (ws waits) rivals(w *wait) (a client.Awaited) {
+// competitors returns the other waits about which the host must ask the cluster before w ends because of its time. They
+// can have ended earlier, although the open request has no response yet.
+func (ws waits) competitors(w *wait) (a client.Awaited) {
 	if !w.call.Ended && w.messageAt == 0 {
 		a, _ = slices.DeleteFunc(slices.Clone(ws), func(other *wait) bool { return other == w || other.unwanted() }).awaited()
 	}
@@ -143,8 +145,8 @@ func (ws waits) firstOver(now time.Time) (first *wait) {
 	return first
 }
 
-// note gives the waits what the cluster has told. A message counts as having come at messageAt.
-func (ws waits) note(arrived client.Arrived, messageAt event.Time) {
+// recordArrivals gives the waits what the cluster has told. A message counts as having come at messageAt.
+func (ws waits) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 	ended := map[string]event.Call{}
 	for _, c := range arrived.Calls {
 		ended[c.Key] = c
@@ -167,5 +169,7 @@ func (ws waits) finishInDrain() bool {
 	})
 }
 
-// keep reports whether one of the waits needs this host.
-func (ws waits) keep() bool { return slices.ContainsFunc(ws, func(w *wait) bool { return w.keeps }) }
+// needHost reports whether one of the waits needs this host.
+func (ws waits) needHost() bool {
+	return slices.ContainsFunc(ws, func(w *wait) bool { return w.needsHost })
+}

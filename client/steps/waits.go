@@ -37,22 +37,22 @@ const (
 	fewSteps = 50
 	// watchFor is how long a node may hold one request for messages and calls. A node that hangs delays them by this time.
 	watchFor = 10 * time.Second
-	// clockCheck is how often a long wait looks at the clock, because timers do not follow its jumps.
+	// clockCheck is how often a long wait checks the clock, because timers do not follow its jumps.
 	clockCheck = 10 * time.Second
 )
 
 // waiter is the goroutine that ends the waits of one execution, one after another. While the run only waits, the waiter
-// releases it or gives its places to other runs.
+// releases it or gives its slots to other runs.
 type waiter struct {
 	x *execution
 
 	watches   sync.WaitGroup
 	watched   []string // the keys in the open request, in the order of their waits. "" stands for a message
 	unwatch   context.CancelFunc
-	answered  chan struct{} // closed when that request has ended
+	responded chan struct{} // closed when that request has ended
 	unwatched time.Time     // since when the request lacks something
 
-	looked event.Time // when it last asked for the rivals of a wait
+	checkedAt event.Time // when it last asked for the competitors of a wait
 }
 
 // startWaiter starts the waiter at the first wait of a run.
@@ -67,24 +67,24 @@ func (wr *waiter) run() {
 	defer timer.Stop()
 	for drain := x.config.Drain; x.writer.stopped() == nil; {
 		v := x.review()
-		if v.over != nil && (v.awaited.Message || len(v.awaited.Calls) > 0) && wr.looked < v.over.until {
-			wr.look(v.awaited, v.over.until)
+		if v.over != nil && (v.awaited.Message || len(v.awaited.Calls) > 0) && wr.checkedAt < v.over.until {
+			wr.checkCompetitors(v.awaited, v.over.until)
 			continue
 		}
 		if v.over != nil {
 			wr.handOver(v.over)
 			continue
 		}
-		if v.yields && !x.yielding.away.Load() {
-			x.yielding.leave()
+		if v.yields && !x.yielding.yielded.Load() {
+			x.yielding.yield()
 			continue
 		}
 		timer.Reset(min(v.again, wr.watch(v.awaited)))
 		select {
-		case <-x.activity.changed:
+		case <-x.openSteps.changed:
 		case <-timer.C:
-		case <-wr.answered:
-			wr.watched, wr.answered = nil, nil
+		case <-wr.responded:
+			wr.watched, wr.responded = nil, nil
 		case <-drain:
 			drain = nil
 		case <-x.writer.ctx.Done():
@@ -92,48 +92,48 @@ func (wr *waiter) run() {
 	}
 }
 
-// verdict is what the waiter must do next.
-type verdict struct {
+// waiterAction is what the waiter must do next.
+type waiterAction struct {
 	over    *wait          // end this wait
 	yields  bool           // the run only waits, and at least for one call
-	awaited client.Awaited // with over, only its rivals
+	awaited client.Awaited // with over, only its competitors
 	again   time.Duration  // review again after this time
 }
 
-// review looks at the waits. If the run should leave this host, it stops the work.
-func (x *execution) review() verdict {
-	a, now := x.activity, x.clock.now()
+// review checks the waits. If the run should leave this host, it stops the work.
+func (x *execution) review() waiterAction {
+	a, now := x.openSteps, x.clock.now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if w := a.parked.firstOver(now); w != nil {
-		return verdict{over: w, awaited: a.parked.rivals(w)}
+		return waiterAction{over: w, awaited: a.parked.competitors(w)}
 	}
 	awaited, until := a.parked.awaited()
-	v, left := verdict{awaited: awaited, again: clockCheck}, time.UnixMilli(int64(until)).Sub(now)
+	v, left := waiterAction{awaited: awaited, again: clockCheck}, time.UnixMilli(int64(until)).Sub(now)
 	if until != 0 && left > 0 { // otherwise a change follows when its scope has resumed
 		v.again = min(v.again, left)
 	}
 	if len(a.parked) == 0 || !a.onlyWaits() {
 		return v
 	}
-	quiet, patience := time.Since(a.last), settleFor
-	if a.unanswered > 0 {
-		patience = lingerFor
+	quiet, maxQuiet := time.Since(a.last), settleFor
+	if a.unusedResults > 0 {
+		maxQuiet = lingerFor
 	}
-	movable, draining := x.claimed != nil && !a.parked.keep(), x.config.draining()
+	movable, draining := x.claimed != nil && !a.parked.needHost(), x.config.draining()
 	if movable && !draining && len(awaited.Calls) > 0 && x.journal.replayed > fewSteps {
-		patience = max(patience, x.claimed.Stay)
+		maxQuiet = max(maxQuiet, x.claimed.Stay)
 	}
 	switch {
 	case quiet < settleFor:
 		v.again = min(v.again, settleFor-quiet)
 		return v
-	case draining && a.parked.finishInDrain():
-	case draining && (!movable || quiet < patience):
+	case draining && a.parked.finishInDrain(): // keep the run until that wait is over
+	case draining && (!movable || quiet < maxQuiet):
 		x.writer.stop(ErrDrained) // the run is ready at once, so a goroutine that still works loses no time
-	case !draining && (!movable || until != 0 && left <= keepFor):
-	case quiet < patience:
-		v.again = min(v.again, patience-quiet)
+	case !draining && (!movable || until != 0 && left <= keepFor): // keep the run: it cannot move, or the wait is short
+	case quiet < maxQuiet:
+		v.again = min(v.again, maxQuiet-quiet)
 	default:
 		x.writer.stop(&departure{awaited, until})
 	}
@@ -141,14 +141,14 @@ func (x *execution) review() verdict {
 	return v
 }
 
-// look asks the cluster about the rivals of a wait that has ended at until. So a time does not win a race only because
+// checkCompetitors asks the cluster about the competitors of a wait that has ended at until. So a time does not win a race only because
 // the open request is at a silent node. Nobody knows when a message has come, so it wins, as it does on a new host.
-func (wr *waiter) look(rivals client.Awaited, until event.Time) {
+func (wr *waiter) checkCompetitors(competitors client.Awaited, until event.Time) {
 	x := wr.x
-	wr.looked = max(until, event.Time(x.clock.now().UnixMilli()))
+	wr.checkedAt = max(until, event.Time(x.clock.now().UnixMilli()))
 	err := x.writer.retry(func(ctx context.Context) error {
-		arrived, err := x.handle.Await(ctx, rivals, 0)
-		x.activity.note(arrived, 1)
+		arrived, err := x.handle.Await(ctx, competitors, 0)
+		x.openSteps.recordArrivals(arrived, 1)
 		return err
 	})
 	if err != nil {
@@ -159,10 +159,10 @@ func (wr *waiter) look(rivals client.Awaited, until event.Time) {
 // handOver lets the step of a wait store its result, and waits for that. So the results have the order of their times.
 func (wr *waiter) handOver(w *wait) {
 	x := wr.x
-	if p := x.activity.ended.Swap(w); p != nil && (p.message != w.message || (p.key == "") != (w.key == "")) {
+	if p := x.openSteps.ended.Swap(w); p != nil && (p.message != w.message || (p.key == "") != (w.key == "")) {
 		_ = sleep.For(x.writer.ctx, settleFor) // the winner of a race can cancel this wait
 	}
-	if x.yielding.takeBack() != nil || !x.activity.unpark(w) {
+	if x.yielding.reacquire() != nil || !x.openSteps.unpark(w) {
 		return
 	}
 	close(w.over)
@@ -191,10 +191,10 @@ func (wr *waiter) watch(a client.Awaited) time.Duration {
 	}
 	wr.unwatch()
 	ctx, unwatch := context.WithCancel(wr.x.writer.ctx)
-	answered := make(chan struct{})
-	wr.unwatch, wr.answered, wr.watched, wr.unwatched = unwatch, answered, keys, time.Time{}
+	responded := make(chan struct{})
+	wr.unwatch, wr.responded, wr.watched, wr.unwatched = unwatch, responded, keys, time.Time{}
 	wr.watches.Go(func() {
-		defer close(answered)
+		defer close(responded)
 		defer unwatch()
 		wr.x.await(ctx, a)
 	})
@@ -211,12 +211,12 @@ func isSubsequence(some, all []string) bool {
 	return len(some) == 0
 }
 
-// await makes one request for messages and calls, and gives its answer to the waits.
+// await makes one request for messages and calls, and gives its response to the waits.
 func (x *execution) await(ctx context.Context, a client.Awaited) {
 	arrived, err := x.handle.Await(ctx, a, watchFor)
 	switch {
 	case err == nil:
-		x.activity.note(arrived, x.clock.after(0))
+		x.openSteps.recordArrivals(arrived, x.clock.after(0))
 	case ctx.Err() != nil:
 	case isTransient(err):
 		_ = sleep.For(ctx, retryPause)
@@ -234,7 +234,7 @@ func (x *execution) depart(ctx context.Context, d *departure) error {
 	for unknown := false; ; {
 		err := x.handle.ReleaseUntil(ctx, until, d.awaited)
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
-		woken := unknown && (isLost(err) || isLost(context.Cause(x.host))) // before the answer came
+		woken := unknown && (isLost(err) || isLost(context.Cause(x.host))) // before the response came
 		if err == nil || woken {
 			return fmt.Errorf("%w: %w", client.ErrReleased, d)
 		}

@@ -1,2 +1,3 @@
-// Package edited encodes a struct that has fields for only some members of the JSON from which it was decoded.
+// Package edited encodes a struct that was decoded from JSON and may have been edited since. The JSON fields that the
+// struct lacks keep their bytes.
 package edited

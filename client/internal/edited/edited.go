@@ -11,7 +11,7 @@ import (
 )
 
 // Marshal returns raw with the changes that a program has made to fields since they were decoded from received. All other
-// members keep their bytes. raw differs from received if the program has changed that, too. If raw is nil, only the fields count.
+// JSON fields keep their bytes. raw differs from received if the program has changed that, too. If raw is nil, only the fields count.
 func Marshal[T any](fields T, raw json.RawMessage, received string) ([]byte, error) {
 	after, err := rawjson.Marshal(fields)
 	if err != nil || raw == nil {
@@ -34,19 +34,19 @@ func merge(raw, before, after gjson.Result) string {
 	case before.Raw == after.Raw:
 		return raw.Raw
 	case raw.IsObject() && after.IsObject():
-		return mergeMembers(raw, before.Map(), after)
+		return mergeFields(raw, before.Map(), after)
 	case raw.IsArray() && after.IsArray():
 		return mergeElements(byID(raw), byID(before), after)
 	}
 	return after.Raw
 }
 
-func mergeMembers(raw gjson.Result, before map[string]gjson.Result, after gjson.Result) string {
-	var members []string
+func mergeFields(raw gjson.Result, before map[string]gjson.Result, after gjson.Result) string {
+	var fields []string
 	had, has := raw.Map(), after.Map()
 	add := func(name, value gjson.Result) {
 		if merged := merge(value, before[name.Str], has[name.Str]); merged != "" {
-			members = append(members, name.Raw+":"+merged)
+			fields = append(fields, name.Raw+":"+merged)
 		}
 	}
 	for name, value := range raw.ForEach {
@@ -57,7 +57,7 @@ func mergeMembers(raw gjson.Result, before map[string]gjson.Result, after gjson.
 			add(name, gjson.Result{})
 		}
 	}
-	return "{" + strings.Join(members, ",") + "}"
+	return "{" + strings.Join(fields, ",") + "}"
 }
 
 // mergeElements finds the earlier form of each element by its id, because the program can have removed or moved elements.

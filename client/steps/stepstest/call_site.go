@@ -12,6 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file describes the points at which a host can die, and finds the line of the user's code for each of them.
+
 // site is what a point has in common with the same point of another trial.
 type site struct {
 	kind    probe.Point
@@ -47,7 +49,7 @@ func (p *point) after() string {
 	return text + string(p.line)
 }
 
-// line is a place in the user's program, in the form " (agent.go:12)". It is empty if the place is unknown.
+// line is a location in the user's program, in the form " (agent.go:12)". It is empty if the location is unknown.
 type line string
 
 // caller is what the stack of a goroutine says about the call of a step or of an effect.

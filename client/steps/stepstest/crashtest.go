@@ -22,18 +22,18 @@ type Effect func(name, key string)
 type Options struct {
 	// Input is the RunAgentInput of the run. It is encoded with encoding/json, and must be an object or nil.
 	Input any
-	// Answer returns the payload of the answer to a question. The test then continues with the run that gets this answer.
+	// Answer returns the payload of the decision on an interrupt. The test then continues with the run that resumes it.
 	Answer func(event.ListedInterrupt) any
 	// Agents returns the agents for children, by their names. Each host calls it. The tested agent gets the children without a name.
 	Agents func(Effect) map[event.AgentName]steps.Agent
 	// Concurrency is how many crashes are tried at once. 0 means 8. Use 1 if the agents of different hosts share variables.
 	Concurrency int
-	// Timeout is how long the agent may work for one run, with its children and answers. 0 means 30 s.
+	// Timeout is how long the agent may work for one run, with its children and resuming runs. 0 means 30 s.
 	Timeout time.Duration
-	// Status is what the run must reach without a crash, usually [event.StatusCompleted]. After answers, the last run counts.
+	// Status is what the run must reach without a crash, usually [event.StatusCompleted]. After interrupts, the last run counts.
 	// Without it, an agent that always fails in the same way passes the test.
 	Status event.Status
-	// Metadata is that of the run, and of the runs that get its answers. It is encoded as Input is.
+	// Metadata is that of the run, and of the runs that resume its interrupts. It is encoded as Input is.
 	Metadata any
 	// Summarize is that of the tested agent's host. To test summaries, give Input enough messages.
 	Summarize *steps.Summarize
@@ -70,7 +70,7 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	o.Concurrency, o.Timeout = cmp.Or(o.Concurrency, 8), cmp.Or(o.Timeout, 30*time.Second)
 	cluster := NewCluster(t)
 	defer cluster.Stop()
-	c := &crashTest{Options: o, newAgent: newAgent, cluster: cluster, bench: newBench(cluster)}
+	c := &crashTest{Options: o, newAgent: newAgent, cluster: cluster, scheduler: newScheduler(cluster)}
 	if err := c.runUndisturbed(); err != nil {
 		return 0, err
 	}
@@ -86,9 +86,9 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 // crashTest is the state of one call of TryCrashes.
 type crashTest struct {
 	Options
-	newAgent func(Effect) steps.Agent
-	cluster  *Cluster
-	bench    *bench
+	newAgent  func(Effect) steps.Agent
+	cluster   *Cluster
+	scheduler *scheduler
 
 	first, second *report // without a crash
 }
@@ -131,23 +131,23 @@ func (c *crashTest) checkStatus(last runReport) error {
 
 // tryPoints tries several points at once. It returns the error of the earliest one that fails.
 func (c *crashTest) tryPoints() (points int, err error) {
-	counter, places := c.counter(), []place{}
+	counter, ids := c.counter(), []pointID{}
 	identify := counter()
 	for _, p := range c.first.points {
-		places = append(places, identify(p))
+		ids = append(ids, identify(p))
 	}
 	var next, crashes atomic.Int64
 	var failed atomic.Bool
 	var workers sync.WaitGroup
-	errs := make([]error, len(places))
-	for range min(c.Concurrency, len(places)) {
+	errs := make([]error, len(ids))
+	for range min(c.Concurrency, len(ids)) {
 		workers.Go(func() {
 			for !failed.Load() {
 				at, identify := int(next.Add(1)-1), counter()
-				if at >= len(places) {
+				if at >= len(ids) {
 					return
 				}
-				crashed, err := c.try(func(p point) bool { return identify(p) == places[at] })
+				crashed, err := c.try(func(p point) bool { return identify(p) == ids[at] })
 				if errs[at] = err; err != nil {
 					failed.Store(true)
 				} else if crashed {
@@ -183,15 +183,15 @@ func (c *crashTest) try(diesAt func(point) bool) (crashed bool, err error) {
 const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that " +
 	"later code reads? Does code outside steps use the clock, a random number, or an order that changes?"
 
-// place identifies a point in each trial, also if parallel steps end in another order.
-type place struct {
+// pointID identifies a point in each trial, also if parallel steps end in another order.
+type pointID struct {
 	site
 	nth int
 }
 
 // counter returns a function that begins to count the points of a trial. The name of a step counts only if both undisturbed
 // runs have it, because it can contain a new id.
-func (c *crashTest) counter() func() func(point) place {
+func (c *crashTest) counter() func() func(point) pointID {
 	inSecond := map[site]bool{}
 	for _, p := range c.second.points {
 		inSecond[p.site] = true
@@ -200,14 +200,14 @@ func (c *crashTest) counter() func() func(point) place {
 	for _, p := range c.first.points {
 		fixed[p.site] = inSecond[p.site]
 	}
-	return func() func(point) place {
+	return func() func(point) pointID {
 		counts := map[site]int{}
-		return func(p point) place {
+		return func(p point) pointID {
 			if !fixed[p.site] {
 				p.step = "?"
 			}
 			counts[p.site]++
-			return place{p.site, counts[p.site]}
+			return pointID{p.site, counts[p.site]}
 		}
 	}
 }

@@ -39,8 +39,8 @@ func (es effects) line() line {
 	return es[len(es)-1].line
 }
 
-// repetition explains why the new host has repeated an effect of the dead one. The advice is empty if it has not.
-func (h history) repetition(name string) (_ line, advice string) {
+// explainRepeat explains why the new host has repeated an effect of the dead one. The advice is empty if it has not.
+func (h history) explainRepeat(name string) (_ line, advice string) {
 	es := h.effects.named(name)
 	for _, first := range slices.Backward(es) {
 		repeats := func(later effect) bool {

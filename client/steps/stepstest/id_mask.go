@@ -9,7 +9,7 @@ import (
 // shortestID is the length of the shortest id that is masked. A script has chosen a shorter one, and it can be part of any text.
 const shortestID = 8
 
-// mask puts "<id>" in the place of the ids of one trial.
+// mask replaces the ids of one trial with "<id>", so that two trials can be compared.
 type mask struct{ *strings.Replacer }
 
 func newMask(ids []string) mask {
@@ -42,11 +42,11 @@ func (m mask) value(v any) any {
 	return v
 }
 
-// object masks the names of members, too. Members that then have the same name become one sorted list.
+// object masks the names of fields, too. Fields that then have the same name become one sorted list.
 func (m mask) object(v map[string]any) map[string]any {
 	lists := map[string][]any{}
-	for name, member := range v {
-		lists[m.Replace(name)] = append(lists[m.Replace(name)], m.value(member))
+	for name, field := range v {
+		lists[m.Replace(name)] = append(lists[m.Replace(name)], m.value(field))
 	}
 	copied := map[string]any{}
 	for name, list := range lists {

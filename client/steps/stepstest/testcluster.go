@@ -158,15 +158,15 @@ func (c *Cluster) skip(d time.Duration) error {
 		return err
 	}
 	defer res.Body.Close()
-	answer, err := io.ReadAll(res.Body)
+	response, err := io.ReadAll(res.Body)
 	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", res.Status, answer)
+		return fmt.Errorf("%s: %s", res.Status, response)
 	}
 	if err != nil {
 		return err
 	}
 	var skipped struct{ Warning string }
-	if err := json.Unmarshal(answer, &skipped); err != nil {
+	if err := json.Unmarshal(response, &skipped); err != nil {
 		return err
 	}
 	if skipped.Warning != "" {

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// lookEvery is how often a trial looks for changes of which its host tells nothing.
-	lookEvery = 5 * time.Millisecond
+	// pollEvery is how often a trial polls for changes of which its host tells nothing.
+	pollEvery = 5 * time.Millisecond
 	// stuckAfter is how long nothing must happen in runs that have not ended. A run that waits for its caller or for a limit
 	// becomes ready a moment after its cause.
 	stuckAfter = 500 * time.Millisecond
 )
 
-// trial is one run of the agent with its answers and children, and with at most one crash.
+// trial is one run of the agent with its resuming runs and children, and with at most one crash.
 type trial struct {
 	test   *crashTest
 	client *client.Client
@@ -33,8 +33,8 @@ type trial struct {
 	diesAt func(point) bool // is called with the mutex
 
 	// The following belong to the goroutine of run.
-	host     *host
-	answered map[event.RunID]bool
+	host    *host
+	resumed map[event.RunID]bool
 
 	changed chan struct{} // gets a token with each change
 
@@ -58,7 +58,7 @@ type history struct {
 func newTrial(c *crashTest, diesAt func(point) bool) *trial {
 	return &trial{
 		test: c, client: c.cluster.Client, prefix: rand.Text()[:10] + ":", diesAt: diesAt, changed: make(chan struct{}, 1),
-		answered: map[event.RunID]bool{}, failures: map[event.RunID]error{}, parallel: map[event.RunID]bool{},
+		resumed: map[event.RunID]bool{}, failures: map[event.RunID]error{}, parallel: map[event.RunID]bool{},
 	}
 }
 
@@ -78,9 +78,9 @@ func (t *trial) change(f func()) {
 
 // run runs the trial until nothing more can happen in it.
 func (t *trial) run() (_ *report, err error) {
-	defer t.test.bench.join()()
+	defer t.test.scheduler.join()()
 	ctx := t.test.cluster.life
-	if err := t.ask(ctx, client.NewRun{RunID: event.RunID(t.prefix + "run"), ThreadID: t.thread()}, t.test.Input); err != nil {
+	if err := t.createRun(ctx, client.NewRun{RunID: event.RunID(t.prefix + "run"), ThreadID: t.thread()}, t.test.Input); err != nil {
 		return nil, err
 	}
 	if t.host, err = t.startHost(); err != nil {
@@ -99,7 +99,7 @@ func (t *trial) run() (_ *report, err error) {
 
 func isOpen(run event.Run) bool { return !run.Ended }
 
-func (t *trial) ask(ctx context.Context, n client.NewRun, input any) (err error) {
+func (t *trial) createRun(ctx context.Context, n client.NewRun, input any) (err error) {
 	if n.Input, err = rawjson.Marshal(input); err != nil {
 		return fmt.Errorf("stepstest: the input of a run: %w", err)
 	}
@@ -127,17 +127,17 @@ func (t *trial) cancelOpenRuns(ctx context.Context) error {
 	return err
 }
 
-// drive replaces a dead host, answers questions and lets time pass. It returns the runs when all that can end have ended.
+// drive replaces a dead host, resumes interrupts and lets time pass. It returns the runs when all that can end have ended.
 func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
 	deadline, stuck, stuckSince := time.Now().Add(t.test.Timeout), -1, time.Time{}
 	for time.Now().Before(deadline) {
-		r, err := t.look(ctx)
+		r, err := t.poll(ctx)
 		switch {
 		case err != nil:
 			return nil, err
 		case r == nil:
 		case r.due != 0:
-			waited, err := t.test.bench.await(t, *r)
+			waited, err := t.test.scheduler.await(t, *r)
 			if deadline = deadline.Add(waited); err != nil {
 				return nil, fmt.Errorf("stepstest: skip: %w", err)
 			}
@@ -149,33 +149,33 @@ func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
 		}
 		select {
 		case <-t.changed:
-		case <-time.After(lookEvery):
+		case <-time.After(pollEvery):
 		}
 	}
-	return nil, t.endless("It still works after %v, %s.", t.test.Timeout, t.whereabouts())
+	return nil, t.endless("It still works after %v, %s.", t.test.Timeout, t.describeOpenSteps())
 }
 
-// rest is a state in which nothing happens before some time has passed.
-type rest struct {
+// idleState is a state in which nothing happens before some time has passed.
+type idleState struct {
 	due     event.Time // 0: nothing will happen
 	runs    []event.Run
 	host    *host
 	changes int // of the trial at that time
 }
 
-// look does what the trial needs to go on. It returns nil while a run works, or can begin to work.
-func (t *trial) look(ctx context.Context) (r *rest, err error) {
+// poll does what the trial needs to go on. It returns nil while a run works, or can begin to work.
+func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	if t.host.isDead() {
 		return nil, t.replaceHost(ctx)
 	}
 	t.mu.Lock()
 	works, broken := maps.Clone(t.host.works), t.broken
-	r = &rest{host: t.host, changes: t.changes}
+	r = &idleState{host: t.host, changes: t.changes}
 	t.mu.Unlock()
 	if broken != nil {
 		return nil, broken
 	}
-	if !t.stillRests(*r) {
+	if !t.isStillIdle(*r) {
 		return nil, nil
 	}
 	if r.runs, err = t.runs(ctx); err != nil {
@@ -196,7 +196,7 @@ func (t *trial) look(ctx context.Context) (r *rest, err error) {
 			r.expect(run.TimeoutAt)
 		}
 	}
-	if !t.stillRests(*r) {
+	if !t.isStillIdle(*r) {
 		return nil, nil
 	}
 	return r, nil
@@ -215,14 +215,14 @@ func (t *trial) replaceHost(ctx context.Context) error {
 	return err
 }
 
-func (r *rest) expect(due event.Time) {
+func (r *idleState) expect(due event.Time) {
 	if due != 0 && (r.due == 0 || due < r.due) {
 		r.due = due
 	}
 }
 
-// stillRests reports whether nothing has happened since a look, and the host's runs only wait.
-func (t *trial) stillRests(r rest) bool {
+// isStillIdle reports whether nothing has happened since a poll, and the host's runs only wait.
+func (t *trial) isStillIdle(r idleState) bool {
 	t.mu.Lock()
 	works, changes := slices.Collect(maps.Values(r.host.works)), t.changes
 	t.mu.Unlock()
@@ -243,16 +243,16 @@ func (t *trial) runs(ctx context.Context) (all []event.Run, _ error) {
 	return all, nil
 }
 
-// move answers questions, and frees a run that a late claim has given to the dead host.
+// move resumes interrupts, and frees a run that a late claim has given to the dead host.
 // It reports whether a run is about to change.
 func (t *trial) move(ctx context.Context, runs []event.Run, works map[event.RunID]*work) (moved bool, err error) {
 	for _, run := range runs {
 		switch {
 		case run.Ended:
-			if !t.asks(run) || t.test.Answer == nil {
+			if !t.hasPendingInterrupts(run) || t.test.Answer == nil {
 				continue
 			}
-			err = t.answer(ctx, run)
+			err = t.resumeInterrupts(ctx, run)
 		case run.Lease != nil && run.Lease.State == event.LeaseStateHeld && run.Lease.Holder != t.host.holder:
 			err = t.free(ctx, run)
 		case works[run.RunID] != nil:
@@ -283,14 +283,14 @@ func (t *trial) getsHost(run event.Run) bool {
 	return t.host.agents[run.Agent] != nil && !heldBack
 }
 
-// asks reports whether a run has questions that the test has not answered.
-func (t *trial) asks(run event.Run) bool {
-	return run.PendingInterrupts != nil && *run.PendingInterrupts > 0 && !t.answered[run.RunID]
+// hasPendingInterrupts reports whether a run has interrupts that the test has not resumed.
+func (t *trial) hasPendingInterrupts(run event.Run) bool {
+	return run.PendingInterrupts != nil && *run.PendingInterrupts > 0 && !t.resumed[run.RunID]
 }
 
-// answer creates the run that answers the questions of another.
-func (t *trial) answer(ctx context.Context, run event.Run) error {
-	t.answered[run.RunID] = true
+// resumeInterrupts creates the run that resumes the interrupts of another.
+func (t *trial) resumeInterrupts(ctx context.Context, run event.Run) error {
+	t.resumed[run.RunID] = true
 	var resume []map[string]any
 	for q, err := range t.client.Interrupts(ctx, event.InterruptQuery{ThreadID: run.ThreadID}) {
 		if err != nil {
@@ -303,8 +303,8 @@ func (t *trial) answer(ctx context.Context, run event.Run) error {
 	if resume == nil {
 		return nil
 	}
-	id := event.RunID(fmt.Sprint(t.prefix, "answer-", len(t.answered)))
-	return t.ask(ctx, client.NewRun{RunID: id, ThreadID: run.ThreadID, Agent: run.Agent}, map[string]any{"resume": resume})
+	id := event.RunID(fmt.Sprint(t.prefix, "answer-", len(t.resumed)))
+	return t.createRun(ctx, client.NewRun{RunID: id, ThreadID: run.ThreadID, Agent: run.Agent}, map[string]any{"resume": resume})
 }
 
 // obstacle says why a trial in which nothing will happen is not over, or returns nil. A deferred child needs no agent.
@@ -317,7 +317,7 @@ func (t *trial) obstacle(runs []event.Run) error {
 			return t.endless("It waits for a child of the agent %q. Add that to Agents.", run.Agent)
 		}
 	}
-	if slices.ContainsFunc(runs, t.asks) {
+	if slices.ContainsFunc(runs, t.hasPendingInterrupts) {
 		return t.endless("It waits for a decision on an interrupt. Set Answer.")
 	}
 	return t.endless("It waits for a child that cannot begin.")
@@ -329,8 +329,8 @@ func (t *trial) endless(format string, args ...any) error {
 	return finding("The run does not end%s.\n%s", t.crash.after(), fmt.Sprintf(format, args...))
 }
 
-// whereabouts names the open steps of the living host.
-func (t *trial) whereabouts() string {
+// describeOpenSteps names the open steps of the living host.
+func (t *trial) describeOpenSteps() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var names []string

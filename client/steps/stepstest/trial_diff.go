@@ -77,8 +77,8 @@ func (c comparison) inRun(got, want runReport) string {
 	if text := c.inTranscript(got.transcript, want.transcript, got.parallel || want.parallel); text != "" {
 		return text
 	}
-	if !slices.Equal(got.questions, want.questions) {
-		return c.but("The interrupts are", "["+strings.Join(got.questions, ",")+"]", "["+strings.Join(want.questions, ",")+"]")
+	if !slices.Equal(got.interrupts, want.interrupts) {
+		return c.but("The interrupts are", "["+strings.Join(got.interrupts, ",")+"]", "["+strings.Join(want.interrupts, ",")+"]")
 	}
 	return ""
 }
@@ -120,7 +120,7 @@ func (c comparison) inEffects() *difference {
 		got, want := c.got.keysOf(e.name), c.want.keysOf(e.name)
 		switch {
 		case len(got) > len(want) && c.got.crash != nil:
-			line, advice := c.got.repetition(e.name)
+			line, advice := c.got.explainRepeat(e.name)
 			return &difference{c.counts(e.name, line), advice}
 		case len(got) != len(want):
 			return &difference{text: c.counts(e.name, e.line)}
@@ -156,7 +156,7 @@ func (c comparison) but(subject, got, want string) string {
 	return fmt.Sprintf("%s %s, but %s %s.", subject, cut(got), cut(want), c.there)
 }
 
-// firstChange returns the path of the first member in which two unequal JSON values differ, and both its values.
+// firstChange returns the path of the first field in which two unequal JSON values differ, and both its values.
 func firstChange(got, want any) (path string, value, other any) {
 	inside := func(step string, got, want any) (string, any, any) {
 		path, value, other := firstChange(got, want)

@@ -19,7 +19,7 @@ import (
 type report struct {
 	history
 	runs []runReport // the first run, and then the others in an order that each trial has
-	last runReport   // the first run, or the one that has got its last answer
+	last runReport   // the first run, or the one that has resumed its last interrupt
 	mask mask
 }
 
@@ -30,16 +30,16 @@ type runReport struct {
 	failure    string // is only shown
 	result     any
 	transcript []string // as JSON
-	questions  []string // as sorted JSON
+	interrupts []string // as sorted JSON
 	parallel   bool     // its messages have no fixed order
 }
 
 // stored is what the log has of a run.
 type stored struct {
 	event.Run
-	input     json.RawMessage // of a child
-	messages  []client.Message
-	questions []event.Interrupt
+	input      json.RawMessage // of a child
+	messages   []client.Message
+	interrupts []event.Interrupt
 }
 
 // report reads the runs of a trial whose hosts have stopped.
@@ -62,7 +62,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 				ids, calls[c.ID] = append(ids, c.ID), c.Function
 			}
 		}
-		for _, q := range s.questions {
+		for _, q := range s.interrupts {
 			ids = append(ids, q.InterruptID)
 		}
 	}
@@ -79,7 +79,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 		}
 	}
 	order := func(r runReport) string {
-		return show([]any{r.status, r.result, slices.Sorted(slices.Values(r.transcript)), r.questions})
+		return show([]any{r.status, r.result, slices.Sorted(slices.Values(r.transcript)), r.interrupts})
 	}
 	slices.SortStableFunc(r.runs, func(a, b runReport) int { return cmp.Or(cmp.Compare(a.who, b.who), cmp.Compare(order(a), order(b))) })
 	return r, nil
@@ -93,7 +93,7 @@ func (t *trial) read(ctx context.Context, listed event.Run) (s stored, err error
 	if s.messages = transcript.Messages; err == nil && s.Status == event.StatusWaiting {
 		var thread client.Thread
 		thread, err = t.client.Thread(ctx, s.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0)})
-		s.questions = slices.DeleteFunc(thread.Interrupts, func(q event.Interrupt) bool { return q.RunID != s.RunID })
+		s.interrupts = slices.DeleteFunc(thread.Interrupts, func(q event.Interrupt) bool { return q.RunID != s.RunID })
 	}
 	if err != nil || s.ThreadID == t.thread() {
 		return s, err
@@ -116,7 +116,7 @@ func (t *trial) nameOf(all []stored, at int, m mask) string {
 	}
 	switch first := thread[0]; {
 	case first.ThreadID != t.thread():
-		input := members(first.input)
+		input := fieldsOf(first.input)
 		delete(input, "runId")
 		delete(input, "threadId")
 		return fmt.Sprintf("%s with the input %s%s", strings.TrimSpace("the child "+string(first.Agent)), show(m.value(input)), after)
@@ -136,7 +136,7 @@ func (r *report) describe(s stored, calls map[string]any) runReport {
 		return one // how far it came is a matter of time
 	}
 	for _, m := range s.messages {
-		all := members(m.Raw)
+		all := fieldsOf(m.Raw)
 		metadata, _ := all["metadata"].(map[string]any)
 		seen := only(all, "role", "name", "content", "error")
 		maps.Copy(seen, only(metadata, "failed", "interrupted", "denied"))
@@ -144,20 +144,20 @@ func (r *report) describe(s stored, calls map[string]any) runReport {
 			made, _ := seen["calls"].([]any)
 			seen["calls"] = append(made, c.Function)
 		}
-		if answered := calls[m.ToolCallID]; answered != nil {
-			seen["answers"] = answered
+		if function := calls[m.ToolCallID]; function != nil {
+			seen["answers"] = function
 		}
 		one.transcript = append(one.transcript, r.mask.text(seen))
 	}
-	for _, q := range s.questions {
-		all := members(q.Interrupt)
+	for _, q := range s.interrupts {
+		all := fieldsOf(q.Interrupt)
 		seen := only(all, "reason", "message")
 		if id, ok := all["toolCallId"].(string); ok {
 			seen["call"] = calls[id]
 		}
-		one.questions = append(one.questions, r.mask.text(seen))
+		one.interrupts = append(one.interrupts, r.mask.text(seen))
 	}
-	slices.Sort(one.questions)
+	slices.Sort(one.interrupts)
 	return one
 }
 
@@ -169,7 +169,7 @@ func decoded(raw []byte) (v any) {
 	return v
 }
 
-func members(raw []byte) map[string]any {
+func fieldsOf(raw []byte) map[string]any {
 	m, _ := decoded(raw).(map[string]any)
 	return m
 }
@@ -184,7 +184,7 @@ func only(all map[string]any, names ...string) map[string]any {
 	return some
 }
 
-// show returns the JSON of a value that came from JSON, with sorted members.
+// show returns the JSON of a value that came from JSON, with sorted fields.
 func show(v any) string {
 	raw, _ := rawjson.Marshal(v) // such a value can always be encoded
 	return string(raw)

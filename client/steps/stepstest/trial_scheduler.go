@@ -7,31 +7,31 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// bench has the time of the trials that run side by side on one cluster. It skips only while all of them rest, and only to the
-// first time at which something is due. So each trial sees its waits end in their real order.
-type bench struct {
+// scheduler moves the clock for the trials that run side by side on one cluster. It skips only while all of them are idle,
+// and only to the first time at which something is due. So each trial sees its waits end in their real order.
+type scheduler struct {
 	cluster *Cluster
 
 	mu      sync.Mutex // held during a skip
 	trials  int
-	resting map[*trial]rest
+	idle    map[*trial]idleState
 	skipped time.Duration
-	moved   chan struct{} // closed when the trials that rest must look again
+	moved   chan struct{} // closed when the trials that rest must poll again
 }
 
-func newBench(c *Cluster) *bench {
-	return &bench{cluster: c, resting: map[*trial]rest{}, moved: make(chan struct{})}
+func newScheduler(c *Cluster) *scheduler {
+	return &scheduler{cluster: c, idle: map[*trial]idleState{}, moved: make(chan struct{})}
 }
 
 // join adds a trial. The caller must call the result.
-func (b *bench) join() (leave func()) {
+func (b *scheduler) join() (leave func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.trials++
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.trials--; len(b.resting) == b.trials {
+		if b.trials--; len(b.idle) == b.trials {
 			b.wake()
 		}
 	}
@@ -39,9 +39,9 @@ func (b *bench) join() (leave func()) {
 
 // await returns when the time has moved, or when something may have happened in a trial. It says how long the trial has
 // waited for the others.
-func (b *bench) await(t *trial, r rest) (waited time.Duration, err error) {
+func (b *scheduler) await(t *trial, r idleState) (waited time.Duration, err error) {
 	b.mu.Lock()
-	if b.resting[t] = r; len(b.resting) == b.trials {
+	if b.idle[t] = r; len(b.idle) == b.trials {
 		defer b.mu.Unlock()
 		return 0, b.skip()
 	}
@@ -50,20 +50,20 @@ func (b *bench) await(t *trial, r rest) (waited time.Duration, err error) {
 	select {
 	case <-moved:
 	case <-t.changed:
-	case <-time.After(max(left, lookEvery)):
+	case <-time.After(max(left, pollEvery)):
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.resting, t)
+	delete(b.idle, t)
 	return time.Since(began), nil
 }
 
 // skip moves the time to the first one that is due, if all trials still rest. The caller holds the mutex.
-func (b *bench) skip() error {
+func (b *scheduler) skip() error {
 	defer b.wake()
 	d := longestSkip
-	for t, r := range b.resting {
-		if !t.stillRests(r) {
+	for t, r := range b.idle {
+		if !t.isStillIdle(r) {
 			return nil
 		}
 		d = min(d, max(b.until(r.due), 0))
@@ -73,12 +73,12 @@ func (b *bench) skip() error {
 	return b.cluster.skip(d)
 }
 
-func (b *bench) until(due event.Time) time.Duration {
+func (b *scheduler) until(due event.Time) time.Duration {
 	return time.Until(time.UnixMilli(int64(due))) - b.skipped
 }
 
-func (b *bench) wake() {
-	clear(b.resting)
+func (b *scheduler) wake() {
+	clear(b.idle)
 	close(b.moved)
 	b.moved = make(chan struct{})
 }
