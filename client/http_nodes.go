@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/runlog/runlog/client/internal/inflight"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -28,14 +29,14 @@ type servers struct {
 	all       []*url.URL // never empty
 	http      *http.Client
 	log       *slog.Logger
-	retry     time.Duration // Config.RetryFor
-	attempt   time.Duration // Config.AttemptTimeout
-	idle      time.Duration // Config.IdleTimeout
-	current   atomic.Uint32 // index of the server that responded last
-	reached   atomic.Bool   // runlog has responded at least once
-	successes streak        // of successful responses, from any node
-	longPolls watches
-	retryable watches // all attempts that may be repeated; AvoidSilentNodes aborts them
+	retry     time.Duration     // Config.RetryFor
+	attempt   time.Duration     // Config.AttemptTimeout
+	idle      time.Duration     // Config.IdleTimeout
+	current   atomic.Uint32     // index of the server that responded last
+	reached   atomic.Bool       // runlog has responded at least once
+	successes streak            // of successful responses, from any node
+	longPolls inflight.Requests // the open long polls
+	retryable inflight.Requests // all attempts that may be repeated; AvoidSilentNodes aborts them
 	ownWrites ownWrites
 	short     shortRequests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
@@ -141,7 +142,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 				s.current.Store(at)
 			}
 			if !isWaiting && (at != start || stalled) { // behind the address of a proxy, another node may have responded
-				s.longPolls.leave(start)
+				s.longPolls.AbortAt(start)
 			}
 			s.ownWrites.add(a.header)
 			a.repeated = a.repeated || maybeApplied
@@ -234,10 +235,10 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, timeout time.Dura
 	watchdog := time.AfterFunc(timeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 	if r.isLongPoll && r.remainingWait() > 0 {
-		defer s.longPolls.add(at, func() { cancel(errSilent) })()
+		defer s.longPolls.Add(at, func() { cancel(errSilent) })()
 	}
 	if r.repeatable {
-		defer s.retryable.add(at, func() { cancel(errSilent) })()
+		defer s.retryable.Add(at, func() { cancel(errSilent) })()
 	}
 	connections := 0
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{

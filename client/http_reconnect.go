@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/runlog/runlog/client/internal/ssereader"
 )
 
 // follower follows one stream of server-sent events and reconnects when a connection ends.
@@ -15,7 +17,7 @@ type follower struct {
 	// request makes the request for everything that has not been read yet.
 	request func(ctx context.Context, at uint32) (*http.Request, error)
 	// read reads a connection to its end.
-	read func(*frames) (end, error)
+	read func(*ssereader.Reader) (end, error)
 	// position returns the current position. It changes whenever something is read.
 	position func() string
 }
@@ -111,7 +113,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	f.s.current.Store(at)
 	body := &watched{r: resp.Body, timer: watchdog, d: f.s.idle}
 	watchdog.Reset(f.s.idle)
-	how, err = f.read(newFrames(body))
+	how, err = f.read(ssereader.New(body))
 	return how, true, silentOr(ctx, err)
 }
 

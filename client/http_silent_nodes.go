@@ -52,6 +52,6 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 			timeout += timeout / 4
 		}
 		c.current.CompareAndSwap(at, c.next(at, 1))
-		c.retryable.leave(at)
+		c.retryable.AbortAt(at)
 	}
 }

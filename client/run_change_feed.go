@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/runlog/runlog/client/internal/ssereader"
 	"github.com/runlog/runlog/event"
 )
 
@@ -45,7 +46,12 @@ func (c *Client) Changes(ctx context.Context, from ChangesFrom) iter.Seq2[Placed
 		t := &changesTail{s: c.servers, next: from.Offset, wanted: from}
 		err := t.locate(ctx)
 		if err == nil {
-			f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, position: func() string { return t.next.String() }}
+			f := &follower{
+				s:        c.servers,
+				request:  t.request,
+				read:     func(f *ssereader.Reader) (end, error) { return t.read(f, yield) },
+				position: func() string { return t.next.String() },
+			}
 			err = f.follow(ctx)
 		}
 		if err != nil {
@@ -99,9 +105,9 @@ func (t *changesTail) request(ctx context.Context, at uint32) (*http.Request, er
 	return t.s.request(ctx, at, r)
 }
 
-func (t *changesTail) read(f *frames, yield func(PlacedChange, error) bool) (end, error) {
+func (t *changesTail) read(f *ssereader.Reader, yield func(PlacedChange, error) bool) (end, error) {
 	for {
-		rec, err := f.next()
+		rec, err := f.NextRecord()
 		switch {
 		case errors.Is(err, io.EOF):
 			return endLost, errors.New("the server ended the stream")
@@ -113,7 +119,7 @@ func (t *changesTail) read(f *frames, yield func(PlacedChange, error) bool) (end
 		t.next = rec.Offset // a caller that may not see all runs gets only the changes of its own
 		change := PlacedChange{Offset: rec.Offset}
 		if err := json.Unmarshal(rec.Raw, &change.Change); err != nil {
-			return endLost, errFrame
+			return endLost, ssereader.ErrFormat
 		}
 		t.next++
 		if (t.wanted.Edits || !change.Change.Change.IsEdit()) && !yield(change, nil) {

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 
+	"github.com/runlog/runlog/client/internal/ssereader"
 	"github.com/runlog/runlog/event"
 )
 
@@ -30,7 +31,7 @@ func (c *Client) Tail(ctx context.Context, id event.RunID, from event.Offset) it
 		f := &follower{
 			s:        c.servers,
 			request:  t.request,
-			read:     func(f *frames) (end, error) { return t.read(f, yield) },
+			read:     func(f *ssereader.Reader) (end, error) { return t.read(f, yield) },
 			position: func() string { return t.next.String() },
 		}
 		if err := f.follow(ctx); err != nil {
@@ -58,9 +59,9 @@ func (t *tail) request(ctx context.Context, at uint32) (*http.Request, error) {
 }
 
 // read yields the records of one connection, in order and each offset once.
-func (t *tail) read(f *frames, yield func(event.Record, error) bool) (end, error) {
+func (t *tail) read(f *ssereader.Reader, yield func(event.Record, error) bool) (end, error) {
 	for {
-		rec, err := f.next()
+		rec, err := f.NextRecord()
 		switch {
 		case errors.Is(err, io.EOF):
 			return endLost, errors.New("the server ended the stream")

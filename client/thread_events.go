@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 
+	"github.com/runlog/runlog/client/internal/ssereader"
 	"github.com/runlog/runlog/event"
 )
 
@@ -68,12 +69,12 @@ func (r *threadRead) request(ctx context.Context, at uint32) (*http.Request, err
 }
 
 // read yields the records of one connection.
-func (r *threadRead) read(f *frames) (end, error) {
+func (r *threadRead) read(f *ssereader.Reader) (end, error) {
 	from := r.next
 	for {
 		record, err := r.record(f)
 		switch {
-		case errors.Is(err, io.EOF) && r.next == from && !f.commented:
+		case errors.Is(err, io.EOF) && r.next == from && !f.Commented():
 			// The empty response is really the end. A node sends its first events before it checks whether it must stop.
 			// The exception is a node that waits for a leader, and that one sends comments.
 			r.drained = compareCursors(r.next, r.end) < 0

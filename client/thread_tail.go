@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/runlog/runlog/client/internal/ssereader"
 	"github.com/runlog/runlog/event"
 )
 
@@ -30,7 +31,7 @@ func (c *threads) ThreadTail(ctx context.Context, id event.ThreadID, after event
 		f := &follower{
 			s:        c.servers,
 			request:  t.request,
-			read:     func(f *frames) (end, error) { return t.read(f, yield) },
+			read:     func(f *ssereader.Reader) (end, error) { return t.read(f, yield) },
 			position: func() string { return t.next.String() },
 		}
 		if err := f.follow(ctx); err != nil {
@@ -87,7 +88,7 @@ func streamCall(path string) *call {
 }
 
 // read yields the records of one connection.
-func (t *threadTail) read(f *frames, yield func(event.ThreadRecord, error) bool) (end, error) {
+func (t *threadTail) read(f *ssereader.Reader, yield func(event.ThreadRecord, error) bool) (end, error) {
 	for {
 		record, err := t.record(f)
 		switch {
@@ -103,16 +104,16 @@ func (t *threadTail) read(f *frames, yield func(event.ThreadRecord, error) bool)
 
 // record returns the next record of a connection that has not been read before. The offsets of a run have no gaps. A whole run
 // may be missing, because runs can be deleted.
-func (t *threadTail) record(f *frames) (event.ThreadRecord, error) {
+func (t *threadTail) record(f *ssereader.Reader) (event.ThreadRecord, error) {
 	for {
-		id, raw, err := f.frame()
+		id, raw, err := f.Next()
 		if err != nil {
 			return event.ThreadRecord{}, err
 		}
 		at, err := event.ParseThreadCursor(id)
 		switch {
 		case err != nil:
-			return event.ThreadRecord{}, errFrame
+			return event.ThreadRecord{}, ssereader.ErrFormat
 		case compareCursors(at, t.next) <= 0:
 			continue // it was read before, or is a notice about the queue, which repeats the cursor
 		case at.Ordinal == t.next.Ordinal && at.Offset != t.next.Offset+1, at.Ordinal > t.next.Ordinal && at.Offset != 1:
