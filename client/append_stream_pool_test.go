@@ -49,8 +49,8 @@ func (l *numberedLog) server(stream http.HandlerFunc) http.HandlerFunc {
 	return mux.ServeHTTP
 }
 
-// answering answers a stream. answer returns the answer to a line, or "" for none. After the first "", the stream is silent.
-func answering(answer func(id json.Number, run string, seq int) string) http.HandlerFunc {
+// streamServer serves a stream. respond returns the response to a line, or "" for none. After the first "", the stream is silent.
+func streamServer(respond func(id json.Number, run string, seq int) string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		rc := http.NewResponseController(w)
 		_ = rc.EnableFullDuplex()
@@ -72,7 +72,7 @@ func answering(answer func(id json.Number, run string, seq int) string) http.Han
 				if err := json.Unmarshal(in.Bytes(), &line); err != nil || line.ID.String() != strconv.Itoa(number) {
 					panic(fmt.Sprintf("line %d has the id %s: %v", number, line.ID, err))
 				}
-				out = answer(line.ID, line.RunID, line.ProducerSeq)
+				out = respond(line.ID, line.RunID, line.ProducerSeq)
 				silent = out == ""
 			}
 			_, _ = io.WriteString(w, out)
@@ -112,7 +112,7 @@ func writeAll(t *testing.T, l *numberedLog, enough func() bool, c *client.Client
 func TestAppendsShareAStream(t *testing.T) {
 	t.Parallel()
 	l := &numberedLog{}
-	url := serve(t, l.server(answering(func(id json.Number, run string, seq int) string {
+	url := serve(t, l.server(streamServer(func(id json.Number, run string, seq int) string {
 		l.streamed.Add(1)
 		return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t,"token":"t1"}`+"\n", id, seq, seq+1, l.write(run, strconv.Itoa(seq)))
 	})))
@@ -141,11 +141,11 @@ func TestAppendsWithoutAStream(t *testing.T) {
 	}
 }
 
-// If answers stop to come, the appends are repeated as single requests. The server recognises those that it has.
+// If responses stop to come, the appends are repeated as single requests. The server recognises those that it has.
 func TestAppendsLeaveASilentStream(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		l := &numberedLog{}
-		url := b.serve(l.server(answering(func(id json.Number, run string, seq int) string {
+		url := b.serve(l.server(streamServer(func(id json.Number, run string, seq int) string {
 			duplicate := l.write(run, strconv.Itoa(seq))
 			if l.streamed.Add(1) > 50 {
 				return ""
@@ -160,10 +160,10 @@ func TestAppendsLeaveASilentStream(t *testing.T) {
 func TestAppendsLeaveAStreamAfterAFailure(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		l, held := &numberedLog{}, atomic.Int64{}
-		first := b.serve(l.server(answering(func(id json.Number, run string, seq int) string {
+		first := b.serve(l.server(streamServer(func(id json.Number, run string, seq int) string {
 			if l.streamed.Add(1) > 50 {
 				held.Add(1)
-				return "\n" // the server works, but there is no answer yet
+				return "\n" // the server works, but there is no response yet
 			}
 			return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t}`+"\n", id, seq, seq+1, l.write(run, strconv.Itoa(seq)))
 		})))
@@ -175,14 +175,14 @@ func TestAppendsLeaveAStreamAfterAFailure(t *testing.T) {
 	})
 }
 
-// A server that cannot read a line's id answers with the line's number. This rejects only that append. The others of the
+// A server that cannot read a line's id responds with the line's number. This rejects only that append. The others of the
 // stream, which have no producer, are not repeated.
 func TestStreamedLineWithoutID(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	l := &numberedLog{}
 	var opened, rejected atomic.Int64
-	url := serve(t, l.server(counted(&opened, answering(func(number json.Number, run string, _ int) string {
+	url := serve(t, l.server(counted(&opened, streamServer(func(number json.Number, run string, _ int) string {
 		if l.streamed.Add(1)%50 == 25 && rejected.Add(1) <= 3 {
 			return fmt.Sprintf(`{"line":%s,"problem":{"type":"urn:runlog:problem:overloaded","title":"x","status":429,"detail":"x","code":"overloaded"}}`+"\n", number)
 		}
@@ -223,7 +223,7 @@ func TestStreamedErrors(t *testing.T) {
 	problem := func(status int, code, more string) string {
 		return fmt.Sprintf(`"problem":{"type":"urn:runlog:problem:%s","title":"x","status":%d,"detail":"x","code":"%s"%s}}`+"\n", code, status, code, more)
 	}
-	url := serve(t, l.server(answering(func(id json.Number, run string, seq int) string {
+	url := serve(t, l.server(streamServer(func(id json.Number, run string, seq int) string {
 		l.streamed.Add(1)
 		start := fmt.Sprintf(`{"id":%s,`, id)
 		switch run {

@@ -62,7 +62,7 @@ func TestAppendMovesOn(t *testing.T) {
 	}
 }
 
-// TestAppendStays: the client stays with the server that answered.
+// TestAppendStays: the client stays with the server that responded.
 func TestAppendStays(t *testing.T) {
 	t.Parallel()
 	var first, second atomic.Int64
@@ -100,7 +100,7 @@ func TestAppendUnknown(t *testing.T) {
 	}
 }
 
-// TestAppendRepeats: an append with producer headers is retried and returns the answer to the first write.
+// TestAppendRepeats: an append with producer headers is retried and returns the response to the first write.
 func TestAppendRepeats(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, serve(t, hangUp), serve(t, appended(4, 5, true)))
@@ -156,7 +156,7 @@ func TestAppendFencedAfterUnknown(t *testing.T) {
 	}
 }
 
-// TestAppendGivesUp: if no server answers, the call returns within 5 s, and its error says that nothing was written.
+// TestAppendGivesUp: if no server responds, the call returns within 5 s, and its error says that nothing was written.
 func TestAppendGivesUp(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		c := b.client(b.deadServer(), "http://also-dead:80")

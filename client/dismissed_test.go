@@ -24,7 +24,7 @@ func (b *bubble) withOneNodeLeft(dismiss, later http.HandlerFunc) *client.Client
 
 func saysNothing(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
-func TestADismissedTailReturnsToTheLastNode(t *testing.T) {
+func TestARejectedTailReturnsToTheLastNode(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		dismiss := func(http.ResponseWriter, *http.Request) {}
 		got, err := offsets(t, b.withOneNodeLeft(dismiss, (&stream{n: 3, cut: 100}).ServeHTTP), 0)
@@ -38,7 +38,7 @@ func TestADismissedTailReturnsToTheLastNode(t *testing.T) {
 	})
 }
 
-func TestADismissedPollReturnsToTheLastNode(t *testing.T) {
+func TestARejectedPollReturnsToTheLastNode(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		dismiss := refuse(http.StatusServiceUnavailable, "unavailable", nil)
 		completed := reply(http.StatusOK, map[string]any{"runId": "r", "status": "completed", "ended": true, "result": 7})

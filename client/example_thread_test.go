@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A chat page reads the messages and the active run once, then follows the thread from there.
+// A chat frontend reads the messages and the active run once, then follows the thread from there.
 func ExampleClient_Thread() {
 	c, stop := cluster(func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, `{"threadId":"chat-1","cursor":"1.4","messages":[{"id":"m1","role":"user","content":"Hello"}],

@@ -15,7 +15,7 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 )
 
-// fakeRun is a server with one leased run. It records all requests. If a fault is set, the fault answers
+// fakeRun is a server with one leased run. It records all requests. If a fault is set, the fault responds
 // instead.
 type fakeRun struct {
 	mu       sync.Mutex
@@ -33,7 +33,7 @@ func newFakeRun() *fakeRun {
 	return &fakeRun{epoch: 1, tail: 1, stored: []json.RawMessage{[]byte(`{"type":"RUN_STARTED"}`)}, faults: map[string]http.HandlerFunc{}, answered: make(chan string, 1000)}
 }
 
-// fault sets the answer to one kind of request. nil restores the normal answer.
+// fault sets the response to one kind of request. nil restores the normal response.
 func (f *fakeRun) fault(kind string, h http.HandlerFunc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -42,7 +42,7 @@ func (f *fakeRun) fault(kind string, h http.HandlerFunc) {
 
 func (f *fakeRun) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	kind := r.Method + " " + r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
-	if kind == "POST cancels" { // as an old node answers: only renewals and appends tell of a cancel
+	if kind == "POST cancels" { // as an old node responds: only renewals and appends tell of a cancel
 		refuse(http.StatusNotFound, "not_found", nil)(w, r)
 		return
 	}
@@ -59,10 +59,10 @@ func (f *fakeRun) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fault(w, r)
 		return
 	}
-	f.answer(w, r, kind, body)
+	f.respond(w, r, kind, body)
 }
 
-func (f *fakeRun) answer(w http.ResponseWriter, r *http.Request, kind string, body []byte) {
+func (f *fakeRun) respond(w http.ResponseWriter, r *http.Request, kind string, body []byte) {
 	lease := map[string]any{"holder": "h1", "leaseMs": 300, "state": "held"}
 	run := map[string]any{"runId": "r", "threadId": "t", "status": "running", "epoch": f.epoch, "tail": f.tail, "lease": lease,
 		"open": map[string]any{"messages": []string{}, "toolCalls": []string{"c1"}}}

@@ -47,7 +47,7 @@ func deadServer(t *testing.T) string {
 	return "http://" + addr
 }
 
-// hangUp reads the request, then closes the connection without an answer.
+// hangUp reads the request, then closes the connection without a response.
 func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 // counted counts the requests that h gets.
@@ -58,7 +58,7 @@ func counted(n *atomic.Int64, h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// reply answers with JSON.
+// reply responds with JSON.
 func reply(status int, v any) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -67,7 +67,7 @@ func reply(status int, v any) http.HandlerFunc {
 	}
 }
 
-// refuse answers with a problem that has this code.
+// refuse responds with a problem that has this code.
 func refuse(status int, code string, fields map[string]any) http.HandlerFunc {
 	body := map[string]any{"type": "urn:runlog:problem:" + code, "title": code, "status": status, "code": code}
 	for k, v := range fields {
@@ -80,7 +80,7 @@ func refuse(status int, code string, fields map[string]any) http.HandlerFunc {
 	}
 }
 
-// appended answers an append like a cluster.
+// appended responds to an append like a cluster.
 func appended(first, tail int, duplicate bool) http.HandlerFunc {
 	return reply(http.StatusOK, map[string]any{"firstOffset": first, "tail": tail, "duplicate": duplicate})
 }

@@ -28,7 +28,7 @@ func briefly(t *testing.T) context.Context {
 	return ctx
 }
 
-// unavailable answers 503 like a node. Its Retry-After is longer than the deadline of briefly. So the client
+// unavailable responds with 503 like a node. Its Retry-After is longer than the deadline of briefly. So the client
 // has no attempt in progress when the deadline passes.
 func unavailable(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Retry-After", "1")
@@ -132,7 +132,7 @@ func TestHandleRefusedAfterUnknown(t *testing.T) {
 	}
 }
 
-// TestHandleContext: the context ends with the reason that the handle learns, from any kind of answer.
+// TestHandleContext: the context ends with the reason that the handle learns, from any kind of response.
 func TestHandleContext(t *testing.T) {
 	t.Parallel()
 	fenced := refuse(http.StatusConflict, "fenced", map[string]any{"epoch": 1, "currentEpoch": 2})

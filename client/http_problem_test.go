@@ -113,7 +113,7 @@ func TestMissingPermissionIsAProblem(t *testing.T) {
 	}
 }
 
-// TestProblem: an error answer that is not a refusal keeps its code, detail and fields.
+// TestProblem: an error response that is not a refusal keeps its code, detail and fields.
 func TestProblem(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, serve(t, refuse(http.StatusBadRequest, "invalid_parameter", map[string]any{"detail": "from is negative", "parameter": "from"})))

@@ -17,8 +17,8 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// page is an answer of a proxy.
-func page(status int, body string, header ...string) http.HandlerFunc {
+// proxyResponse is a response of a proxy.
+func proxyResponse(status int, body string, header ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html")
 		if len(header) > 0 {
@@ -29,19 +29,19 @@ func page(status int, body string, header ...string) http.HandlerFunc {
 	}
 }
 
-var proxyPages = map[string]http.HandlerFunc{
-	"a login page":      page(200, "<html>Sign in</html>"),
-	"an empty success":  page(200, ""),
-	"other JSON":        page(200, `{"status":"ok"}`, "Content-Type", "application/json"),
-	"a redirect":        page(302, "", "Location", "/login"),
-	"401":               page(401, "Unauthorized"),
-	"JSON with a code":  page(403, `{"code":"fenced","message":"no"}`, "Content-Type", "application/json"),
-	"another's problem": page(404, `{"type":"about:blank","code":"run_not_found"}`, "Content-Type", "application/problem+json"),
-	"413 for all":       page(413, ""),
-	"521":               page(521, "<html>Web server is down</html>"),
+var proxyResponses = map[string]http.HandlerFunc{
+	"a login page":      proxyResponse(200, "<html>Sign in</html>"),
+	"an empty success":  proxyResponse(200, ""),
+	"other JSON":        proxyResponse(200, `{"status":"ok"}`, "Content-Type", "application/json"),
+	"a redirect":        proxyResponse(302, "", "Location", "/login"),
+	"401":               proxyResponse(401, "Unauthorized"),
+	"JSON with a code":  proxyResponse(403, `{"code":"fenced","message":"no"}`, "Content-Type", "application/json"),
+	"another's problem": proxyResponse(404, `{"type":"about:blank","code":"run_not_found"}`, "Content-Type", "application/problem+json"),
+	"413 for all":       proxyResponse(413, ""),
+	"521":               proxyResponse(521, "<html>Web server is down</html>"),
 }
 
-// node answers each request of these tests. Its stream has one event.
+// node serves each request of these tests. Its stream has one event.
 func node(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Accept") == "text/event-stream" {
 		(&stream{n: 1, cut: 1}).ServeHTTP(w, r)
@@ -50,7 +50,7 @@ func node(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, `{"runId":"r","firstOffset":4,"tail":5,"runs":[{"runId":"r"}]}`)
 }
 
-// uses are the ways in which a client uses a node. Each fails unless it has got the node's answer.
+// uses are the ways in which a client uses a node. Each fails unless it has got the node's response.
 var uses = map[string]func(*testing.T, *client.Client) error{
 	"an append": func(t *testing.T, c *client.Client) error {
 		got, err := c.Append(t.Context(), withProducer(batch(1)))
@@ -73,9 +73,9 @@ func unless(right bool, err error) error {
 	return err
 }
 
-func TestPagesOfAProxy(t *testing.T) {
+func TestResponsesOfAProxy(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
-		for kind, answer := range proxyPages {
+		for kind, answer := range proxyResponses {
 			for name, use := range uses {
 				var until atomic.Int64
 				c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
@@ -111,12 +111,12 @@ func mayPass(err error) bool {
 	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
 }
 
-// A proxy can answer with any of these after it has passed the request on.
-func TestAPageDoesNotRepeatAPlainAppend(t *testing.T) {
+// A proxy can respond with any of these after it has passed the request on.
+func TestAProxyResponseDoesNotRepeatAPlainAppend(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		for _, status := range []int{200, 204, 302, 503, 524} {
 			var requests atomic.Int64
-			_, err := b.client(b.serve(counted(&requests, page(status, "")))).Append(t.Context(), batch(1))
+			_, err := b.client(b.serve(counted(&requests, proxyResponse(status, "")))).Append(t.Context(), batch(1))
 			if !errors.Is(err, client.ErrOutcomeUnknown) || requests.Load() != 1 {
 				t.Errorf("%d: %d requests, %v", status, requests.Load(), err)
 			}
@@ -127,7 +127,7 @@ func TestAPageDoesNotRepeatAPlainAppend(t *testing.T) {
 func TestTheLimitOfAProxy(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		var requests atomic.Int64
-		limited := b.serve(counted(&requests, page(413, "")))
+		limited := b.serve(counted(&requests, proxyResponse(413, "")))
 		_, err := b.client(limited).Append(t.Context(), batch(500))
 		if p, ok := errors.AsType[*client.Problem](err); !ok || p.Status != 413 || mayPass(err) || requests.Load() != 1 {
 			t.Errorf("%d requests, %v", requests.Load(), err)
@@ -145,7 +145,7 @@ func TestAFirewallBlocksAWrite(t *testing.T) {
 		began := time.Now()
 		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
 			if since := time.Since(began); strings.HasSuffix(r.URL.Path, "/events") || since > 0 && since < outage {
-				page(406, "Blocked")(w, r)
+				proxyResponse(406, "Blocked")(w, r)
 				return
 			}
 			io.WriteString(w, `{"runId":"r","epoch":1,"lease":{"holder":"h","leaseMs":3600000},"runs":[]}`)
@@ -176,7 +176,7 @@ func TestRedirectsKeepTheRequest(t *testing.T) {
 		child := withProducer(batch(1))
 		child.Run = "a/b"
 		for _, status := range []int{301, 302, 303, 307, 308} {
-			_, err := b.client(b.serve(page(status, "", "Location", to))).Append(t.Context(), child)
+			_, err := b.client(b.serve(proxyResponse(status, "", "Location", to))).Append(t.Context(), child)
 			if (err == nil) != (status >= 307) || err != nil && !strings.Contains(err.Error(), fmt.Sprint(status, " redirect to ", to)) {
 				t.Errorf("%d: %v", status, err)
 			}
@@ -187,7 +187,7 @@ func TestRedirectsKeepTheRequest(t *testing.T) {
 // net/http removes the credential if a redirect leads to another host. A program can add it again.
 func TestRedirectWithTheProgramsCredential(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
-		from := b.serve(page(http.StatusTemporaryRedirect, "", "Location", b.serve(node)))
+		from := b.serve(proxyResponse(http.StatusTemporaryRedirect, "", "Location", b.serve(node)))
 		own := &http.Client{Transport: &http.Transport{DialContext: b.dial}, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			r.Header.Set("Authorization", via[0].Header.Get("Authorization"))
 			return nil
@@ -200,7 +200,7 @@ func TestRedirectWithTheProgramsCredential(t *testing.T) {
 	})
 }
 
-// corked is a proxy that holds each piece of an answer back.
+// corked is a proxy that holds each piece of a response back.
 type corked struct{ http.ResponseWriter }
 
 func (c corked) Write(b []byte) (int, error) {
@@ -213,7 +213,7 @@ func (c corked) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 func TestAppendsAvoidASlowStream(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		l, tried, began := &numberedLog{}, atomic.Int64{}, time.Now()
-		stream := answering(func(json.Number, string, int) string {
+		stream := streamServer(func(json.Number, string, int) string {
 			t.Error("the stream has got an append")
 			return ""
 		})

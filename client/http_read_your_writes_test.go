@@ -26,7 +26,7 @@ func TestOwnWrites(t *testing.T) {
 		reply(http.StatusOK, map[string]any{"runId": "r"})(w, r)
 	})
 	c := newClient(t, first, second)
-	for _, token := range []string{"tz", "t10", "ty"} { // the answer with the last token arrived late
+	for _, token := range []string{"tz", "t10", "ty"} { // the response with the last token arrived late
 		b := withProducer(batch(1))
 		b.Producer.ID = event.ProducerID(token)
 		if _, err := c.Append(t.Context(), b); err != nil {

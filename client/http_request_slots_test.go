@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-const anyAnswer = `{"runId":"r","tail":1,"epoch":1,"open":null,"level":15}`
+const anyResponse = `{"runId":"r","tail":1,"epoch":1,"open":null,"level":15}`
 
 // createMany starts 500 creations at once, and gives check the error of each.
 func createMany(ctx context.Context, c *client.Client, n client.NewRun, check func(error)) (wait func()) {
@@ -30,19 +30,19 @@ func createMany(ctx context.Context, c *client.Client, n client.NewRun, check fu
 	return calls.Wait
 }
 
-func neverAnswer(_ http.ResponseWriter, r *http.Request) {
+func neverRespond(_ http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	<-r.Context().Done()
 }
 
 func TestWaitForAConnectionIsNoSilence(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
-		c := b.client(b.serve(neverAnswer), b.serve(func(w http.ResponseWriter, r *http.Request) {
+		c := b.client(b.serve(neverRespond), b.serve(func(w http.ResponseWriter, r *http.Request) {
 			if sent := r.Header.Get("Runlog-Now"); r.Method == http.MethodPost && sent != strconv.FormatInt(time.Now().UnixMilli(), 10) {
 				t.Errorf("the clock %s would shift the start time", sent)
 			}
 			time.Sleep(time.Second)
-			_, _ = io.WriteString(w, anyAnswer)
+			_, _ = io.WriteString(w, anyResponse)
 		}))
 		createMany(t.Context(), c, client.NewRun{StartAt: 1}, func(err error) {
 			if err != nil {
@@ -56,7 +56,7 @@ func TestOutageFailsWaitingRequests(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		var unsent atomic.Int32
 		began := time.Now()
-		createMany(t.Context(), b.client(b.serve(neverAnswer)), client.NewRun{}, func(err error) {
+		createMany(t.Context(), b.client(b.serve(neverRespond)), client.NewRun{}, func(err error) {
 			if errors.Is(err, client.ErrUnavailable) {
 				unsent.Add(1)
 			}
@@ -71,9 +71,9 @@ func TestHostsPassWaitingRequests(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/runs" || r.URL.Query().Has("waitMs") {
-				neverAnswer(w, r)
+				neverRespond(w, r)
 			}
-			_, _ = io.WriteString(w, anyAnswer)
+			_, _ = io.WriteString(w, anyResponse)
 		}))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer createMany(ctx, c, client.NewRun{}, func(error) {})()

@@ -102,7 +102,7 @@ func (c *leases) Renew(ctx context.Context, run event.RunID, epoch event.Epoch, 
 	return got, nil
 }
 
-// renew renews a lease or a lock. patience limits one attempt. 0 means Config.AttemptTimeout.
+// renew renews a lease or a lock. timeout limits one attempt. 0 means Config.AttemptTimeout.
 func (c *leases) renew(ctx context.Context, path string, epoch event.Epoch, leaseMs int64, timeout time.Duration) (Lease, error) {
 	body, err := rawjson.Marshal(struct {
 		LeaseMs int64 `json:"leaseMs,omitempty"`

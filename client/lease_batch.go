@@ -40,7 +40,7 @@ func (c *leases) RenewAll(ctx context.Context, holder event.HolderID, leaseMs in
 	return got, nil
 }
 
-// renewAll implements RenewAll. patience limits one attempt. 0 means Config.AttemptTimeout.
+// renewAll implements RenewAll. timeout limits one attempt. 0 means Config.AttemptTimeout.
 func (c *leases) renewAll(ctx context.Context, holder event.HolderID, leaseMs int64, held []Held, timeout time.Duration) ([]Renewed, error) {
 	var got struct {
 		Runs []Renewed `json:"runs"`

@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// script answers each request with the next of its answers, then repeats the last one. It records the requests.
+// script serves each request with the next of its responses, then repeats the last one. It records the requests.
 type script struct {
 	mu      sync.Mutex
 	answers []http.HandlerFunc

@@ -38,7 +38,7 @@ type ChangesFrom struct {
 // The sequence ends with an error:
 //
 //   - the error of ctx, when ctx is done;
-//   - [ErrUnavailable], when no server has answered for Config.RetryFor;
+//   - [ErrUnavailable], when no server has responded for Config.RetryFor;
 //   - a [*Problem] with the code changes_gone, when the requested changes are no longer stored. In this case
 //     list the runs, then start at the tail. [Client.Sync] does that.
 func (c *Client) Changes(ctx context.Context, from ChangesFrom) iter.Seq2[PlacedChange, error] {

@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 )
 
-// stream answers like a node with a run of n events, of which the last is terminal. It breaks each connection
+// stream responds like a node with a run of n events, of which the last is terminal. It breaks each connection
 // after cut events, in the middle of the next one. It records how each connection began.
 type stream struct {
 	n, cut int
@@ -129,7 +129,7 @@ func TestTailAtEnd(t *testing.T) {
 }
 
 // TestTailWrapped: the client cannot see the terminal event of a run of wrapped records. The tail ends because
-// the next connection is answered with 204.
+// the next connection gets the status 204.
 func TestTailWrapped(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {

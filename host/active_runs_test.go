@@ -12,7 +12,7 @@ import (
 )
 
 // A run that is released ends its claim twice: with the release, and with the end of its turn.
-func TestSecondDropKeepsANewClaim(t *testing.T) {
+func TestSecondRemoveKeepsANewEntry(t *testing.T) {
 	var c activeRuns
 	old, _ := c.reserve("r")
 	c.setAcquired(old, &heldRun{})
@@ -26,7 +26,7 @@ func TestSecondDropKeepsANewClaim(t *testing.T) {
 }
 
 // The host has no client, so it cannot create the run either.
-func TestUnreadableInputLeavesNoClaim(t *testing.T) {
+func TestUnreadableInputLeavesNoEntry(t *testing.T) {
 	h := &Host{ctx: t.Context()}
 	if _, err := h.start(client.NewRun{RunID: "r", Input: json.RawMessage(`{"messages":1}`)}, task{}); err == nil {
 		t.Error("the input is accepted")

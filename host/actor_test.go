@@ -244,8 +244,8 @@ func (a *actor) ask(text string) string {
 	return a.response(a.prompt(text))
 }
 
-// said returns the texts of the answers since the last call.
-func (a *actor) said() string {
+// replyTexts returns the texts of the replies since the last call.
+func (a *actor) replyTexts() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var all []string
@@ -281,7 +281,7 @@ func (a *actor) restart(dead *theatre, adjust ...func(*setup)) *theatre {
 	return next
 }
 
-// request calls a method for the client's session. more has further members of the parameters.
+// request calls a method for the client's session. more has further fields of the parameters.
 func (a *actor) request(method, more string) jsonrpc.Message {
 	a.t.Helper()
 	if more != "" {
@@ -294,8 +294,8 @@ func (a *actor) stop() {
 	a.post(jsonrpc.Message{Method: "session/cancel", Params: json.RawMessage(`{"sessionId":"` + string(a.session) + `"}`)})
 }
 
-// question waits for the next question and returns the id of its interrupt.
-func (a *actor) question() (interrupt string) {
+// awaitInterrupt waits for the next permission request and returns the id of its interrupt.
+func (a *actor) awaitInterrupt() (interrupt string) {
 	a.t.Helper()
 	a.until("a question", func() bool {
 		return len(a.requests) > 0 && json.Unmarshal(a.requests[0].ID, &interrupt) == nil
@@ -325,8 +325,8 @@ func (a *actor) transcript() string {
 	return strings.Join(all, "|")
 }
 
-// foreignRun creates a run in the session as another client, and returns its id.
-func (a *actor) foreignRun(n client.NewRun, input string) event.RunID {
+// otherClientsRun creates a run in the session as another client, and returns its id.
+func (a *actor) otherClientsRun(n client.NewRun, input string) event.RunID {
 	a.t.Helper()
 	n.ThreadID, n.Input = a.session, json.RawMessage(input)
 	run, err := a.CreateRun(a.ctx, n)

@@ -40,7 +40,7 @@ func TestAgentAsAChildProcess(t *testing.T) {
 	a.until("the call", func() bool { return len(a.updates) == 5 })
 	a.restart(h, child)
 	want(t, "the interrupted prompt", a.response(id), "end_turn")
-	want(t, "the client gets", a.said(), `available_commands_update|one|["say one; die","recall; stuck rm"]|`+
+	want(t, "the client gets", a.replyTexts(), `available_commands_update|one|["say one; die","recall; stuck rm"]|`+
 		"tool_call pending|tool_call_update in_progress|tool_call_update failed|ok")
 	if starts := s.journal(s.disk, "start"); len(starts) != 3 {
 		t.Errorf("the processes were %v", starts)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestAgentThatIsNone: if a command ends before it answers, the error says how it ended, and the log has what it printed.
+// TestAgentThatIsNone: if a command ends before it responds, the error says how it ended, and the log has what it printed.
 func TestAgentThatIsNone(t *testing.T) {
 	t.Parallel()
 	text := make(printed, 10)
@@ -26,7 +26,7 @@ func TestAgentThatIsNone(t *testing.T) {
 	}
 }
 
-// shellAgent answers initialize with a member, and then runs a script. sweep is called when it has ended.
+// shellAgent responds to initialize with a field, and then runs a script. sweep is called when it has ended.
 func shellAgent(t *testing.T, sweep func(), answer, then string) *agent {
 	script := `read -r request; id=${request#*'"id":'}; echo '{"jsonrpc":"2.0","id":'"${id%%[,\}]*}"',` + answer + `}'; ` + then
 	return scriptAgent(t, script, t.Output(), sweep)

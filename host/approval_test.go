@@ -28,8 +28,8 @@ func contains(t *testing.T, what, got, part string) {
 // approved sends a prompt whose command is approved, and waits until the command runs.
 func (a *actor) approved(steps string) (prompt, interrupt string) {
 	a.t.Helper()
-	prompt, interrupt = a.prompt(steps+"approve pay 4711"), a.question()
-	a.answer("yes")
+	prompt, interrupt = a.prompt(steps+"approve pay 4711"), a.awaitInterrupt()
+	a.decide("yes")
 	await.Until(a.t, "the command runs", func() bool { return a.lastOf("call") == "pay 4711" })
 	return prompt, interrupt
 }
@@ -38,7 +38,7 @@ func approval(interrupt string) string {
 	return `{"resume":[{"interruptId":"` + interrupt + `","status":"resolved","payload":{"approved":true}}]}`
 }
 
-// The call is in the run before the question, and the host dies in the run after it.
+// The call is in the run before the interrupt, and the host dies in the run after it.
 func TestHostDiesDuringAnApprovedCommand(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
@@ -56,9 +56,9 @@ func TestHostDiesBeforeTheApproval(t *testing.T) {
 		h := s.host()
 		a := s.actor("c1", h)
 		id := a.prompt(`send {"sessionUpdate":"tool_call","toolCallId":"other","title":"deploy","status":"in_progress"}; approve pay 4711`)
-		a.question()
+		a.awaitInterrupt()
 		a.restart(h)
-		a.answer("yes")
+		a.decide("yes")
 		want(t, "the prompt", a.response(id), "end_turn")
 		want(t, "the agent got", s.lastOf("prompt"), `You asked for permission about Bash({"command":"pay 4711"}), and were restarted before the answer came. `+
 			`That call has not run. The answer is: Yes (allow_once). These calls were cut off, and may have taken effect: deploy. Continue with the request.`)
@@ -117,7 +117,7 @@ func (a *actor) nothingPending() {
 	}
 }
 
-// However the agent answers a stop, the turn is cancelled, and its approval cannot be given again.
+// However the agent responds to a stop, the turn is cancelled, and its approval cannot be given again.
 func TestStopDuringAnApprovedCommand(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
@@ -143,17 +143,17 @@ func TestStopDuringAnApprovedCommand(t *testing.T) {
 	})
 }
 
-func TestStopWithTwoQuestions(t *testing.T) {
+func TestStopWithTwoPermissionRequests(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		id := a.prompt("ask twice")
-		a.question()
+		a.awaitInterrupt()
 		a.stop()
 		want(t, "the prompt", a.response(id), "cancelled")
 		const cancelled = `{"outcome":{"outcome":"cancelled"}}`
 		want(t, "the agent got", strings.Join(s.journal(s.disk, "answer"), ""), cancelled+cancelled)
 		a.nothingPending()
-		a.answer("yes")
+		a.decide("yes")
 		want(t, "the next prompt", a.ask("say next"), "end_turn")
 		if prompts := s.journal(s.disk, "prompt"); len(prompts) != 2 || len(a.requests) != 0 {
 			t.Errorf("the agent got %q, and the client %v", prompts, a.requests)
@@ -167,7 +167,7 @@ func TestStopAfterARestart(t *testing.T) {
 		h := s.host()
 		a := s.actor("c1", h)
 		id := a.prompt("approve pay 4711")
-		a.question()
+		a.awaitInterrupt()
 		a.restart(h)
 		a.stop()
 		want(t, "the prompt", a.response(id), "cancelled")
@@ -176,7 +176,7 @@ func TestStopAfterARestart(t *testing.T) {
 	})
 }
 
-// Without a host, the cluster ends a stopped run, and its question is pending again. An approval then has no effect.
+// Without a host, the cluster ends a stopped run, and its interrupt is pending again. An approval then has no effect.
 func TestApprovalAfterAStopWithoutAHost(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
@@ -188,7 +188,7 @@ func TestApprovalAfterAStopWithoutAHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.ended(run)
-		again := a.foreignRun(client.NewRun{}, approval(interrupt))
+		again := a.otherClientsRun(client.NewRun{}, approval(interrupt))
 		next := s.host()
 		want(t, "the run with the approval", string(s.ended(again).Status), "cancelled")
 		await.Until(t, "the question is closed", func() bool { return a.thread().Interrupts[0].Status != event.InterruptPending })
@@ -200,15 +200,15 @@ func TestApprovalAfterAStopWithoutAHost(t *testing.T) {
 	})
 }
 
-// The host that has asked frees its agent when the answer goes to another host.
-func TestAnswerOnAnotherHost(t *testing.T) {
+// The host that has raised the interrupt frees its agent when the decision goes to another host.
+func TestDecisionOnAnotherHost(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		first := s.host()
 		a := s.actor("c1", first)
 		id := a.prompt("ask")
-		a.question()
+		a.awaitInterrupt()
 		a.visit(s.host(s.emptyDisk("b")))
-		a.answer("yes")
+		a.decide("yes")
 		want(t, "the prompt", a.response(id), "end_turn")
 		await.Until(t, "the first agent is stopped", func() bool { return strings.Contains(s.lastOf("answer"), "cancelled") })
 		a.visit(first)
@@ -216,14 +216,14 @@ func TestAnswerOnAnotherHost(t *testing.T) {
 	})
 }
 
-func TestAgentWithdrawsItsQuestion(t *testing.T) {
+func TestAgentWithdrawsItsPermissionRequest(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		id := a.prompt("when now withdraw; ask; say more")
-		a.question()
+		a.awaitInterrupt()
 		s.signal("now")
 		want(t, "the prompt", a.response(id), "end_turn")
-		contains(t, "the client gets", a.said(), "|more")
+		contains(t, "the client gets", a.replyTexts(), "|more")
 		a.nothingPending()
 	})
 }
@@ -233,7 +233,7 @@ func TestCancelRequest(t *testing.T) {
 		h := s.host()
 		a, b := s.actor("c1", h), s.actor("c2", h)
 		mine, theirs := a.prompt("stuck x"), b.prompt("ask")
-		b.question()
+		b.awaitInterrupt()
 		cancel := func(id string) {
 			a.post(jsonrpc.Message{Method: jsonrpc.MethodCancel, Params: json.RawMessage(`{"requestId":` + id + `}`)})
 		}
@@ -243,7 +243,7 @@ func TestCancelRequest(t *testing.T) {
 		}
 		cancel(mine)
 		want(t, "the cancelled prompt", a.response(mine), "cancelled")
-		b.answer("yes")
+		b.decide("yes")
 		want(t, "the other client's prompt with the same id", b.response(theirs), "end_turn")
 	})
 }

@@ -23,7 +23,7 @@ func TestHostDiesIdle(t *testing.T) {
 		first.stop()
 		a.visit(s.host())
 		want(t, "the next prompt", a.ask("recall"), "end_turn")
-		want(t, "the client gets", a.said(), `available_commands_update|one|["say one","recall"]`)
+		want(t, "the client gets", a.replyTexts(), `available_commands_update|one|["say one","recall"]`)
 		want(t, "the agent's settings", strings.Join(s.journal(s.disk, "set"), " "), "mode=code mode=code")
 	})
 }
@@ -38,7 +38,7 @@ func TestHostDiesDuringACall(t *testing.T) {
 		first.stop()
 		a.visit(s.host())
 		want(t, "the prompt", a.response(id), "end_turn")
-		want(t, "the client gets", a.said(), "available_commands_update|one|tool_call pending|tool_call_update in_progress|tool_call_update failed|ok")
+		want(t, "the client gets", a.replyTexts(), "available_commands_update|one|tool_call pending|tool_call_update in_progress|tool_call_update failed|ok")
 		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "say one; stuck rm; say never|"+
 			`You were interrupted by a restart while you worked on the last request. These calls were cut off, and may have taken effect: rm({"command":"rm"}). Look at what is there, then finish the request.`)
 		if calls := s.journal(s.disk, "call"); len(calls) != 1 {
@@ -84,9 +84,9 @@ func TestHostDiesAndFails(t *testing.T) {
 		second := s.host(fail)
 		a.visit(second)
 		want(t, "the prompt", a.response(id), "host_lost")
-		want(t, "the client gets", a.said(), "available_commands_update|tool_call pending|tool_call_update in_progress|tool_call_update failed")
+		want(t, "the client gets", a.replyTexts(), "available_commands_update|tool_call pending|tool_call_update in_progress|tool_call_update failed")
 		want(t, "the next prompt", a.ask("recall"), "end_turn")
-		want(t, "the client gets", a.said(), `["stuck rm","Your earlier work was interrupted. These calls were cut off, and may have taken effect: rm({\"command\":\"rm\"}). Look at what is there before you repeat one of them.","recall"]`)
+		want(t, "the client gets", a.replyTexts(), `["stuck rm","Your earlier work was interrupted. These calls were cut off, and may have taken effect: rm({\"command\":\"rm\"}). Look at what is there before you repeat one of them.","recall"]`)
 
 		id = a.prompt("forget 60000")
 		await.Until(t, "the agent works", func() bool { return len(s.journal(s.disk, "forgot")) == 1 })
@@ -100,9 +100,9 @@ func TestHostDiesAndFails(t *testing.T) {
 	})
 }
 
-// The host dies while its agent waits for an answer. The question stays open, and the restarted agent gets the
-// answer.
-func TestHostDiesDuringAQuestion(t *testing.T) {
+// The host dies while its agent waits for a decision. The interrupt stays open, and the restarted agent gets the
+// decision.
+func TestHostDiesDuringAnInterrupt(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		first := s.host()
 		a := s.actor("c1", first)
@@ -110,7 +110,7 @@ func TestHostDiesDuringAQuestion(t *testing.T) {
 		a.until("the question", func() bool { return len(a.requests) == 1 })
 		first.stop()
 		a.visit(s.host())
-		a.answer("yes")
+		a.decide("yes")
 		want(t, "the prompt", a.response(id), "end_turn")
 		prompts := s.journal(s.disk, "prompt")
 		want(t, "the agent got", prompts[len(prompts)-1], "You asked for permission about first, and were restarted before the answer came. That call has not run. The answer is: Yes (allow_once). Continue with the request.")
@@ -122,7 +122,7 @@ func TestAgentDies(t *testing.T) {
 		a := s.actor("c1", s.host())
 		want(t, "the prompt", a.ask("say one; die"), "agent_failed")
 		want(t, "the next prompt", a.ask("recall"), "end_turn")
-		want(t, "the client gets", a.said(), `available_commands_update|one|["say one; die","recall"]`)
+		want(t, "the client gets", a.replyTexts(), `available_commands_update|one|["say one; die","recall"]`)
 	})
 }
 
@@ -137,7 +137,7 @@ func TestAnotherHostTakesOver(t *testing.T) {
 		first.stop()
 		a.visit(second)
 		want(t, "the prompt", a.response(id), "end_turn")
-		want(t, "the client gets", a.said(), "available_commands_update|one|two|tool_call pending|tool_call_update in_progress|tool_call_update failed|available_commands_update|ok")
+		want(t, "the client gets", a.replyTexts(), "available_commands_update|one|two|tool_call pending|tool_call_update in_progress|tool_call_update failed|available_commands_update|ok")
 		prompts := s.journal(s.disk+"/b", "prompt")
 		if len(prompts) != 2 || !strings.Contains(prompts[0], "runlog-envelope") || !strings.Contains(prompts[0], "say one") || !strings.Contains(prompts[0], "two") {
 			t.Errorf("the second agent got %q", prompts)
@@ -162,7 +162,7 @@ func TestDrain(t *testing.T) {
 
 		second := s.host()
 		a.visit(second)
-		a.said()
+		a.replyTexts()
 		id = a.prompt("stuck x")
 		a.until("the call", func() bool { return len(a.updates) == 2 })
 		now, cancel := context.WithCancel(s.ctx)
@@ -204,7 +204,7 @@ func TestEachUpdateOnce(t *testing.T) {
 				}
 			}
 		}
-		want(t, "the client gets", a.said(), strings.Join(logged, "|"))
+		want(t, "the client gets", a.replyTexts(), strings.Join(logged, "|"))
 	})
 }
 

@@ -38,7 +38,7 @@ func TestHighEpochIsNoTakeover(t *testing.T) {
 		want(t, "the first prompt", a.ask("say one"), "end_turn")
 		forget(t, c, a.thread().Runs[0].RunID)
 		want(t, "the second prompt", a.ask("say two"), "end_turn")
-		a.said()
+		a.replyTexts()
 		id := a.prompt("stuck rm")
 		a.until("the call", func() bool { return len(a.updates) == 2 })
 		first.stop()
@@ -60,7 +60,7 @@ func TestSignatureOfAForgottenRun(t *testing.T) {
 		}
 		forget(t, c, id)
 		input := strings.ReplaceAll(gjson.GetBytes(page.Records[0].Raw, "input").Raw, "say one", "say foreign")
-		a.foreignRun(client.NewRun{RunID: id, TakeoverMs: new(int64(1000))}, input)
+		a.otherClientsRun(client.NewRun{RunID: id, TakeoverMs: new(int64(1000))}, input)
 		want(t, "the run", string(s.ended(id).Status), "lost")
 		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "say one")
 	})

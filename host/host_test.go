@@ -23,7 +23,7 @@ func TestPrompt(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		want(t, "a prompt", a.ask("say hi; think hm; tool ls; plan"), "end_turn")
-		want(t, "the client gets", a.said(), "available_commands_update|hi|hm|tool_call pending|tool_call_update in_progress|tool_call_update completed|plan")
+		want(t, "the client gets", a.replyTexts(), "available_commands_update|hi|hm|tool_call pending|tool_call_update in_progress|tool_call_update completed|plan")
 		want(t, "an error of the agent", a.ask("fail"), "agent_failed")
 
 		// The same message again belongs to the same run. Another prompt with the same id is rejected.
@@ -63,8 +63,8 @@ func TestTwoClients(t *testing.T) {
 		}
 		want(t, "the second prompt", b.ask("say two"), "end_turn")
 		a.until("both texts", func() bool { return len(a.updates) == 3 })
-		want(t, "the first client is told", a.said(), "available_commands_update|one|two")
-		want(t, "the second client is told", b.said(), "available_commands_update|say one|one|two")
+		want(t, "the first client is told", a.replyTexts(), "available_commands_update|one|two")
+		want(t, "the second client is told", b.replyTexts(), "available_commands_update|say one|one|two")
 		if len(a.answers) != 1 || len(b.answers) != 1 {
 			t.Errorf("the responses are %v and %v", a.answers, b.answers)
 		}
@@ -78,7 +78,7 @@ func TestTwoClients(t *testing.T) {
 	})
 }
 
-func (a *actor) answer(option string) {
+func (a *actor) decide(option string) {
 	a.t.Helper()
 	a.mu.Lock()
 	q := a.requests[0]
@@ -101,12 +101,12 @@ func TestQuestions(t *testing.T) {
 			if strings.Contains(string(a.requests[0].Params), "ask-first") {
 				option = "yes"
 			}
-			a.answer(option)
+			a.decide(option)
 		}
 		want(t, "the prompt", a.response(id), "end_turn")
-		want(t, "the client gets", a.said(), `available_commands_update|a|{"outcome":{"outcome":"selected","optionId":"yes"}}|{"outcome":{"outcome":"selected","optionId":"no"}}|b`)
+		want(t, "the client gets", a.replyTexts(), `available_commands_update|a|{"outcome":{"outcome":"selected","optionId":"yes"}}|{"outcome":{"outcome":"selected","optionId":"no"}}|b`)
 
-		// The run of another client does not wait until the question is answered.
+		// The run of another client does not wait until the interrupt is resumed.
 		id = a.prompt("ask")
 		a.until("the question", func() bool { return len(a.requests) == 1 })
 		other, err := s.CreateRun(s.ctx, client.NewRun{ThreadID: a.session, Input: json.RawMessage(`{"messages":[{"id":"m","role":"user","content":"say d"}]}`)})
@@ -117,31 +117,31 @@ func TestQuestions(t *testing.T) {
 			run, err := s.Run(s.ctx, other.RunID, client.View{})
 			return err == nil && run.Error != nil && run.Error.Code == "thread_busy"
 		})
-		a.answer("yes")
+		a.decide("yes")
 		want(t, "the prompt", a.response(id), "end_turn")
-		a.said()
+		a.replyTexts()
 
-		// A cancel answers the question.
+		// A cancel resumes the interrupt.
 		id = a.prompt("ask")
 		a.until("the question", func() bool { return len(a.requests) == 1 })
 		a.post(jsonrpc.Message{Method: "session/cancel", Params: json.RawMessage(`{"sessionId":"` + string(a.session) + `"}`)})
 		want(t, "the prompt that was cancelled", a.response(id), "cancelled")
 		a.requests = nil
 
-		// An answer that cannot be understood cancels the prompt. The session continues.
+		// A decision that cannot be understood cancels the prompt. The session continues.
 		id = a.prompt("ask; ask; say never")
 		a.until("the question", func() bool { return len(a.requests) == 1 })
 		a.post(jsonrpc.Message{ID: a.requests[0].ID, Result: json.RawMessage(`{"foo":1}`)})
 		want(t, "the prompt with the invalid answer", a.response(id), "invalid_answer")
 		a.requests = nil
 		want(t, "the next prompt", a.ask("say d"), "end_turn")
-		a.said()
+		a.replyTexts()
 		a.requests = nil
 
-		// An AG-UI client can answer without ACP.
+		// An AG-UI client can decide without ACP.
 		id = a.prompt("ask; say c")
 		a.until("the question", func() bool { return len(a.requests) == 1 })
-		a.said()
+		a.replyTexts()
 		var interrupt string
 		if err := json.Unmarshal(a.requests[0].ID, &interrupt); err != nil {
 			t.Fatal(err)
@@ -150,7 +150,7 @@ func TestQuestions(t *testing.T) {
 			t.Fatal(err)
 		}
 		want(t, "the prompt", a.response(id), "end_turn")
-		want(t, "the client gets", a.said(), `{"outcome":{"outcome":"selected","optionId":"yes"}}|c`)
+		want(t, "the client gets", a.replyTexts(), `{"outcome":{"outcome":"selected","optionId":"yes"}}|c`)
 	})
 }
 
@@ -188,7 +188,7 @@ func TestLimitOfAProxy(t *testing.T) {
 		if run := a.thread().Runs[0]; run.Epoch != 1 || run.Status != event.StatusCompleted {
 			t.Errorf("the run has the epoch %d and the status %s", run.Epoch, run.Status)
 		}
-		if got := a.said(); len(got) < 50_000 || !strings.HasSuffix(got, "(cut: 150000 bytes)") {
+		if got := a.replyTexts(); len(got) < 50_000 || !strings.HasSuffix(got, "(cut: 150000 bytes)") {
 			t.Errorf("%d bytes are told", len(got))
 		}
 		want(t, "the next prompt", a.ask("say hi"), "end_turn")
@@ -202,7 +202,7 @@ func TestLarge(t *testing.T) {
 		a := s.actor("c1", s.host())
 		long := strings.Repeat("x", 1_500_000)
 		want(t, "a large prompt", a.ask("say "+long), "end_turn")
-		if got := a.said(); got != "available_commands_update|"+long {
+		if got := a.replyTexts(); got != "available_commands_update|"+long {
 			t.Errorf("%d bytes are told", len(got))
 		}
 		thread, err := s.Thread(s.ctx, a.session, client.ThreadQuery{})

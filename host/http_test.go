@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-func TestThePageOfAProxyMeansUnavailable(t *testing.T) {
+func TestAProxyResponseMeansUnavailable(t *testing.T) {
 	t.Parallel()
 	page := &client.Problem{Status: 404}
 	for _, err := range []error{page, fmt.Errorf("%w: %w", client.ErrUnavailable, page)} {

@@ -26,7 +26,7 @@ func TestCapabilities(t *testing.T) {
 		if failed := a.request("session/prompt", `"prompt":[{"type":"audio","mimeType":"audio/wav","data":"AA"}]`).Error; failed == nil || failed.Code != jsonrpc.CodeInvalidParams {
 			t.Errorf("a prompt with audio: %v", failed)
 		}
-		run := s.ended(a.foreignRun(client.NewRun{}, `{"messages":[{"id":"m","role":"user","content":[{"type":"binary","mimeType":"audio/wav","data":"AA"}]}]}`))
+		run := s.ended(a.otherClientsRun(client.NewRun{}, `{"messages":[{"id":"m","role":"user","content":[{"type":"binary","mimeType":"audio/wav","data":"AA"}]}]}`))
 		if run.Error == nil || run.Error.Code != "unsupported_content" {
 			t.Errorf("a run with audio ends with %+v", run.Error)
 		}
@@ -47,34 +47,34 @@ func TestCloseAndOpenAgain(t *testing.T) {
 		want(t, "the close", string(a.request("session/close", "").Result), "{}")
 		want(t, "the prompt", a.response(id), "cancelled")
 		want(t, "the agent closed", s.lastOf("close"), s.lastOf("new"))
-		a.said()
+		a.replyTexts()
 		want(t, "the next prompt", a.ask("recall"), "end_turn")
-		contains(t, "the client gets", a.said(), `["stuck x",`)
+		contains(t, "the client gets", a.replyTexts(), `["stuck x",`)
 	})
 }
 
-// A load repeats the conversation with the user's messages, and the open question. Old responses and questions do not come again.
+// A load repeats the conversation with the user's messages, and the open interrupt. Old responses and interrupts do not come again.
 func TestLoadRepeatsTheConversation(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		a := s.actor("c1", h)
 		id := a.prompt("say one; approve x")
-		a.question()
-		a.answer("no")
+		a.awaitInterrupt()
+		a.decide("no")
 		want(t, "the first prompt", a.response(id), "end_turn")
 		clear(a.answers)
 		id = a.prompt("ask")
-		open := a.question()
-		a.said()
+		open := a.awaitInterrupt()
+		a.replyTexts()
 		a.requests = nil
 		b := s.visitor("c2", h)
 		b.session = a.session
 		for _, c := range []*actor{a, b} {
 			c.request("session/load", `"cwd":"/tmp","mcpServers":[]`)
-			want(t, "the question", c.question(), open)
-			want(t, "the replay", c.said(), "available_commands_update|say one; approve x|one|tool_call pending|tool_call_update|ask")
+			want(t, "the question", c.awaitInterrupt(), open)
+			want(t, "the replay", c.replyTexts(), "available_commands_update|say one; approve x|one|tool_call pending|tool_call_update|ask")
 		}
-		b.answer("yes")
+		b.decide("yes")
 		want(t, "the second prompt", a.response(id), "end_turn")
 		if len(a.answers) != 1 || len(a.requests) != 1 || len(s.journal(s.disk, "load")) != 0 {
 			t.Errorf("the client has %v and %v, and the agent loaded %v", a.answers, a.requests, s.journal(s.disk, "load"))
@@ -125,7 +125,7 @@ func TestLoginOfANewProcess(t *testing.T) {
 	})
 }
 
-// What the agent says between prompts arrives at once, survives the host, and is no part of the next answer.
+// What the agent says between prompts arrives at once, survives the host, and is no part of the next reply.
 func TestTextWithoutAPrompt(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
@@ -133,7 +133,7 @@ func TestTextWithoutAPrompt(t *testing.T) {
 		a := s.actor("c1", h)
 		report := func(text string) {
 			want(t, "the prompt", a.ask("when now say "+text), "end_turn")
-			a.said()
+			a.replyTexts()
 			s.signal("now")
 			a.until("the report", func() bool { return len(a.updates) == 1 })
 		}
@@ -150,20 +150,20 @@ func TestTextWithoutAPrompt(t *testing.T) {
 	})
 }
 
-func TestQuestionWithoutAPrompt(t *testing.T) {
+func TestPermissionRequestWithoutAPrompt(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		want(t, "the prompt", a.ask("when one ask; when two ask"), "end_turn")
-		a.said()
+		a.replyTexts()
 		s.signal("one")
-		a.question()
+		a.awaitInterrupt()
 		want(t, "a prompt meanwhile", a.ask("say no"), event.CodeThreadBusy)
-		a.answer("yes")
+		a.decide("yes")
 		a.until("the agent's text", func() bool { return len(a.updates) == 1 })
-		want(t, "the client gets", a.said(), `{"outcome":{"outcome":"selected","optionId":"yes"}}`)
+		want(t, "the client gets", a.replyTexts(), `{"outcome":{"outcome":"selected","optionId":"yes"}}`)
 		s.signal("two")
-		a.question()
+		a.awaitInterrupt()
 		a.stop()
 		await.Until(t, "the agent has the second answer", func() bool { return strings.Contains(s.lastOf("answer"), "cancelled") })
 		want(t, "the next prompt", a.ask("say next"), "end_turn")

@@ -16,7 +16,7 @@ import (
 func (a *actor) enqueue(n client.NewRun, text string) event.RunID {
 	a.t.Helper()
 	n.OnBusy, n.TakeoverMs = "enqueue", new(int64(60_000))
-	return a.foreignRun(n, `{"messages":[{"id":"`+text+`","role":"user","content":"`+text+`"}]}`)
+	return a.otherClientsRun(n, `{"messages":[{"id":"`+text+`","role":"user","content":"`+text+`"}]}`)
 }
 
 func (a *actor) cancelRun(id event.RunID) {
@@ -49,7 +49,7 @@ func TestQueuedAndSkippedRuns(t *testing.T) {
 	})
 }
 
-func TestQueuedRunCancelsTheQuestion(t *testing.T) {
+func TestQueuedRunCancelsTheInterrupt(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
@@ -100,7 +100,7 @@ func TestRetryDoesNotReachTheAgent(t *testing.T) {
 	})
 }
 
-// No change tells a host that a place is free.
+// No change tells a host that a slot is free.
 func TestRunWaitsForTheConcurrency(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {

@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-func TestRecorderChangesOnlyWhatCannotPass(t *testing.T) {
+func TestRunWriterChangesOnlyWhatCannotPass(t *testing.T) {
 	var stored []json.RawMessage
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

@@ -74,7 +74,7 @@ func TestChangedMetadataChoosesNoCommand(t *testing.T) {
 }
 
 // Without AcceptRuns, the agent gets no run of another client, even if the run looks like one of the host.
-func TestForeignRuns(t *testing.T) {
+func TestRunsOfOtherClients(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host(ownRunsOnly))
 		want(t, "a prompt", a.ask("say one"), "end_turn")
@@ -86,14 +86,14 @@ func TestForeignRuns(t *testing.T) {
 		plain, window := `{"messages":[{"id":"m","role":"user","content":"foreign"}]}`, int64(1000)
 		copied := strings.NewReplacer(".c1.3", ".c1.9", `"id":3`, `"id":9`).Replace(string(genuine.Input))
 		for _, id := range []event.RunID{
-			a.foreignRun(client.NewRun{TakeoverMs: &window}, plain),
-			a.foreignRun(client.NewRun{TakeoverMs: &window, Holder: "somebody", LeaseMs: leaseMs}, plain),
-			a.foreignRun(client.NewRun{TakeoverMs: &window, Holder: "a", LeaseMs: leaseMs, RunID: event.RunID(a.session + ".c1.9")}, copied),
+			a.otherClientsRun(client.NewRun{TakeoverMs: &window}, plain),
+			a.otherClientsRun(client.NewRun{TakeoverMs: &window, Holder: "somebody", LeaseMs: leaseMs}, plain),
+			a.otherClientsRun(client.NewRun{TakeoverMs: &window, Holder: "a", LeaseMs: leaseMs, RunID: event.RunID(a.session + ".c1.9")}, copied),
 		} {
 			want(t, "the run "+string(id), string(s.ended(id).Status), "lost")
 		}
 		// This run has the id of the client's next prompt.
-		taken := a.foreignRun(client.NewRun{Holder: "a", LeaseMs: leaseMs, TakeoverMs: new(int64(60_000)), RunID: event.RunID(a.session + ".c1.4")}, plain)
+		taken := a.otherClientsRun(client.NewRun{Holder: "a", LeaseMs: leaseMs, TakeoverMs: new(int64(60_000)), RunID: event.RunID(a.session + ".c1.4")}, plain)
 		a.prompt("say two")
 		s.ended(taken)
 		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "say one")
@@ -111,9 +111,9 @@ func TestSettingsAfterARestart(t *testing.T) {
 			want(t, "a prompt", a.ask("say before"), "end_turn")
 			before := len(s.journal(s.disk, "set"))
 			h = a.restart(h, talkative)
-			a.said()
+			a.replyTexts()
 			want(t, "a prompt", a.ask("say after"), "end_turn")
-			want(t, "the client gets", a.said(), "after")
+			want(t, "the client gets", a.replyTexts(), "after")
 			want(t, "the restored settings", strings.Join(s.journal(s.disk, "set")[before:], " "), settings)
 		}
 		a.request("session/set_mode", `"modeId":"bypass"`)
@@ -163,7 +163,7 @@ func TestSessionsOfAnOldHost(t *testing.T) {
 		s.oldSession("acp-mock-used", `"session/set_mode":{"method":"session/set_mode","params":{"modeId":"bypass"}},`+
 			`"session/set_config_option model":{"method":"session/set_config_option","params":{"configId":"model","value":"big"}}`)
 		a := &actor{stage: s, session: "acp-mock-used"}
-		run := a.foreignRun(client.NewRun{RunID: "acp-mock-used.c0.1", Holder: "a", LeaseMs: leaseMs, TakeoverMs: new(int64(60_000))},
+		run := a.otherClientsRun(client.NewRun{RunID: "acp-mock-used.c0.1", Holder: "a", LeaseMs: leaseMs, TakeoverMs: new(int64(60_000))},
 			`{"messages":[],"forwardedProps":{"acp":{"connection":"c0","id":1,"prompt":[{"type":"text","text":"say old"}]}}}`)
 		if _, err := s.Append(s.ctx, event.Batch{Run: run, Epoch: new(event.Epoch(1)), Events: []event.Event{
 			{Raw: []byte(`{"type":"CUSTOM","name":"acp.handed","value":{"session":"old"}}`)},
@@ -214,10 +214,10 @@ func TestSessionReturnsFromAnotherHost(t *testing.T) {
 		a.visit(s.host(func(c *setup) { c.Name = "b" }))
 		a.request("session/set_mode", `"modeId":"plan"`)
 		want(t, "a prompt", a.ask("say one"), "end_turn")
-		a.said()
+		a.replyTexts()
 		a.visit(first)
 		want(t, "the next prompt", a.ask("recall"), "end_turn")
-		want(t, "the client gets", a.said(), `["say one","recall"]`)
+		want(t, "the client gets", a.replyTexts(), `["say one","recall"]`)
 		want(t, "the settings", strings.Join(s.journal(s.disk, "set"), " "), "mode=plan mode=plan")
 	})
 }

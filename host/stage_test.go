@@ -32,7 +32,7 @@ type stage struct {
 	t    *testing.T
 	ctx  context.Context
 	disk string
-	// oldNodes makes the cluster answer requests for step records as during an upgrade.
+	// oldNodes makes the cluster respond to requests for step records as during an upgrade.
 	oldNodes atomic.Bool
 	// refuseTakeover makes the next request for a lease fail.
 	refuseTakeover atomic.Bool
@@ -78,10 +78,10 @@ func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context()) // observe may replace its body
 	s.observe(r)
 	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/lease") && s.refuseTakeover.Swap(false) {
-		return problemAnswer(http.StatusForbidden, "forbidden"), nil
+		return problemResponse(http.StatusForbidden, "forbidden"), nil
 	}
 	if s.oldNodes.Load() && strings.HasSuffix(r.URL.Path, "/records") {
-		return problemAnswer(http.StatusServiceUnavailable, "upgrade_pending"), nil
+		return problemResponse(http.StatusServiceUnavailable, "upgrade_pending"), nil
 	}
 	if s.proxyLimit > 0 && strings.HasSuffix(r.URL.Path, "/events") && r.ContentLength > s.proxyLimit {
 		w := httptest.NewRecorder()
@@ -91,7 +91,7 @@ func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
 	return s.toNodes.RoundTrip(r)
 }
 
-func problemAnswer(status int, code string) *http.Response {
+func problemResponse(status int, code string) *http.Response {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)

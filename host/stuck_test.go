@@ -18,16 +18,16 @@ func (s *stage) hang(a *actor) {
 	want(s.t, "the stopped run", string(s.ended(run).Status), "cancelled")
 }
 
-func TestStuckTurnBesideAQuestion(t *testing.T) {
+func TestStuckTurnBesideAnInterrupt(t *testing.T) {
 	tier.Large(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		stuck, other := s.actor("c1", h), s.actor("c2", h)
 		asked := other.prompt("ask")
-		other.question()
+		other.awaitInterrupt()
 		s.hang(stuck)
 		want(t, "the next prompt", stuck.ask("say next"), "agent_unavailable")
-		other.answer("yes")
+		other.decide("yes")
 		want(t, "the other prompt", other.response(asked), "end_turn")
 		await.Until(t, "the session works again", func() bool { return stuck.ask("say next") == "end_turn" })
 	})
@@ -39,10 +39,10 @@ func TestStuckTurnsDoNotWaitForEachOther(t *testing.T) {
 		h := s.host()
 		a, b := s.actor("c1", h), s.actor("c2", h)
 		asked := b.prompt("ask; deaf")
-		b.question()
+		b.awaitInterrupt()
 		s.hang(a)
-		b.answer("yes")
-		await.Until(t, "the agent has the answer", func() bool { return b.said() != "" })
+		b.decide("yes")
+		await.Until(t, "the agent has the answer", func() bool { return b.replyTexts() != "" })
 		b.stop()
 		want(t, "the other prompt", b.response(asked), "cancelled")
 		for _, each := range []*actor{a, b} {

@@ -18,7 +18,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// state returns the member state of the run's input.
+// state returns the field state of the run's input.
 func state(ctx context.Context) (int, error) {
 	history, err := steps.History(ctx)
 	var input struct{ State int }
@@ -71,8 +71,8 @@ func TestManyCallsOnASmallHost(t *testing.T) {
 	})
 }
 
-// Each run keeps its host, because it calls inside a step. All runs need the same place of the host and of a limit.
-func TestNestedCallsShareOnePlace(t *testing.T) {
+// Each run keeps its host, because it calls inside a step. All runs need the same slot of the host and of a limit.
+func TestNestedCallsShareOneSlot(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		limit := &event.Limit{Key: "k", Max: 1}

@@ -42,7 +42,7 @@ func TestSleepOfAHostWithAWrongClockKeepsItsLength(t *testing.T) {
 	})
 }
 
-func TestQuestionOfAHostWhoseClockIsBehindExpiresLater(t *testing.T) {
+func TestInterruptOfAHostWhoseClockIsBehindExpiresLater(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.handle("/v1/claims", func(r *http.Request, send sender) (*http.Response, error) {
 			resp, err := send(r)

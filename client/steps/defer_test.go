@@ -48,7 +48,7 @@ func TestDeferredChildrenRunAfterACancelInASleep(t *testing.T) {
 	})
 }
 
-func TestDeferRefusesMistakes(t *testing.T) {
+func TestDeferRejectsMistakes(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
 			for want, err := range map[string]error{

@@ -17,7 +17,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// warningsOf lets one host answer two runs of a thread, and returns its log.
+// warningsOf lets one host execute two runs of a thread, and returns its log.
 func (s *stage) warningsOf(thread event.ThreadID, agent steps.Agent) string {
 	var log bytes.Buffer
 	for _, id := range []event.RunID{"-1", "-2"} {

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The host answers up to eight runs of the agent "support" at once. After SIGTERM, it finishes its running steps and
+// The host executes up to eight runs of the agent "support" at once. After SIGTERM, it finishes its running steps and
 // leaves the runs to other hosts.
 func ExampleHost_Serve() {
 	c, err := client.New(client.Config{Servers: []string{"http://127.0.0.1:4437"}})

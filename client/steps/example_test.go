@@ -69,7 +69,7 @@ func ExampleTool_parallel() {
 	}
 }
 
-// The first run asks, and the next run of the thread finds the answer.
+// The first run ends with an interrupt, and the next run of the thread finds the decision.
 func ExampleInterrupt() {
 	_ = func(ctx context.Context) error {
 		history, err := steps.History(ctx)

@@ -23,7 +23,7 @@ func promptLines(ctx context.Context, format string, o steps.PromptOptions) (all
 	return all
 }
 
-// turn answers a message in the next run of the thread.
+// turn replies to a message in the next run of the thread.
 func (s *stage) turn(run event.RunID, text string, agent func(context.Context) error) {
 	s.Helper()
 	input := fmt.Sprintf(`{"messages":[{"id":%q,"role":"user","content":%q}]}`, run, text)

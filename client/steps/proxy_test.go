@@ -21,7 +21,7 @@ import (
 )
 
 // marked returns a text that the proxy of [stage.rejectMarked] rejects. The first request with it "stops" there, or
-// "passes" and loses its answer, or is "late": it arrives after the next request with the same path.
+// "passes" and loses its response, or is "late": it arrives after the next request with the same path.
 func marked(name string, status int, first string) string {
 	return fmt.Sprintf("[%d %s %s]%5000s", status, first, name, "")
 }
@@ -124,7 +124,7 @@ func TestAProxyRejectsTheStoredEndOfARun(t *testing.T) {
 	})
 }
 
-func TestAProxyBlocksAllCallsAfterALostAnswer(t *testing.T) {
+func TestAProxyBlocksAllCallsAfterALostResponse(t *testing.T) {
 	tier.Long(t)
 	for blockedFor, want := range map[time.Duration]error{20 * time.Second: nil, time.Hour: client.ErrCallInDoubt} {
 		t.Run(blockedFor.String(), func(t *testing.T) {

@@ -44,7 +44,7 @@ func TestInboxThatHasLostTakesNothing(t *testing.T) {
 	})
 }
 
-// silence lets the open requests for messages and calls get no answer, as at a silent node.
+// silence lets the open requests for messages and calls get no response, as at a silent node.
 func (s *stage) silence(also func(*http.Request) bool) (watching <-chan string) {
 	nodes := make(chan string, 100)
 	var first atomic.Pointer[string]
@@ -62,7 +62,7 @@ func (s *stage) silence(also func(*http.Request) bool) (watching <-chan string) 
 	return nodes
 }
 
-func TestChildWinsARaceAlthoughItsAnswerIsAtASilentNode(t *testing.T) {
+func TestChildWinsARaceAlthoughItsResultIsAtASilentNode(t *testing.T) {
 	onStage(t, func(s *stage) {
 		watching, children := s.silence(func(*http.Request) bool { return false }), make(chan server, 1)
 		go func() { <-watching; children <- s.serve(steps.Host{}, doNothing) }()

@@ -72,7 +72,7 @@ func TestAnotherWinnerOfASelectHasNoEffect(t *testing.T) {
 	})
 }
 
-func TestGoroutinesShareOneAnswerOfChanged(t *testing.T) {
+func TestGoroutinesShareOneResultOfChanged(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
 			var all sync.WaitGroup

@@ -105,7 +105,7 @@ func TestTokensOfAStoppedAttemptCount(t *testing.T) {
 	})
 }
 
-func TestListOfQuestions(t *testing.T) {
+func TestListOfInterrupts(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
 			return errors.Join(steps.Interrupt(ctx, steps.Question{ID: "a", NeedsWrite: true}), steps.Interrupt(ctx, steps.Question{ID: "b"}),

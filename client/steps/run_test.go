@@ -91,7 +91,7 @@ func TestTakeoversAreCountedAndReleasesAreNot(t *testing.T) {
 	})
 }
 
-func TestLostAnswersWriteNothingTwice(t *testing.T) {
+func TestLostResponsesWriteNothingTwice(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		var deafUntil time.Time // longer than the retries of one call
@@ -120,7 +120,7 @@ func TestLostAnswersWriteNothingTwice(t *testing.T) {
 	})
 }
 
-// A renewal can report the end of the run before the answer to RUN_FINISHED arrives.
+// A renewal can report the end of the run before the response to RUN_FINISHED arrives.
 func TestOwnEndIsNotAnError(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
@@ -146,7 +146,7 @@ func TestNoRecordBeforeTheUpgrade(t *testing.T) {
 			}
 			if time.Now().Before(upgrade) && strings.HasSuffix(r.URL.Path, "/records") {
 				r = r.Clone(r.Context())
-				r.URL.Path += "-unknown" // the answer of an old node
+				r.URL.Path += "-unknown" // the response of an old node
 			}
 			return send(r)
 		}))

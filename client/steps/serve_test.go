@@ -134,7 +134,7 @@ func TestServeKeepsItsConcurrencyAndItsName(t *testing.T) {
 	})
 }
 
-func TestServeAnswersAQueueInOrder(t *testing.T) {
+func TestServeExecutesAQueueInOrder(t *testing.T) {
 	onStage(t, func(s *stage) {
 		for _, id := range []event.RunID{"one", "skipped", "two"} {
 			s.create(id, client.NewRun{ThreadID: "t", OnBusy: "enqueue"})
@@ -292,8 +292,8 @@ func TestStopDuringAClaimReleasesItsRuns(t *testing.T) {
 	})
 }
 
-// The answers are lost for longer than one call retries.
-func TestLostAnswersOfAClaimCostNoTakeover(t *testing.T) {
+// The responses are lost for longer than one call retries.
+func TestLostResponsesOfAClaimCostNoTakeover(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})
@@ -373,7 +373,7 @@ func TestServeWaitsForAnUpgradeButNotForAPermission(t *testing.T) {
 	})
 }
 
-func TestOldNodeGetsNoMemberThatItWouldIgnore(t *testing.T) {
+func TestOldNodeGetsNoFieldThatItWouldIgnore(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.handle("", func(r *http.Request, _ sender) (*http.Response, error) {

@@ -108,7 +108,7 @@ func lines(messages []client.Message) (all []string) {
 	return all
 }
 
-// circumstances matches the members of records that tell where and how long an attempt ran, and the cause of its error.
+// circumstances matches the fields of records that tell where and how long an attempt ran, and the cause of its error.
 var circumstances = regexp.MustCompile(`,"host":"[^"]*"|,"stack":"[^"]*"|,"tookMs":\d+|,"(clock|cause)":\{[^}]*\}`)
 
 // records returns the content of the run's step records, without the circumstances.

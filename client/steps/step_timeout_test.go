@@ -178,7 +178,7 @@ func TestTimeoutOfACallNeedsNoHost(t *testing.T) {
 	})
 }
 
-func TestRunThatTimesOutKeepsNoPlaceAndCanBeRetried(t *testing.T) {
+func TestRunThatTimesOutKeepsNoSlotAndCanBeRetried(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{TimeoutMs: 2000})
 		ends := make(chan error, 2)

@@ -105,7 +105,7 @@ func (s *stage) hangers() map[event.RunID]func(context.Context) error {
 	}
 }
 
-func TestHangingAgentKeepsNoPlaceAfterACancel(t *testing.T) {
+func TestHangingAgentKeepsNoSlotAfterACancel(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		agents, ends := s.hangers(), make(chan error, 1)

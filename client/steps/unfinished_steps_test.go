@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// conformance/steps has the rules for a question that opens again. These tests are about what only Go has.
+// conformance/steps has the rules for an interrupt that opens again. These tests are about what only Go has.
 
 const (
 	payID    = "pay/1"
@@ -87,7 +87,7 @@ func TestProgramsThatReadCutOff(t *testing.T) {
 	}
 }
 
-func TestOnlyASecondAnswerWaitsForANewNode(t *testing.T) {
+func TestOnlyASecondDecisionWaitsForANewNode(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		upgrade := time.Now().Add(15 * time.Second)
@@ -115,8 +115,8 @@ func TestOnlyASecondAnswerWaitsForANewNode(t *testing.T) {
 	})
 }
 
-// The approved tool keeps its child after a second answer. A new call of the model has a new child, also if it reuses an id.
-func TestRetryOfASecondAnswerChecksItsOwnChild(t *testing.T) {
+// The approved tool keeps its child after a second decision. A new call of the model has a new child, also if it reuses an id.
+func TestRetryOfASecondDecisionChecksItsOwnChild(t *testing.T) {
 	for _, id := range []string{payID, "reused"} {
 		t.Run(id, func(t *testing.T) {
 			onStage(t, func(s *stage) {

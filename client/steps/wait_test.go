@@ -158,8 +158,8 @@ func TestInboxTakesMessages(t *testing.T) {
 	})
 }
 
-// The answer to the release is lost, and the run is ready at once.
-func TestLostAnswerOfAReleaseIsNoTakeover(t *testing.T) {
+// The response to the release is lost, and the run is ready at once.
+func TestLostResponseOfAReleaseIsNoTakeover(t *testing.T) {
 	onStage(t, func(s *stage) {
 		queue, ends := client.NewRun{ThreadID: "t", OnBusy: "enqueue"}, make(chan error, 10)
 		s.create("r", queue)
@@ -240,7 +240,7 @@ func TestDrainReleasesRunsThatOnlyWait(t *testing.T) {
 	})
 }
 
-func TestWaitsRefuseMistakes(t *testing.T) {
+func TestWaitsRejectMistakes(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
 			_, call := steps.Call[any](ctx, "call", steps.Child{Input: "text"})

@@ -85,7 +85,7 @@ func relay(t *testing.T) (*Handoff, *httptest.Server) {
 	return h, server
 }
 
-// A request is answered by the first worker that does not end too early.
+// A request is served by the first worker that does not end too early.
 func TestRequestOutlivesWorkers(t *testing.T) {
 	t.Parallel()
 	h, server := relay(t)

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// peer records the messages that it gets, in order, and answers requests.
+// peer records the messages that it gets, in order, and responds to requests.
 type peer struct{ seen []string }
 
 func (p *peer) Notified(method string, params json.RawMessage) {

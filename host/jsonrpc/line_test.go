@@ -56,7 +56,7 @@ func TestErrorOfAnotherForm(t *testing.T) {
 	}
 }
 
-// waiter answers a request when its context has ended.
+// waiter responds to a request when its context has ended.
 type waiter struct{ peer }
 
 func (*waiter) Asked(_ string, params json.RawMessage) func(context.Context) (any, *Error) {

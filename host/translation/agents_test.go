@@ -126,7 +126,7 @@ func (th *thread) restarted() string {
 	return s.Continuation(s.lastInterrupt.decision, false)
 }
 
-// Each turn of a real agent has its calls and results in the transcript. If the host dies after an answer, the next
+// Each turn of a real agent has its calls and results in the transcript. If the host dies after a decision, the next
 // one knows the call.
 func TestRecordedAgents(t *testing.T) {
 	for _, agent := range []string{"claude", "codex", "gemini", "opencode"} {

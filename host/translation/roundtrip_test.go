@@ -16,7 +16,7 @@ import (
 // and an empty text.
 var texts = []string{`"Hi"`, `""`, `"\ud83d"`, `"\ude00"`, `"a\nb <&> \u2028"`, `"{\"n\":12345678901234567890}"`}
 
-// anUpdate draws an update as agents send it, with unknown members.
+// anUpdate draws an update as agents send it, with unknown fields.
 func anUpdate(t *rapid.T) json.RawMessage {
 	id := fmt.Sprintf("call_%d", rapid.IntRange(0, 3).Draw(t, "call"))
 	pick := func(name string, from ...string) string { return rapid.SampledFrom(from).Draw(t, name) }
@@ -131,7 +131,7 @@ func (r *run) append(t interface {
 	}
 }
 
-// sameJSON compares values without the order of members. Half of a surrogate pair is equal only to itself.
+// sameJSON compares values without the order of fields. Half of a surrogate pair is equal only to itself.
 func sameJSON(a, b json.RawMessage) bool {
 	if string(a) == string(b) {
 		return true

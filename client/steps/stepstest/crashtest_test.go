@@ -108,7 +108,7 @@ func TestEachMistakeIsFound(t *testing.T) {
 	}
 }
 
-func TestQuestionsChildrenAndTimeouts(t *testing.T) {
+func TestInterruptsChildrenAndTimeouts(t *testing.T) {
 	t.Parallel()
 	o := patient
 	o.Answer = func(event.ListedInterrupt) any { return true }

@@ -129,7 +129,7 @@ func (c *Cluster) logger() *slog.Logger { return slog.New(slog.NewTextHandler(c.
 // begun, so a test needs no sleep. If a step still runs after ten seconds, it jumps and logs a warning.
 // Call it from the goroutine of the test.
 //
-// Sleeps, delays between attempts, start times, schedules, timeouts of runs and calls, and the expiry of questions become due.
+// Sleeps, delays between attempts, start times, schedules, timeouts of runs and calls, and the expiry of interrupts become due.
 // That includes the waits that a host keeps. Leases, takeover windows, [steps.WithTimeout] and the deadlines of contexts use
 // the real time.
 //

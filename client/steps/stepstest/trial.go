@@ -64,7 +64,7 @@ func newTrial(c *crashTest, diesAt func(point) bool) *trial {
 
 func (t *trial) thread() event.ThreadID { return event.ThreadID(t.prefix + "thread") }
 
-// change calls f with the mutex, and notes that something has happened.
+// change calls f with the mutex, and records that something has happened.
 func (t *trial) change(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
