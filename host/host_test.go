@@ -87,7 +87,7 @@ func (a *actor) decide(option string) {
 	a.post(jsonrpc.Message{ID: q.ID, Result: json.RawMessage(`{"outcome":{"outcome":"selected","optionId":"` + option + `"}}`)})
 }
 
-func TestQuestions(t *testing.T) {
+func TestPermissionRequests(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
