@@ -16,7 +16,7 @@ var switches = []struct{ file, was, is string }{
 	{"fsm/internal/rules/run_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
 	{"fsm/internal/rules/run_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
 	{"fsm/apply.go", "if l.Index <= m.applied.get() {", `if l.Index <= m.applied.get() && !off("applied entries are skipped") {`},
-	{"client/steps/step_call.go", "\tcase t.past.outcome != nil:", `case t.past.outcome != nil && !off("step records"):`},
+	{"client/steps/step_call.go", "\tcase t.history.outcome != nil:", `case t.history.outcome != nil && !off("step records"):`},
 	{"client/steps/events.go", "event.WithdrawnKey: true", `event.WithdrawnKey: !off("withdrawal")`},
 	{"event/alignment/match.go", "\tcase it.class == classLive:", `case off("alignment"): return a.append(it); case it.class == classLive:`},
 	{"event/alignment/match.go", "if read == nil {\n\t\t\treturn a.append(it)", `if read == nil { if off("alignment cuts a delta") { it.done = 0 }; return a.append(it)`},
