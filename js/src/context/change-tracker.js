@@ -6,7 +6,7 @@ import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
 
 /**
  * @typedef {import("./snapshot.js").Snapshot & { number: number }} Snapshot `number` counts the snapshots
- * @typedef {Object} Changed the member `context` of a step record
+ * @typedef {Object} Changed the field `context` of a step record
  * @property {Change[]} [changes] absent if they cannot be stored
  * @property {string[]} [beside] the steps that still ran. Some of the changes can be theirs
  * @property {number} [version] counts the steps that have changed the context, in the order of their ends

@@ -10,7 +10,7 @@
 /** Thrown for a value that JSON cannot hold. */
 export class NotData extends Error {}
 
-/** An instance with one of these methods is a connection, a stream or a lock. What it keeps is its own affair. */
+/** An instance with one of these methods is a connection, a stream or a lock. Its inner state is not tracked. */
 const methodsOfResources = ["on", "addEventListener", "close", "end", "destroy", "connect", "query", "acquire", "then"];
 
 /**
@@ -49,7 +49,7 @@ function isResource(value) {
 }
 
 /**
- * Remembers the content of a value. Of a resource it remembers only the identity.
+ * Records the content of a value. Of a resource it records only the identity.
  * @param {unknown} value
  * @param {number} [always] how many levels are read even if they look like resources
  * @param {Map<unknown, Snapshot>} [known]
@@ -137,7 +137,7 @@ function checked(path) {
 }
 
 /**
- * Makes a change. It throws NotData if the object lacks the place of the change.
+ * Makes a change. It throws NotData if the object lacks the path of the change.
  * @param {unknown} root
  * @param {Change} change
  */
@@ -163,6 +163,7 @@ const memberOf = (value, key) =>
   value instanceof Map ? value.get(key) : isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 
 /**
+ * Replaces the content of a Date, of bytes or of a Set.
  * @param {any} place
  * @param {any} content
  */
@@ -174,7 +175,7 @@ function fill(place, content) {
 }
 
 /**
- * Returns a value that JSON keeps. An array names a type and has its content.
+ * Returns a value in a form that survives JSON. What is no JSON scalar becomes `[type, content]`.
  * @param {unknown} value
  * @param {unknown[]} [outer]
  * @returns {unknown}

@@ -6,7 +6,7 @@ import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The deltas that continue a text, with the member that has it. */
+/** The deltas that continue a text, with the field that has it. */
 const texts = new Map([
   ["text_delta", "text"],
   ["thinking_delta", "thinking"],
@@ -112,6 +112,7 @@ function piecesIn({ type, text, thinking, signature, data }, index) {
     : [];
 }
 
+/** Joins the events of a stream into the frames that are stored. */
 class EventJoiner {
   /** @type {Json[]} */
   frames = [];

@@ -1,5 +1,5 @@
-// With `background: true`, OpenAI first answers "queued". The program then retrieves the response until it has ended.
-// Each retrieval is a step, and the first one with the end puts the answer into the conversation.
+// With `background: true`, OpenAI first responds with "queued". The program then retrieves the response until it has
+// ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
 import { perObject } from "../platform/per-object-cache.js";
 import { earlierAnswers } from "./step-names.js";
 import { addressOf } from "./request.js";
@@ -11,11 +11,11 @@ import { responses } from "./openai-responses.js";
  *   asked for
  */
 
-/** Returns those that this host knows, by their ids. */
+/** Returns the background responses of a run that this host knows, by their ids. */
 export const backgroundsOf = perObject(() => /** @type {Map<string, Background>} */ (new Map()));
 
 /**
- * Takes the body of an answer without a stream.
+ * Reports whether the body of a reply without a stream says that the response is still queued or in progress.
  * @type {(request: ModelRequest, body?: Json) => boolean}
  */
 export const isUnfinished = (request, body) =>

@@ -1,5 +1,6 @@
-// How the extras of an answer get into the log. An append has room for only one large event, and that is the record. So
-// pictures and other large extras follow it, each in its own append. The next host stores those that are missing.
+// Writes the extras of a reply (built-in tools, sources and files) to the log. An append has room for only one large
+// event, and that is the step record. So pictures and other large extras follow it, each in its own append. After a
+// crash, the next host stores those that are missing.
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
@@ -11,11 +12,11 @@ import { earlierAnswers } from "./step-names.js";
 /** @import { Answer } from "./reply-record.js" */
 
 /**
- * @typedef {{ at: number, messageId?: string, callId?: string }} Place the number of an extra, and its ids in the
+ * @typedef {{ at: number, messageId?: string, callId?: string }} Place the index of an extra, and its ids in the
  *   conversation
  */
 
-/** What the append of a record takes of the extras. */
+/** The most characters and events of extras that join the append of a record. */
 const roomChars = 100_000;
 const roomEvents = 300;
 
@@ -31,7 +32,7 @@ const openCallsOf = perObject(
  * @param {{ steps: Steps, attempt: Attempt, speaker: import("./live-events.js").Speaker }} writer
  * @param {ModelRequest} request
  * @param {Json} body
- * @param {string[]} callIds of the answer's other calls
+ * @param {string[]} callIds of the reply's other calls
  * @returns {Pick<Answer, "late" | "openCalls">}
  */
 export function emitExtras({ steps, attempt, speaker }, request, body, callIds) {
@@ -51,7 +52,7 @@ export function emitExtras({ steps, attempt, speaker }, request, body, callIds) 
     if (activity || name) place.messageId = activity ? speaker.nextId() : speaker.parentOfBuiltIn();
     const events = eventsOf(extra, place);
     [chars, count] = [chars + JSON.stringify(events).length, count + events.length];
-    // The log can refuse a result without its call. That must not cost the answer.
+    // The log can refuse a result without its call. So that goes into its own append, and cannot lose the reply.
     if (chars > roomChars || count > roomEvents || !place.messageId) late.push(place);
     else attempt.emit(...events);
   }

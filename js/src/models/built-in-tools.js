@@ -1,5 +1,5 @@
-// The extras of an answer are all that it has beside text, reasoning and calls of functions: built-in tools, sources
-// and files.
+// Finds the extras in the reply of each provider. Extras are all that a reply has beside text, reasoning and function
+// calls: the tools that are built into the provider, cited sources, and files.
 import { isObject } from "../json.js";
 import { objectsIn } from "./wire.js";
 /** @import { Json } from "../types.js" */
@@ -14,7 +14,7 @@ import { objectsIn } from "./wire.js";
  * @property {boolean} [failed]
  */
 
-/** The members of an item of Responses that are no arguments. */
+/** The fields of an item of Responses that are no arguments. */
 const outcome = /^(status|outputs?|results?|error)$/;
 const bookkeeping = /^(id|type|call_id|fingerprint)$/;
 
@@ -129,6 +129,7 @@ export function extrasOf({ format, body: asked }, body) {
 }
 
 /**
+ * Reads an item of Responses that calls a built-in tool, or requests its approval.
  * @param {Json} item
  * @returns {Extra[]}
  */
@@ -167,7 +168,7 @@ function extrasOfPart(part) {
 }
 
 /**
- * Returns some members of an object, without those that are null.
+ * Returns some fields of an object, without those that are null.
  * @param {Json} object
  * @param {(name: string) => boolean} isWanted
  */

@@ -4,7 +4,7 @@ import { emptyObject, objectsIn, outputOf, overlay, textIn } from "./wire.js";
 import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The members of a delta that come in pieces, and those that some servers repeat in each chunk. */
+/** The fields of a delta that come in pieces. */
 const texts = new Set([
   "content",
   "refusal",
@@ -19,6 +19,7 @@ const texts = new Set([
   "summary",
   "thinking",
 ]);
+/** The fields that some servers repeat in each chunk. */
 const labels = new Set(["role", "id", "type", "name", "format", "channel"]);
 /** The types of the items of a list that continue the item before them. */
 const continued = new Set(["reasoning.text", "reasoning.summary", "text", "thinking"]);
@@ -130,6 +131,7 @@ function piecesIn(message) {
   ];
 }
 
+/** Joins the chunks of a stream into one chunk. */
 class ChunkJoiner {
   #head = emptyObject();
   /** @type {Map<number, { choice: Json, delta: Json, calls: Json[] }>} */
@@ -138,7 +140,7 @@ class ChunkJoiner {
   /** @param {Json} chunk */
   add({ choices, ...head }) {
     delete head.obfuscation;
-    // Azure sends the results of its filters in chunks whose other members are empty.
+    // Azure sends the results of its filters in chunks whose other fields are empty.
     for (const name of ["id", "object", "model", "created"]) if (!head[name] && name in this.#head) delete head[name];
     overlay(this.#head, head);
     return objectsIn(choices).flatMap(({ index = 0, delta, logprobs, finish_reason, ...rest }) => {

@@ -1,3 +1,5 @@
+// The durable fetch is a `fetch` for the libraries of model providers. It turns each request to a model into a step of
+// the current run, so a new host gets the stored reply. All other requests pass through.
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { turn } from "../platform/timers.js";
@@ -17,7 +19,7 @@ import { fetchUseOf } from "./unused-fetch.js";
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
 /**
- * A program can make a durable fetch the global one. This member of `init` then says that a request has been here
+ * A program can make a durable fetch the global one. This property of `init` then says that a request has been here
  * already.
  */
 const passed = Symbol("passed");

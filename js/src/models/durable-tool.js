@@ -1,4 +1,6 @@
-// Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
+// `durableTool` makes a step of a tool whose library knows nothing of runlog. The result of that step belongs to one
+// call of the model. Not all libraries tell a tool the id of its call, so most of this file finds the call by name and
+// arguments.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { approves, denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
@@ -46,8 +48,8 @@ const headStartMs = 3000;
 const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
 
 /**
- * Takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell
- * equal calls apart, so the earlier one must begin first.
+ * Records the calls of a reply, and resolves when the library may get the reply. The tools of parallel agents could not
+ * tell equal calls apart, so the earlier call must begin first.
  * @param {Scope} scope
  * @param {Call[]} made
  */
@@ -65,7 +67,7 @@ export async function expectCalls(scope, made) {
 }
 
 /**
- * Drops the calls that a request answers.
+ * Drops the calls whose results a request has.
  * @param {Scope} scope
  * @param {Array<string | undefined>} ids
  */
@@ -176,7 +178,8 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
 }
 
 /**
- * Reports whether arguments leave no doubt. Taken calls compete, too, because a program can run a tool twice.
+ * Reports whether the arguments of a tool identify one call. Calls that are taken count, too, because a program can run
+ * a tool twice.
  * @param {unknown} given
  * @param {Expected[]} best
  */
@@ -192,7 +195,7 @@ function showsCall(given, [{ name, args, answer }, ...others]) {
 }
 
 /**
- * Returns the calls of earlier runs that a tool can answer.
+ * Returns the calls of earlier runs to which a tool can give a result.
  * @param {Caller} caller
  */
 const earlierCallsFor = async ({ steps, scope }) =>
@@ -209,6 +212,7 @@ const isFree = ({ steps, scope }, { id }) =>
   scope.countOf(`tool:${id}`) === 0;
 
 /**
+ * Chooses the call of an earlier run by the id that the library has passed.
  * @param {Caller} caller
  * @param {string} sentId
  * @param {Use} use
@@ -228,7 +232,8 @@ async function takeEarlierById(caller, sentId, { ownStep }) {
 }
 
 /**
- * Needs all arguments of a call, because a program can also call a tool by itself.
+ * Chooses the call of an earlier run by its arguments. All of them must agree, because a program can also call a tool
+ * by itself.
  * @param {Caller} caller
  * @param {Use} use
  */
@@ -257,10 +262,11 @@ async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
 }
 
 /**
- * Throws if a call lacks its approval, because the run that gets one would have the effect again.
+ * Takes the call of an earlier run. It throws if the call lacks its approval, because the run that gets the approval
+ * would have the effect again.
  * @param {Caller} caller
  * @param {EarlierCall} call
- * @param {string} ownStep commit 55acc7f4 has run the tool as this step, which must keep its key
+ * @param {string} ownStep an older version (commit 55acc7f4) ran the tool as this step, which must keep its key
  * @param {boolean} [isTied] with a different call
  */
 function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "approved" }, ownStep, isTied) {
@@ -315,7 +321,7 @@ function likeliest(calls, given) {
 const argumentsOf = (given) => (typeof given === "string" ? (tryParseJson(given) ?? given) : given);
 
 /**
- * Returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
+ * Returns the calls whose arguments agree best. The schema of a tool can add, drop and change fields.
  * @template {{ args: unknown }} T
  * @param {unknown} given
  * @param {T[]} calls
@@ -329,13 +335,13 @@ function bestFor(given, calls) {
 }
 
 /**
- * Counts values.
+ * Counts the scalar values in arguments.
  * @param {unknown} args
  */
 const valuesIn = (args) => agreement(args, args);
 
 /**
- * Counts the values that are equal and at the same place.
+ * Counts the scalar values that are equal and have the same path.
  * @param {any} a
  * @param {any} b
  * @returns {number}

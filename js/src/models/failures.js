@@ -9,14 +9,15 @@ import { dataEvent, namedEvent } from "./sse.js";
 
 /**
  * @typedef {Object} Failure what a record keeps of a ModelError
- * @property {string} message the body of the answer
+ * @property {string} message the body of the response
  * @property {number} [status]
  * @property {string | number} [code]
  * @property {number} [retryAfterMs]
  * @property {string} [requestId]
  */
 
-// The library gets an HTTP error, gets an error in the stream that it reads, or has aborted the request.
+// The codes of a ModelError, in this order: the library gets an HTTP error, it gets an error inside the stream that it
+// reads, or it has aborted the request.
 const refusedCode = "model_refused";
 export const brokeOffCode = "model_broke_off";
 export const abortedCode = "model_aborted";
@@ -28,7 +29,7 @@ const longestDelayMs = 86_400_000;
 const lasting =
   /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
 
-/** Fails an attempt. Its members are in the record, so each host gives the library the same answer. */
+/** Fails an attempt. Its properties are in the record, so each host gives the library the same response. */
 export class ModelError extends Error {
   name = "ModelError";
   code = refusedCode;
@@ -51,7 +52,7 @@ export class ModelError extends Error {
 const isTransient = (status) => status === 408 || status === 409 || status === 429 || status >= 500;
 
 /**
- * Returns the error for an answer with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
+ * Returns the error for a response with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
  * @param {Response} response
  */
 export async function refusalOf(response) {
@@ -112,7 +113,8 @@ export function throwErrorIn(frame) {
 }
 
 /**
- * Returns the error for a request without a whole answer. Were it thrown to the library, that would try again, too.
+ * Returns the error for a request without a whole reply. The library gets it as a response, because it would retry
+ * after an exception.
  * @param {string} message
  * @param {number} [status]
  * @param {boolean} [transient]
@@ -121,8 +123,8 @@ export const unanswered = (message, status = 502, transient = true) =>
   new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
 
 /**
- * Returns what a reader makes of JSON that has arrived whole. If the reader fails, the step makes no further attempt.
- * That would cost the same, and fail again.
+ * Calls a function that reads JSON which has arrived whole. If the function cannot read it, the step makes no further
+ * attempt. That would cost the same, and fail again.
  * @template T
  * @param {() => T} read
  */
@@ -144,7 +146,7 @@ export const requestIdHeaders = ({ requestId }) =>
   requestId ? { "x-request-id": requestId, "request-id": requestId } : undefined;
 
 /**
- * Returns the answer that the library gets for a failure.
+ * Returns the response that the library gets for a failure.
  * @param {Failure} failure
  */
 export function refusalFor(failure) {
@@ -159,7 +161,7 @@ export function refusalFor(failure) {
 }
 
 /**
- * Returns the answer to a request that is not sent. A library would take an exception for a broken connection.
+ * Returns the response to a request that is not sent. A library would take an exception for a broken connection.
  * @param {string} text
  */
 export const mistake = (text) =>
@@ -172,8 +174,8 @@ export const mistake = (text) =>
   });
 
 /**
- * Returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again
- * for minutes, and other runs would wait for its place.
+ * Returns the response to a job of a queue whose run or step has ended. After an exception, the library would try again
+ * for minutes, and other runs would wait for its slot.
  * @param {Scope} scope
  */
 export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(endedText));

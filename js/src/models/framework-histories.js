@@ -1,4 +1,4 @@
-// The forms in which frameworks take a history. Each follows from the form of an API.
+// Converts a history from the format of a provider's API to that of a framework: OpenAI Agents or Mastra.
 import { objectsIn } from "./wire.js";
 /** @import { Json } from "../types.js" */
 

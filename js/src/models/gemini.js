@@ -4,7 +4,7 @@ import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { dataEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The members of a candidate whose lists each chunk continues. */
+/** The fields of a candidate whose lists each chunk continues. */
 const continued = ["citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata"];
 
 /** @type {Format} */
@@ -26,7 +26,7 @@ export const gemini = {
   bodyOf: ([response]) => response,
   isAnswer: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
   piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
-  // Records of e089cd4c can have calls in pieces. These are not in the conversation.
+  // The records of an older version (commit e089cd4c) can have calls in pieces. These are not in the conversation.
   callsOf: ({ candidates }) =>
     partsOf(candidates?.[0]).flatMap(({ functionCall: call }) =>
       call?.name && !call.willContinue && !call.partialArgs
@@ -116,6 +116,7 @@ const isPlainText = (part) =>
   typeof part?.text === "string" &&
   Object.keys(part).every((name) => name === "text" || name === "thought" || part[name] === null);
 
+/** Joins the chunks of a stream into one response. */
 class ChunkJoiner {
   #head = emptyObject();
   /** @type {Map<number, { candidate: Json, parts: Json[] }>} */
@@ -198,7 +199,7 @@ function withValue(holder, [key, ...rest], change) {
 }
 
 /**
- * Returns the members of two objects, with the items of both in each list.
+ * Returns the fields of two objects, with the items of both in each list.
  * @param {Json} before
  * @param {Json} next
  */

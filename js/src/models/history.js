@@ -1,4 +1,5 @@
-// The conversation for the next request. A node converts it. The host decides what a provider would reject of it.
+// `historyFor` returns the conversation in the format of a provider's request. A node converts it. The host leaves out
+// what the provider would reject: some attachments, and thinking whose signature no longer fits.
 import { filesOf, readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
@@ -17,7 +18,7 @@ const minChars = 1000;
 const mostChars = 10_000_000;
 
 /**
- * The members of a request for the messages and the instructions.
+ * The fields of a request for the messages and the instructions.
  * @type {Record<string, string[]>}
  */
 const members = {
@@ -63,8 +64,8 @@ export async function historyFor(run, api, options) {
 }
 
 /**
- * Returns the prompt in the form with which the run has begun. An older package gets notes for some files of Responses,
- * and these are part of the names of its steps.
+ * Returns the prompt in the form with which the run has begun. An older version of this package got placeholder texts
+ * for some files of Responses, and the names of its steps depend on these.
  * @param {Steps} steps
  * @param {PromptQuery} query
  * @param {Json[]} conversation
@@ -79,7 +80,7 @@ async function asBegun(steps, query, conversation) {
 }
 
 /**
- * Returns the prompt with notes for the attachments that the model has rejected.
+ * Returns the prompt with placeholder texts for the attachments that the model has rejected.
  * @param {Steps} steps
  * @param {PromptQuery} query
  * @param {Json[]} conversation

@@ -1,3 +1,4 @@
+// Turns the reply of a model into AG-UI events while it arrives, so that readers see it live.
 import { callEvents } from "../events.js";
 /** @import { Attempt, Piece } from "../types.js" */
 
@@ -52,7 +53,7 @@ export class Speaker {
   }
 
   /**
-   * Adds the calls of the answer after all that was said.
+   * Adds the tool calls of the reply, after all its text.
    * @param {Required<import("./wire.js").Call>[]} calls
    */
   call(calls) {
@@ -75,7 +76,8 @@ export class Speaker {
   }
 
   /**
-   * Gives a call its message now, because the call itself comes with the record. Later text begins another one.
+   * Reserves the message for the call of a built-in tool now, because the call itself comes only with the record. Later
+   * text begins another message.
    * @param {unknown} block
    */
   #keepPlace(block) {

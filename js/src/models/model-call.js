@@ -1,3 +1,5 @@
+// The step behind each request of the durable fetch. It sends the request, stores the reply or the failure, and builds
+// the response for the library from what is stored.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { tryParseJson } from "../json.js";
 import { longestTimerMs, pause } from "../platform/timers.js";
@@ -40,9 +42,9 @@ import { closeCalls, expectCalls, isInTool } from "./durable-tool.js";
 const abortGraceMs = 1000;
 
 /**
- * One request of a library, as a step. The library gets the body only when it is stored, because it cannot take back
- * half an answer, and would start tools. It gets the head of a stream at once, because the timeouts of the SDKs end
- * there.
+ * One request of a library, as a step. The library gets the body only when it is stored, because the library cannot
+ * take back half a reply, and would start tools. It gets the headers of a stream at once, because the timeouts of the
+ * SDKs end there.
  */
 export class ModelCall {
   #steps;
@@ -62,7 +64,7 @@ export class ModelCall {
    */
   #stream;
   /**
-   * Its headers. They are those of the first attempt that has come so far.
+   * The headers of that stream. They are from the first attempt that has got a response.
    * @type {Record<string, string> | undefined}
    */
   #head;
@@ -174,7 +176,10 @@ export class ModelCall {
     closeCalls(scope, await storing);
   }
 
-  /** @param {Attempt} attempt */
+  /**
+   * Makes one attempt: it sends the request, and returns the reply in the form that is stored.
+   * @param {Attempt} attempt
+   */
   async #ask(attempt) {
     const request = this.#request;
     const { timeoutMs } = this.#settings;
@@ -186,7 +191,7 @@ export class ModelCall {
         () => stop.abort(unanswered(`the model has not responded within ${timeoutMs} ms`, 504)),
         Math.min(timeoutMs, longestTimerMs),
       );
-    // The log drops one that it has.
+    // If a call has its result already, the log drops the second one.
     for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result);
     if (!request.retrieves)
       attempt.mark = await markOf(
@@ -261,7 +266,7 @@ export class ModelCall {
   }
 
   /**
-   * Shows and counts a response only the first time that it has its end.
+   * Reads the retrieval of a background response. Only the first one that finds its end emits events and counts tokens.
    * @param {Attempt} attempt
    * @param {Response} response
    * @param {import("./background-responses.js").Background} background
@@ -352,8 +357,9 @@ export class ModelCall {
   }
 
   /**
-   * Waits for the library's own abort, unless the library has tried again after it. An SDK takes any other abort for
-   * its timeout, and would then try again where the earlier host has not.
+   * Repeats a request that the library has aborted on an earlier host. It waits for the library's own abort, unless the
+   * library has retried after it. An SDK takes any other abort for its timeout, and would retry where the earlier host
+   * has not.
    * @param {boolean} hadHead
    */
   async #abortAsBefore(hadHead) {

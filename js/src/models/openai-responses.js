@@ -5,7 +5,7 @@ import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /**
- * The member with the input of a call, and the name of the events that stream it.
+ * For each type of call: the field with its input, and the name of the events that stream it.
  * @type {Map<string, string[]>}
  */
 const inputs = new Map([
@@ -120,6 +120,7 @@ function piecesIn(item, at) {
   ];
 }
 
+/** Streams the text of the events, and keeps only the last event. */
 class EventJoiner {
   /** @type {Json[]} */
   frames = [];

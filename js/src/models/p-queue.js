@@ -1,5 +1,5 @@
-// Keeps the jobs of p-queue 6 in their runs, for the programs that do not name their run. Do not extend it to other
-// queues.
+// p-queue 6 starts a job in the async context of the job before it, which can belong to another run. This patch keeps
+// each job in its own run, for programs that do not name their run. Do not extend it to other queues.
 import { currentMarks, fixedTo, isBound } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agents.js";
 import { warnOnce } from "../warnings.js";
@@ -11,7 +11,7 @@ const { process } = /** @type {any} */ (globalThis);
 let hasLooked = false;
 
 /**
- * Loads that small module if the program has LangChain.js, which it may import only inside an agent.
+ * Loads p-queue if the program has LangChain.js, because the program may import that only later, inside an agent.
  * @param {any} loader
  */
 function loadLangChainsQueue({ createRequire }) {

@@ -17,24 +17,24 @@ import { objectsIn } from "./wire.js";
  * @property {string} id in the conversation
  * @property {string} name
  * @property {unknown} args
- * @property {(typeof states)[number]} [question] the state of the question about it
- * @property {unknown[]} payloads of the resolved answers that this run has for it
+ * @property {(typeof states)[number]} [question] the state of the interrupt about it
+ * @property {unknown[]} payloads of the resolved decisions that this run has for it
  * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its
  *   result
- * @property {boolean} isDue whether it is part of the last answer, or the run answers a question
+ * @property {boolean} isDue whether it is part of the last reply, or the run resumes an interrupt
  * @property {boolean} hasDenial as its result
  */
 
 /**
- * This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state
- * counts.
+ * The states of an interrupt. `denied`, `approved` and `cancelled` are decisions of this run. `closed` means that
+ * another run has resumed it. If a call has several interrupts, the first state in this list counts.
  */
 const states = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
 
 const readCallsOnce = perObject(readCalls);
 
 /**
- * Returns the calls of earlier runs that a run may answer, those of the newest message first.
+ * Returns the calls of earlier runs to which this run may give results, those of the newest message first.
  * @param {Steps} steps
  */
 export function earlierCallsOf(steps) {
@@ -44,7 +44,7 @@ export function earlierCallsOf(steps) {
 }
 
 /**
- * Returns the messages up to the question of a run. An agent of `serve` has them already.
+ * Returns the messages up to the user message of a run. An agent of `serve` has them already.
  * @param {Steps} steps
  */
 export async function conversationOf(steps) {
@@ -65,6 +65,7 @@ async function readCalls(steps) {
     .filter(({ role }) => role === "assistant")
     .reverse()
     .map(({ toolCalls }) => objectsIn(toolCalls));
+  // A call is open if its tool has begun, if it has no result, or if its result is a denial.
   const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
   if (open.length === 0) return [];
   const { interrupts, resume } = await steps.history();
@@ -93,7 +94,7 @@ async function readCalls(steps) {
 }
 
 /**
- * Reports whether an older host has begun a tool after a refusal such as `{ approved: 0 }`. The agent must call that
+ * Reports whether an older host has begun a tool after a denial such as `{ approved: 0 }`. The agent must call that
  * step again, or the run would diverge.
  * @param {Steps} steps
  * @param {string} id of the call
@@ -106,7 +107,7 @@ function wasMisread({ past }, id, payload) {
 }
 
 /**
- * Returns the state of the question about a call with a result, unless this run answers it.
+ * Returns the state of the interrupt about a call with a result, unless this run resumes it.
  * @param {Steps} steps
  * @param {string} id
  */
@@ -119,7 +120,7 @@ export async function unansweredQuestionAbout(steps, id) {
 }
 
 /**
- * Returns the call, the state and this run's payload for each question of the branch.
+ * Returns the call, the state and this run's payload for each interrupt of the branch.
  * @param {import("../conversation/interrupt-options.js").InterruptEntry[]} interrupts
  * @param {Json[]} answers of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
@@ -141,7 +142,7 @@ function statesOf(interrupts, answers, calls) {
 }
 
 /**
- * @param {string} status of a question
+ * @param {string} status of an interrupt
  * @param {Json} [answer] of this run
  */
 function stateOf(status, answer) {
@@ -151,8 +152,9 @@ function stateOf(status, answer) {
 }
 
 /**
- * Gives the denied calls their results. If the run can have given any result to an earlier call, it returns up to where
- * the log has them. That is a step, because a new host would also find the results that have come later.
+ * Stores the results of the denied calls. If the run may have given a result to any earlier call, it returns the
+ * position up to which the log has such results. That position is a step, because a new host would also find later
+ * results.
  * @param {Steps} steps
  * @param {Scope} scope
  * @returns {Promise<Position | undefined>}

@@ -4,7 +4,7 @@
 // the joined `frames` of a stream:
 //
 //   - `chat`: one chunk with all choices
-//   - `responses`: the last event. Members that repeat the request are null, also in a `body`, and `echoed` names them
+//   - `responses`: the last event. Fields that repeat the request are null, also in a `body`, and `echoed` names them
 //   - `anthropic`: all events but `ping`. A block is one entry with `index`, `content_block` and `deltas`
 //   - `gemini`: one response. A part with a signature is not joined
 //
@@ -18,8 +18,8 @@
 //   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it
 //     adds `hasEnded`
 //   - `callIds`: the conversation's call ids, if those of the answer differ
-//   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same ones answers
-//     none of them
+//   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same results has
+//     none for these calls
 //   - `model`, `messageId`: how the node finds the answer for a prompt, together with `format`. It then reads `body` or
 //     `frames`
 //   - `attachments`: the digests of the prompt's last 32 attachments. A prompt without any has `textOnly` instead
@@ -57,7 +57,7 @@ import { done, framesOf } from "./sse.js";
  * @property {Json} [body] of an answer without a stream
  * @property {Json[]} [frames] of a stream, joined
  * @property {string} [sent] the stream as it came, packed. Without it, the stream is rebuilt from `frames`
- * @property {string[]} [echoed] the members that have repeated the request, and are null
+ * @property {string[]} [echoed] the fields that have repeated the request, and are null
  * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
  * @property {true} [textOnly] the prompt had no attachment
  * @property {string[]} [attachments]
@@ -77,7 +77,8 @@ export const keptHeaders = ({ headers }) =>
   Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
 
 /**
- * isEventStream is true for all but JSON if the request asks for a stream, because some servers do not name the type.
+ * Reports whether a response is a stream. If the request asks for one, all but JSON counts, because some servers do not
+ * name the type.
  * @param {ModelRequest} request
  * @param {Response} response
  */
@@ -142,6 +143,7 @@ export async function readAnswer(request, response, step, speaker, taken = new S
 }
 
 /**
+ * Sets the fields in which responses repeat their request. A field without a value becomes null.
  * @param {unknown[]} responses
  * @param {string[]} names
  * @param {Json} values
@@ -190,6 +192,7 @@ function idsIn(value) {
 }
 
 /**
+ * Reads a stream, and returns its joined frames. It throws if the stream ends before the reply.
  * @param {ModelRequest} request
  * @param {Iterable<Json> | AsyncIterable<Json | typeof done>} frames
  * @param {Sent} sent

@@ -1,5 +1,6 @@
-// The forms of a request that its digests cover. A request repeats most of an earlier one, so only its new blocks are
-// searched.
+// The name of a model call's step has digests of its request: exact, without times, and without words that have a digit
+// (see step-names.js). This file computes these forms. A request repeats most of an earlier one, so the text is cut
+// into blocks, and their forms are cached.
 import { Cache } from "../platform/cache.js";
 
 /**

@@ -1,5 +1,6 @@
-// Gives a call the result that a later request has for it, unless the step of a tool stores one. That is the only
-// result of a tool that is not durable, or that cannot tell which call it answers.
+// A library sends the results of its tools with its next request to the model. This file pairs them with their calls,
+// and stores those that no step has stored. That is the only way for a tool that is not durable, or cannot tell which
+// call it serves, to get its result into the conversation.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { resultEvent } from "../events.js";
 import { canonicalJson } from "../json.js";
@@ -17,14 +18,15 @@ import { contentOf, keyOf } from "./tool-results.js";
 /** @import { SentResult } from "./tool-results.js" */
 
 /**
- * @typedef {Object} Known a call that a request can answer
+ * @typedef {Object} Known a call whose result a request can have
  * @property {string} id in the conversation
  * @property {string} [sentId]
  * @property {string} name
  * @property {string} key
- * @property {string} [reply] the same for the calls of one reply. It is missing if readers do not see that
- * @property {string} [askedAt] the position of the request that has got this call. Another request there cannot have
- *   its result
+ * @property {string} [reply] the same for all calls of one reply. It is missing if the reply is silent
+ * @property {string} [askedAt] the position (see `positionOf`) of the request whose reply has this call. Another
+ *   request
+ *   at the same position cannot have its result
  * @property {import("./pending-tool-calls.js").EarlierCall} [earlier]
  * @property {boolean} [hasResult] from an earlier host or from a request
  * @property {boolean} [isDelivered] whether the library has got it on this host
@@ -32,7 +34,7 @@ import { contentOf, keyOf } from "./tool-results.js";
  * @typedef {{ position?: string, isSilent: boolean }} Sender the request with a result
  */
 
-/** Part of each text that a node puts into a history in place of a result. */
+/** Part of each text that a node puts into a history instead of a result. */
 const madeUp = "It may have taken effect all the same: check before making it again.";
 
 /**
@@ -49,6 +51,7 @@ export const positionOf = async (results) =>
   results.length > 0 ? (await digest(canonicalJson([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
 
 /**
+ * Returns the better calls, or all if none is better.
  * @param {Known[]} calls
  * @param {(call: Known) => boolean} isBetter
  */
@@ -79,7 +82,7 @@ class Pairing {
   }
 
   /**
-   * Takes the calls of a reply that the library gets.
+   * Records the calls of a reply that the library gets.
    * @param {ModelRequest} request
    * @param {Answer} answer
    * @param {{ askedAt?: string, isReplayed: boolean }} origin
@@ -179,7 +182,8 @@ class Pairing {
   }
 
   /**
-   * Returns nothing if a result is old, or fits the calls of several replies. Providers repeat ids, or give none.
+   * Returns the call of a result. It returns undefined if the result is old, or fits the calls of several replies. That
+   * happens because providers repeat ids, or give none.
    * @param {SentResult} sent
    * @param {string | undefined} loggedId
    * @param {Sender} sender
@@ -204,7 +208,7 @@ class Pairing {
   }
 
   /**
-   * Reports whether the result of a call comes from a request.
+   * Stores the result from a request, unless the call gets it in another way. It reports whether the request gives it.
    * @param {Known} call
    * @param {SentResult} sent
    */
@@ -262,5 +266,5 @@ class Pairing {
   }
 }
 
-/** Takes the steps of a run. */
+/** Returns the pairing of a run. */
 export const pairingOf = perObject((/** @type {Steps} */ steps) => new Pairing(steps));

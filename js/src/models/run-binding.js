@@ -1,5 +1,6 @@
-// Whose request or tool call this is. A queue begins its next job in the async context of the job that has just ended.
-// If runs share the queue, an answer would go into the conversation of another user. So the program names the run.
+// Finds the run to which a model request or a tool call belongs. The async context can be wrong: a queue begins its
+// next job in the context of the job that has just ended. If runs share the queue, a reply would go into the
+// conversation of another user. So the program can name the run, with `fetchFor` and `bindToRun`.
 import { optionError } from "../options/value-checks.js";
 import { currentMarks, fixedTo, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agents.js";
@@ -21,7 +22,7 @@ export const endedText = `this call belongs to a run or a step that has ended on
 const named = new WeakSet();
 
 /**
- * Returns none for the step of a tool outside runs.
+ * Returns the mark of a run or a step, as a list. It is empty for the step of a tool that runs outside all runs.
  * @param {string} what
  * @param {any} owner
  */
@@ -49,7 +50,8 @@ export function bindToRun(fn, owner) {
 }
 
 /**
- * Returns nothing outside runs, and in an agent that returns events.
+ * Returns the run and the scope of the running code. It returns undefined outside runs, and in an agent that returns
+ * events.
  * @returns {Caller | "ended" | undefined}
  */
 export function callerOf() {

@@ -1,14 +1,16 @@
+// Keeps thinking that Anthropic would reject out of requests.
+//
 // Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can
-// have sent those in another form than the conversation has, for example the error of a tool. Every later run of the
-// thread would then fail. The signature also covers the system prompt and the tools, which a clock or a deploy changes.
-// Only the next request shows those.
+// have sent those messages in another form than the conversation has, for example the error of a tool. Every later run
+// of the thread would then fail. The signature also covers the setup: the system prompt and the tools, which a clock or
+// a deploy can change. Only the next request shows the new setup.
 import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { objectsIn, textIn } from "./wire.js";
 /** @import { Json, ModelRequest } from "../types.js" */
 
-/** The member of the metadata of a reasoning message that has the digest of the messages before it. */
+/** The field of the metadata of a reasoning message that has the digest of the messages before it. */
 const signedAfterKey = "runlog.signedAfter";
 /** The same for the digest of the system prompt and the tools. */
 const signedWithKey = "runlog.signedWith";
@@ -109,7 +111,7 @@ export async function signedIn(scope, request, { content }) {
 }
 
 /**
- * Yields each signature, with the digest of all up to the last other block before it.
+ * Yields the signature of each thinking block, with the digest of all blocks up to the last one that is no thinking.
  * @param {Json[]} messages
  * @param {string} all the digest of what comes before the messages
  */
@@ -123,7 +125,7 @@ async function* thinkingIn(messages, all) {
 }
 
 /**
- * Takes an answer that a later request may continue, without its messages. The SDK's tool runner does that.
+ * Records a reply that a later request may continue without repeating its messages. The SDK's tool runner does that.
  * @param {object} scope
  * @param {Json} request
  * @param {Json} answer
@@ -154,7 +156,7 @@ const without = (messages, isUnwanted) =>
   });
 
 /**
- * Returns one member of the metadata of all thinking in a conversation.
+ * Returns one field of the metadata of all thinking in a conversation.
  * @param {Json[]} conversation AG-UI messages
  * @param {string} key
  * @returns {Map<string, string | undefined>}
@@ -186,7 +188,7 @@ export function expectThinking(steps, exported, conversation) {
 }
 
 /**
- * Takes a stored answer that an earlier host has got with another system prompt or other tools.
+ * Records a stored answer that an earlier host has got with another system prompt or other tools.
  * @param {object} steps
  * @param {Json} answer
  */
@@ -203,7 +205,7 @@ export function expectStale(steps, { content }) {
  */
 export async function withoutStaleThinking(steps, { body, headers: given }) {
   const setups = setupsOf(steps);
-  // That signature covers the body.
+  // The signature of an AWS request covers the body, so the body must not change.
   if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body };
   const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data);
   const setup = await setupOf(body);

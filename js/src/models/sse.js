@@ -32,7 +32,8 @@ export async function* framesOf(body) {
 }
 
 /**
- * eventsOf also yields JSON that stands outside events. Gemini ends a stream with an error in this way.
+ * Yields the events of a stream, and also JSON that stands outside events. Gemini ends a stream with an error in this
+ * way.
  * @param {ReadableStream<Uint8Array>} body
  */
 async function* eventsOf(body) {
@@ -52,7 +53,7 @@ async function* eventsOf(body) {
 }
 
 /**
- * Ends with an empty line, because the SDKs accept a last event without one.
+ * Yields the lines of a stream. It adds an empty line, because the SDKs accept a last event without one.
  * @param {ReadableStream<Uint8Array>} body
  */
 async function* linesOf(body) {

@@ -12,13 +12,18 @@ import { formsOf } from "./request-digests.js";
 
 /**
  * @typedef {string[]} Digests of a request, from coarse to exact
- * @typedef {{ name: string, step: string, digests: Digests, number: number, began: number, ended: number, retried?:
- *   boolean }} Recorded a call of an
- * earlier host, with the places of its records. `retried`: its outcome is from a failed run
+ * @typedef {Object} Recorded a model call of an earlier host
+ * @property {string} name without the prefix of its scope, and without its number
+ * @property {string} step the full name
+ * @property {Digests} digests
+ * @property {number} number
+ * @property {number} began the index of its start record
+ * @property {number} ended the index of its outcome, or Infinity
+ * @property {boolean} [retried] its outcome is from a failed run
  */
 
 /**
- * Two requests fit by as many digests as are equal, from the first. The digests cover:
+ * The fit of two requests is the number of their equal digests, counted from the first. The digests cover:
  * 1. the last message of the user, and how far the work on it has come
  * 2. the request without the words that have a digit, such as dates and ids
  * 3. the request without its times
@@ -29,7 +34,7 @@ const byWords = 2;
 const byAllButTimes = 3;
 const exactly = 4;
 
-/** How long the first changed request of a scope leaves a stored answer to a parallel call that fits it better. */
+/** How long the first changed request of a scope waits, in case a parallel request fits the stored reply better. */
 const patienceMs = 500;
 /** The same for later ones. */
 const momentMs = 5;
@@ -38,7 +43,7 @@ const momentMs = 5;
 const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
 /**
- * shortWith is `short` with one more string, which is escaped already.
+ * Like `short`, with one more string that is escaped already.
  * @param {unknown[]} parts
  * @param {string} form
  */
@@ -95,6 +100,7 @@ export function digestsOf({ format, url, body, text, streams }) {
 const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.slice(0, 3) : digests)].join(":");
 
 /**
+ * Returns the number of equal digests, counted from the first.
  * @param {Digests} a
  * @param {Digests} b
  */
@@ -177,7 +183,10 @@ class Names {
     return step(this.#closestTo(own));
   }
 
-  /** @param {Digests} own */
+  /**
+   * Returns the name of the recorded call that a changed request stands for, or else the request's own name.
+   * @param {Digests} own
+   */
   #closestTo(own) {
     const {
       best,
@@ -202,9 +211,9 @@ class Names {
   }
 
   /**
-   * Throws if a request has the same right to an answer that another one has got, or more. Only their order could tell
-   * the two apart, and timers can reverse that. The requests of a loop differ only in their times, so for these it
-   * warns.
+   * Throws if a changed request has got a stored reply, and this request fits that reply as well or better. Only their
+   * order could tell the two apart, and timers can reverse that. The requests of a loop differ only in their times, so
+   * for these it only warns.
    * @param {Digests} own
    * @param {number} best how well it fits a call that is left
    */
@@ -244,7 +253,7 @@ class Names {
   #leastFit({ step, retried }) {
     // A dropped call can be about another dropped reply. The run can be from an older copy of this package.
     if (this.#scope.order.replies?.isDropped(step)) return byAllButTimes;
-    // In the retry of a failed step, other words are the repair.
+    // In the retry of a failed step, a prompt with other words is the fix, so it must not get the old reply.
     return retried && this.#spare.has(step) ? byWords : byQuestion;
   }
 

@@ -1,23 +1,24 @@
-// A stream as the provider has sent it. Only deltas of a known form are joined. All other frames stay as they came.
+// Stores a stream as the provider has sent it, so that a library gets the same frames on each host. To save space,
+// deltas of a known form are joined. All other frames stay as they came.
 import { isObject } from "../json.js";
 import { fromBase64, toBase64 } from "../value-codec.js";
 /** @import { Json } from "../types.js" */
 
 /**
- * @typedef {Object} DeltaForm Each pattern takes the path of a member of a frame, without the indexes of lists:
+ * @typedef {Object} DeltaForm Each pattern takes the path of a field of a frame, without the indexes of lists:
  *   `.choices.delta.content`.
  * @property {RegExp} grows the texts that the next delta continues, and their lists of `logprobs`
  * @property {RegExp} [counts] bookkeeping, of which only the newest value matters
- * @property {RegExp} [lanes] the numbers of choices and calls, whose deltas can alternate
- * @property {RegExp} says where the model speaks. An unknown member there makes the frame unknown
+ * @property {RegExp} [lanes] the indexes of choices and calls, whose deltas can alternate. Each has its own lane
+ * @property {RegExp} says the fields with the model's output. An unknown field there makes the frame unknown
  * @property {RegExp} [types] takes the `type` of a frame. No other frame is a delta
- * @typedef {{ holder: Json, name: string, grows: boolean }} Slot a member in which deltas of one kind differ
+ * @typedef {{ holder: Json, name: string, grows: boolean }} Slot a field in which deltas of one kind differ
  */
 
 /** Servers repeat these beside each delta. */
 const labels = /\.(role|id|type|index|format|channel|closed|thought)$/;
 
-/** The only member of a reference. It has the path of an equal value in the joined answer. */
+/** The only field of a reference. It has the path of an equal value in the joined answer. */
 const reference = "runlog.same";
 
 /** The compression takes care of shorter values. */

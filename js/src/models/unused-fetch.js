@@ -10,7 +10,7 @@ const modelStep = /(^|\/)model(:[0-9a-f]{8})*#/;
 export const fetchUseOf = perObject((/** @type {Steps} */ steps) => {
   const use = { hasRequest: false };
   steps.lastChecks?.push((pauses) => {
-    // the run can be from an older copy of this package
+    // `lastChecks` is missing if the run is from an older copy of this package.
     if (use.hasRequest || pauses || steps.past.records.some(({ begin, step }) => modelStep.test(step ?? begin ?? "")))
       return;
     const cause =

@@ -3,8 +3,8 @@ import { isObject } from "../json.js";
 /** @import { Json, Kind } from "../types.js" */
 
 /**
- * @typedef {Object} Piece something that the model says
- * @property {Kind | "TOOL"} kind `TOOL` marks the place of the call of a built-in tool
+ * @typedef {Object} Piece a part of the model's output
+ * @property {Kind | "TOOL"} kind `TOOL` marks the position of the call of a built-in tool
  * @property {unknown} [text]
  * @property {string | number} [block] a piece of another block begins another message
  * @property {string} [signature] of Anthropic's thinking
@@ -29,7 +29,7 @@ import { isObject } from "../json.js";
  * @property {RegExp} path
  * @property {(request: Json) => boolean} accepts
  * @property {(request: Json) => Input[]} inputsOf
- * @property {string[]} [echoes] the members of a request that the answer repeats
+ * @property {string[]} [echoes] the fields of a request that the answer repeats
  * @property {() => Joiner} joiner
  * @property {import("./stream-frames.js").DeltaForm} deltas
  * @property {(frames: Json[], request: Json) => Iterable<Json>} streamOf rebuilds a stream from joined frames, for a
@@ -78,13 +78,13 @@ export const outputOf = (input, output, total) =>
   Number(total) > (sum(input, output) ?? Infinity) ? Number(total) - (input ?? 0) : output;
 
 /**
- * Returns an object for members with any name, also `__proto__`.
+ * Returns an object for fields with any name, also `__proto__`.
  * @returns {Json}
  */
 export const emptyObject = () => Object.create(null);
 
 /**
- * Gives an object the members of a later frame. `null` replaces nothing.
+ * Gives an object the fields of a later frame. `null` replaces nothing.
  * @param {Json} into
  * @param {Json} from
  */

@@ -1,4 +1,5 @@
-// What records keep of an exception, and the error that each host makes from that.
+// A step record stores an exception as JSON. Every host makes the same error from that JSON, so the agent sees the same
+// failure after a takeover. This file converts in both directions.
 import { hasCode } from "../errors.js";
 import { interruptedResult, timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/errors.js";
@@ -13,7 +14,7 @@ import { publicText } from "../steps/public-error.js";
  * @property {number} [status]
  * @property {string} [refusal] a text of runlog itself, so readers may see it
  * @property {{ code: string, message: string }} [public] of the outermost PublicError that it is or wraps
- * @property {Record<string, unknown>} [members] its other members that are numbers, booleans or short texts
+ * @property {Record<string, unknown>} [members] its other properties that are numbers, booleans or short texts
  * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
  */
 
@@ -28,15 +29,18 @@ const steps = new WeakMap();
  */
 const refusals = new WeakMap();
 
+/** The most steps that one failure names in `by`. */
 const maxBlamed = 100;
+/** The most errors that are searched inside one exception. */
 const maxWrapped = 10_000;
 const maxMembers = 32;
 const maxMemberChars = 2000;
+/** The properties of an error that never go into `members`. */
 const ownMembers = ["name", "message", "stack", "cause", "code", "status"];
 const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
 
 /**
- * Returns the members of the record of a step whose function has thrown. If that is the failure of an inner step,
+ * Returns the fields of the record of a step whose function has thrown. If that is the failure of an inner step,
  * they repeat it.
  * @param {unknown} error
  * @returns {Failure}
@@ -121,7 +125,8 @@ export function errorOf(record, { name, call }) {
 }
 
 /**
- * Returns an error that is the same on each host. The thrown one is not: no other host could make its class again.
+ * Makes an error from a stored cause. The agent gets it instead of the thrown error, whose class other hosts could not
+ * restore.
  * @param {Cause} cause
  * @param {string} [stack]
  */
@@ -187,6 +192,7 @@ function wrappedIn(error) {
 }
 
 /**
+ * Returns the stored form of one exception, without those that it wraps.
  * @param {any} error
  * @returns {Cause}
  */

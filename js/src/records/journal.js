@@ -1,3 +1,5 @@
+// The journal of a run is its step records and events. A host reads it before the first step, to continue where the
+// earlier hosts have stopped.
 import { epochsPerCycle } from "../lease/held-run.js";
 import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -10,7 +12,7 @@ import { retriedRecords } from "./retried-steps.js";
 /** @import { Finished, HeldRun, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
 /**
- * Whether a node refuses step records because it, or another member, has an older version.
+ * Reports whether a node rejects step records because it, or another node, has an older version.
  * @param {unknown} error
  */
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
@@ -30,7 +32,7 @@ export class Journal {
    * @type {Map<number, Finished>}
    */
   #referring = new Map();
-  /** The number of the lease in which a step last finished, plus the releases since then. */
+  /** The number of leases that are no takeovers: those up to the last finished step, and the releases since then. */
   #excused = 1;
   /** Whether the records were read, with all that a host needs to know about earlier runs. */
   #complete = false;
@@ -46,9 +48,7 @@ export class Journal {
   known = false;
   /** Whether the run has a step record. */
   hasRecords = false;
-  /**
-   * When the first records came, as `performance.now` gives it. The time before says nothing about the size of the run.
-   */
+  /** When the first page of records came, as `performance.now` gives it. The duration of a replay counts from here. */
   answeredAt = 0;
   past = new Past();
   earlier = new Earlier([]);
@@ -59,7 +59,7 @@ export class Journal {
   calls = new Set();
   /**
    * Those without a result. The durable fetch and its tools keep this current.
-   * @type {Set<string>}
+   * The ids of the calls without a result. The durable fetch and its tools keep this current.
    */
   unanswered = new Set();
   /**
@@ -86,19 +86,19 @@ export class Journal {
   /**
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
-   * @param {boolean} answers as far as the caller knows the input of the run
+   * @param {boolean} answers whether the run resumes an interrupt, as far as the caller knows its input
    * @param {boolean} [again] this host has stored records since it got the run
    */
   constructor(nodes, heldRun, answers, again) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
-    /** Whether the run answers a question. */
+    /** Whether the run resumes an interrupt. */
     this.answers = answers;
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
     if (!again && heldRun.claim?.blank) this.known = this.#complete = true;
   }
 
-  /** Whether the run answers a question, or has an input that this host does not know. */
+  /** Whether the run resumes an interrupt, or has an input that this host does not know. */
   get mayAnswer() {
     return this.answers || !this.#knowsInput;
   }
@@ -140,14 +140,16 @@ export class Journal {
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
   }
 
-  /** Returns the past with all that this host has stored since it began. */
+  /** Returns the step history with all that this host has stored since it began. */
   async readAgain() {
     const journal = new Journal(this.#nodes, this.#heldRun, false, true);
     await journal.read();
     return journal.past;
   }
 
-  /** Reports whether the run directly follows the run whose questions it answers. */
+  /**
+   * Reports whether the run directly follows the run whose interrupts it resumes. Then no earlier run has resumed them.
+   */
   async #isFirstAnswer() {
     const { runId, threadId, signal } = this.#heldRun;
     /** @type {Thread} */
@@ -181,11 +183,12 @@ export class Journal {
     }
     this.earlier = new Earlier(earlier ?? []);
     this.known = true;
-    this.#complete = tail > 0 && (earlier !== undefined || !this.answers); // the node finds the answers in RUN_STARTED
+    // The node finds the decisions in RUN_STARTED.
+    this.#complete = tail > 0 && (earlier !== undefined || !this.answers);
   }
 
   /**
-   * Takes what the failed runs before a retry have done.
+   * Adds what the failed runs before a retry have done.
    * @param {{ retried?: import("./retried-steps.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }}
    *   page
    */
@@ -196,14 +199,18 @@ export class Journal {
     for (const id of this.calls) if (!this.#retriedResults.has(id)) this.unanswered.add(id);
   }
 
-  /** @param {any[]} row */
+  /**
+   * Adds one record. A row is `[offset, epoch, time, record]`. If the node has joined a start record with its outcome,
+   * a fifth item has the time between the two.
+   * @param {any[]} row
+   */
   #take(row) {
     const offset = row[0];
     const epoch = row[1];
     const record = row[3] ?? {};
     const joined = row.length > 4;
     const time = joined ? row[2] - row[4] : row[2];
-    // The run's host goes on, and the events are read up to `tail`.
+    // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
     if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
@@ -220,6 +227,7 @@ export class Journal {
     this.cutOffs = 0;
   }
 
+  /** Reads the events of the run, and returns the withdrawals of the messages and calls that have no end. */
   async #readEvents() {
     const { runId, signal, tail } = this.#heldRun;
     /** @type {Map<string, ReturnType<typeof withdrawal>>} */

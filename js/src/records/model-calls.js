@@ -1,5 +1,5 @@
-// The step of a model call is named after its request. So a changed prompt is another step, and the old one is never
-// called.
+// The step of a model call is named after its request. After a deploy changes a prompt, the request is another step,
+// and the recorded step is never called. This file decides when a host may drop such a step without diverging.
 
 /**
  * Reports whether a step is a request of the durable fetch.
@@ -8,8 +8,8 @@
 export const isModelCall = (name) => /(^|\/)model(:[0-9a-f]{8}){3,4}#\d+$/.test(name);
 
 /**
- * Decides which recorded model calls a scope can do without. The function of a step needs none after which only other
- * model calls began, because nothing has acted on these replies. They keep their order until this host sends another
+ * Decides which recorded model calls a scope can drop. Inside a step, a call can be dropped if only other model calls
+ * began after it, because then nothing has acted on its reply. Such calls keep their order until this host sends a new
  * request.
  */
 export class Replies {
@@ -45,7 +45,7 @@ export class Replies {
   }
 
   /**
-   * Notes the call of any step. It returns the member `dropped` of its first `begin`.
+   * Records the call of any step. It returns the field `dropped` for the step's first `begin`.
    * @param {string} name
    */
   call(name) {

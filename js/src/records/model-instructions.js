@@ -1,5 +1,5 @@
-// What a model is told beside the conversation. The providers and the frameworks have similar requests, so one reader
-// serves all.
+// Extracts what a request sends to a model beside the conversation, for the option `storeInstructions`. The providers
+// and the frameworks have similar requests, so one reader serves all.
 
 /** @typedef {{ instructions: string, tools: string[], settings: Record<string, unknown> }} Told */
 
@@ -10,7 +10,7 @@ const maxTools = 500;
 const nameChars = 128;
 
 /**
- * The members of a request that are stored, without case and "_". Others can have messages, credentials, or ids of one
+ * The fields of a request that are stored, without case and "_". Others can have messages, credentials, or ids of one
  * call.
  */
 const settingNames = new Set(
@@ -21,7 +21,7 @@ const settingNames = new Set(
   ),
 );
 
-/** The members inside a setting that can have a credential. */
+/** The fields inside a setting that can have a credential. */
 const secretName = /auth|secret|password|credential|header|cookie|mcp|(?:key|token)$/i;
 
 /**
@@ -74,7 +74,7 @@ function textsIn(value) {
 }
 
 /**
- * A tool of the provider has only a type, or one member.
+ * A tool of the provider has only a type, or one field.
  * @param {any} tool
  * @returns {unknown[]}
  */

@@ -1,9 +1,10 @@
-// The results of a failed run that the agent of its retry need not ask for.
+// The retry of a run inherits the results of the failed run. The agent need not call the steps that began after the
+// failure, so their results are optional.
 import { afterTurn } from "../platform/timers.js";
 
 /**
- * OptionalResults have no place among the calls of the retry. But they keep their own order, so a race keeps its
- * winner.
+ * Hands over optional results. They have no position in the replay order of the retry. But they keep their order among
+ * themselves, so a race keeps its winner.
  */
 export class OptionalResults {
   /**
@@ -13,7 +14,7 @@ export class OptionalResults {
   #waiting = [];
 
   /**
-   * Calls a function when the code has reacted to each result with an earlier turn that it has asked for.
+   * Calls `handOver` after the code has reacted to each requested result with an earlier turn.
    * @param {number} turn
    * @param {() => void} handOver
    */

@@ -1,4 +1,5 @@
-// The order in which the code of one scope has called steps and got their results. A new host repeats it.
+// The order in which the code of one scope has called steps and got their results. A new host repeats it, so that
+// parallel branches and races behave as before. Each result is handed over in its own turn of the event loop.
 import { RunlogError } from "../errors.js";
 import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
 import { EarlyCalls, withoutNumber } from "./same-name-order.js";
@@ -23,14 +24,13 @@ import { Replies, isModelCall } from "./model-calls.js";
 
 /** How much longer than an earlier host this one may need for a call. */
 const graceMs = 10_000;
-/** The same in a test, where somebody waits for the verdict. */
+/** The same in a test, where somebody waits for the result. */
 const testGraceMs = 2000;
 /** A shorter replay would leave most of its quick turns unused. */
 const manyEntries = 32;
 
 /**
- * Hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are
- * used.
+ * Hands the results of one scope to its code, in the recorded order. New steps wait until the stored results are used.
  */
 export class Order {
   #entries;
@@ -100,8 +100,8 @@ export class Order {
   }
 
   /**
-   * Notes a call. It returns the members of the step's first `begin` that the place and the time of that record do not
-   * tell.
+   * Records the call of a step. It returns the fields of the step's first `begin`. They are left out if the position
+   * and the time of that record imply them.
    * @param {string} name
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
@@ -159,7 +159,7 @@ export class Order {
 
   /**
    * Calls a function when it is the turn of a stored result, or the scope has stopped. A result from before a retry has
-   * no place in the order.
+   * no position in the order.
    * @param {string} name
    * @param {() => void} handOver
    * @param {number} [turn] of such a result
@@ -195,7 +195,7 @@ export class Order {
   }
 
   /**
-   * Returns the first such entry that lies ahead, and is not optional.
+   * Returns the first wanted entry that lies ahead, and is not optional.
    * @param {(entry: Entry) => boolean} isWanted
    */
   #find(isWanted) {
@@ -207,8 +207,9 @@ export class Order {
   }
 
   /**
-   * Makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
-   * behind the stream. So its names stay optional after the result, until the next step of that kind.
+   * The callbacks of a streaming step can call steps. A stored result does not stream, so this makes those calls
+   * optional. A callback that awaits its steps falls behind the stream. So their names stay optional after the result,
+   * until the next streaming step with the same name.
    * @param {Recorded} streaming
    */
   #excuseCallsDuring(streaming) {
@@ -336,7 +337,7 @@ function entriesOf(records, prefix) {
    * @type {Map<number, number>}
    */
   const starts = new Map();
-  /** A model call that was once dropped has lost its place. A later host can have made it at any time. */
+  /** A model call that was once dropped has lost its position. A later host can have made it at any time. */
   const unplaced = new Set(
     prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : [],
   );

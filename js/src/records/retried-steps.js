@@ -21,8 +21,8 @@ export function retriedRecords(retried) {
 }
 
 /**
- * Removes the failures that the node cannot see. Older versions have stored the failure of the AI SDK's loop as
- * the result of a step. It stays if the agent has caught it, and has finished another step.
+ * Removes the failures that the node cannot see. Older versions stored the failure of the AI SDK's loop as the result
+ * of a step, with `gaveUp`. That failure stays if the agent has caught it, and has finished another step.
  * @param {Retried[]} records
  */
 function withoutGiveUp(records) {
@@ -35,7 +35,7 @@ function withoutGiveUp(records) {
   const finished = records.slice(0, at).findLastIndex(hasFinished);
   const from = records.findIndex(({ event }, i) => i > finished && event.step !== undefined);
   const failed = records.slice(from, at + 1).flatMap(({ event }) => event.step ?? []);
-  // Here an earlier retry has begun.
+  // An earlier retry has begun where one of the failed steps begins again.
   const again = records.findIndex(({ event }, i) => i > at && failed.includes(event.begin));
   const end = again < 0 ? records.length : again;
   if (records.slice(at + 1, end).some(hasFinished)) return records;

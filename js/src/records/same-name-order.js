@@ -1,11 +1,13 @@
+// Steps with the same name are numbered in the order of their calls. If a new host calls them in another order, they
+// get each other's results.
 import { isModelCall } from "./model-calls.js";
 
 /** @param {string} name */
 export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 
 /**
- * Notices when the steps with one name may get each other's results. Their numbers follow the order of the calls. So a
- * call that comes before a result that it has followed on an earlier host can be that of another branch.
+ * Detects a changed order. A call is early if it comes before a result that it followed on an earlier host. Such a call
+ * can be from another branch of the code.
  */
 export class EarlyCalls {
   #recorded;

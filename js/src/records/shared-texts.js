@@ -1,11 +1,11 @@
 // The value of a model call repeats texts of its events, such as signatures and arguments. An append has room for only
-// one large event. So the value can refer to a text of an event in the place of a copy.
+// one large event. So the value can refer to a text of an event instead of a copy.
 
-/** The only member of a reference. It has the path of the text in the list of the step's events. */
+/** The only field of a reference. It has the path of the text in the list of the step's events. */
 const reference = "runlog.textAt";
 
 /**
- * The only member of a value with references. Earlier versions of this package fail on it. They would take a reference
+ * The only field of a value with references. Earlier versions of this package fail on it. They would take a reference
  * for the text.
  */
 const wrapper = "runlog.shared";
@@ -33,7 +33,7 @@ export function needsSharing(value, events) {
 }
 
 /**
- * Returns a value without the long texts that some events have.
+ * Returns a value in which references replace the long texts that the events have, too.
  * @param {unknown} value
  * @param {unknown[]} events
  * @returns {any}

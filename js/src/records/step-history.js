@@ -1,3 +1,4 @@
+// An index of the step records of a run. It says for each step how often it has begun, and how it has ended.
 import { unstoredCode } from "../steps/errors.js";
 import { typesKey } from "../value-codec.js";
 /** @import { Clock, Note, Usage } from "../types.js" */
@@ -21,15 +22,14 @@ import { typesKey } from "../value-codec.js";
  * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
  * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
- * @property {number} [turn] its place among the optional records of such runs. The node adds this
+ * @property {number} [turn] its position among the optional records of such runs. The node adds this
  * @property {Note[]} [notes] what the step has added to the end of the run
  * @property {import("../context/change-tracker.js").Changed} [context] what the step has changed in the context of its
  *   framework
- * @typedef {import("./replay-order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored
- *   `optional`: the
- *   step began after a failure that a retry
- * tries again, so the agent need not call it. Its outcome has no place in the order. `joined`: the outcome also stands
- * for the begin directly before it, and has its time
+ * @typedef {import("./replay-order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored a record
+ *   with its epoch and time. `optional`: the step began after a failure that a retry tries again. The agent need not
+ *   call it, and its outcome has no position in the order. `joined`: the outcome also stands for the `begin` directly
+ *   before it, and has its time
  * @typedef {Object} Known what the records say about one step
  * @property {number} attempts
  * @property {number} failures the number of its `retry` records
@@ -61,7 +61,7 @@ export class Past {
   #all = [];
 
   /**
-   * Takes the next record. It reports whether the record is about a step.
+   * Adds the next record. It reports whether the record is about a step.
    * @param {Stored} stored
    */
   add(stored) {
@@ -137,6 +137,7 @@ export class Past {
   }
 
   /**
+   * Returns when the wait of a step ends, or its next attempt begins.
    * @param {string} name
    * @param {Clock} clock of this host
    */
@@ -185,7 +186,7 @@ export class Past {
   }
 
   /**
-   * Returns the past of a step that continues one of an earlier run: the earlier records under the present name,
+   * Returns the history of a step that continues one of an earlier run: the earlier records under the present name,
    * and then those of this run.
    * @param {string} name
    * @param {EarlierStep} earlier
@@ -205,7 +206,7 @@ export class Past {
   }
 
   /**
-   * Returns this past with newer records of this run.
+   * Returns this history with newer records of this run.
    * @param {Past} newer
    */
   renewed(newer) {

@@ -13,8 +13,7 @@ import { errorOf, stepFailureOf } from "./failures.js";
  * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has
  *   emitted
  * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">}
- *   Subject the step. A tool has a `call`.
- * `exact` is the option of `encode`
+ *   Subject the step whose outcome is stored. A tool has a `call`. `exact` is the option of `encode`
  */
 
 /**
@@ -55,7 +54,7 @@ const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => ser
  * @param {Subject} subject
  * @param {Attempt | undefined} attempt
  * @param {unknown} error
- * @param {string} [code] of the record, in place of that of an inner step
+ * @param {string} [code] of the record, instead of that of an inner step
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);

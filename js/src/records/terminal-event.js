@@ -1,11 +1,13 @@
+// Builds the RUN_FINISHED or RUN_ERROR of an agent that uses steps.
 import { RunlogError } from "../errors.js";
 import { publicIn, refusalIn } from "./failures.js";
 
 /**
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
- * @typedef {{ interrupt?: { id: string } & Record<string, unknown>, usage?: Usage, metadata?: Record<string, unknown>
- *   }} Note `usage`
- * comes from the records of older versions, which do not have that member themselves
+ * @typedef {Object} Note something that a scope adds to the terminal event
+ * @property {{ id: string } & Record<string, unknown>} [interrupt]
+ * @property {Usage} [usage] only for the records of older versions, which have no field `usage` themselves
+ * @property {Record<string, unknown>} [metadata]
  */
 
 /**

@@ -1,5 +1,6 @@
-// The steps of earlier runs that got an answer to the same question, and did not finish. The node has decided what
-// counts.
+// If a run resumes an interrupt and does not finish, the interrupt reopens. The next run that resumes it must not
+// repeat the effects of the first. So it continues the steps of that earlier run. The node has decided which steps
+// count.
 /** @import { Finished, Json } from "../types.js" */
 
 /**
@@ -68,7 +69,7 @@ export function hasOpenCalls(messages) {
 
 /**
  * Returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
- * result from the page that does not know of the effect.
+ * result from the frontend that does not know of the effect.
  * @param {any[]} messages
  * @param {Json[]} results TOOL_CALL_RESULTs
  */

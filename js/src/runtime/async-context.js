@@ -1,5 +1,6 @@
-// The run and the step from which the running code stems. A connection or a timer keeps the async context in which it
-// was made, often for the life of the process. So that context has only marks, and keeps no run in memory.
+// Finds the run and the step in which code runs, with AsyncLocalStorage. A connection or a timer keeps the async
+// context in which it was made, often for the life of the process. So the context has only small marks, and keeps no
+// run in memory.
 /** @import { Steps } from "../types.js" */
 
 /**
@@ -43,8 +44,8 @@ function synchronousStorage() {
 let agents = 0;
 
 /**
- * Counts an agent, and returns the function that says that it uses no steps. Knowing the current scope makes each
- * promise of the process slower, so a process whose agents only return events does without it.
+ * Counts an agent that may use steps. Call the returned function if it turns out to use none. Tracking the current
+ * scope makes each promise of the process slower, so a process whose agents only return events turns it off.
  */
 export function followAgent() {
   agents++;
@@ -52,7 +53,7 @@ export function followAgent() {
 }
 
 /**
- * Older versions of Cloudflare Workers have no WeakRef.
+ * Returns a weak handle of a run. Older versions of Cloudflare Workers have no WeakRef, so there it is a strong one.
  * @param {Steps} steps
  * @returns {Remains}
  */
@@ -75,7 +76,7 @@ export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => 
 /** Returns the argument of the agent from which the running code stems. */
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
 
-/** Whether the running code may have a place in a queue. Other runs wait for that, so its calls must return. */
+/** Whether the running code may be a job of a queue. Other runs wait for such a job, so its calls must return. */
 export const isJob = () => storage.getStore()?.job !== undefined;
 
 /** Whether the program has said to which run the running code belongs. */

@@ -1,5 +1,5 @@
-// Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so the host warns of
-// them.
+// Mistakes of an agent that do harm only after a crash. An error would break programs that work, so the host only
+// warns.
 import { runPath } from "../cluster/nodes.js";
 import { warnOnce } from "../warnings.js";
 /** @import { HeldRun, Nodes, Note, Task } from "../types.js" */
@@ -15,7 +15,8 @@ const nextTick =
  */
 export class SharedNames {
   /**
-   * The reactions to promises that are running now, and whether a result has started them.
+   * The current burst: the promise reactions that run without a pause. `isOrdered`: the result of a step has started
+   * it.
    * @type {{ isOrdered: boolean } | undefined}
    */
   #burst;
@@ -26,7 +27,7 @@ export class SharedNames {
   #open = new Map();
 
   /**
-   * Takes the call of a step. It must react to the outcome before the agent does.
+   * Records the call of a step. Call it before the agent gets `outcome`, so that it reacts first.
    * @param {Task} task
    * @param {Promise<unknown>} outcome
    */
@@ -49,12 +50,12 @@ export class SharedNames {
     outcome.then(ended, ended);
   }
 
-  /** Takes a stored result. Its step needs no watching, because the host that ran it has done that. */
+  /** Records a stored result. Its step needs no watching, because the host that ran it has done that. */
   gotResult() {
     if (this.#open.size > 0) this.#enter().isOrdered = true;
   }
 
-  /** Returns the present burst. A tick that a reaction asks for comes after all other reactions. */
+  /** Returns the current burst. It ends with a `nextTick` from a microtask, which runs after all other reactions. */
   #enter() {
     if (!this.#burst) queueMicrotask(() => nextTick?.(() => (this.#burst = undefined)));
     return (this.#burst ??= { isOrdered: false });
@@ -62,8 +63,8 @@ export class SharedNames {
 }
 
 /**
- * Warns if a question names a call that the conversation lacks. It reads that only for a call that the run has not
- * made.
+ * Warns if an interrupt names a call that the conversation lacks. It reads the conversation only for a call that the
+ * run has not made.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {Note[]} notes

@@ -1,6 +1,8 @@
-// Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the
-// promises of steps note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not
-// extend it.
+// An agent can race an inbox against a sleep. If the inbox loses, it must not take messages, because nobody would read
+// them. An inbox with a signal is aborted then. For one without, this file finds out whether the agent still waits.
+//
+// JavaScript does not notify the losers of a race, so the promises of steps record who waits for them. This is partly a
+// guess. It stays for the programs that rely on it: do not extend it.
 /** @import { Task, Timer } from "../types.js" */
 
 /**
@@ -11,7 +13,9 @@
  * @property {string} [combinator] the method of Promise that waits
  * @property {boolean} [listens] it is a function of the agent
  * @property {boolean} [onlyCatches] it has no function for the value
- * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link
+ * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link the promise of an inbox, or
+ *   one
+ *   that stems from it, with its consumers
  */
 
 /**
@@ -47,7 +51,7 @@ export class Races {
   }
 
   /**
-   * Follows a step from its call on. It returns the function that says its end, before the agent learns of that.
+   * Tracks a step from its call on. Call the returned function when the step ends, before the agent learns of that.
    * @param {Task} task
    * @param {Promise<unknown>} promise what the agent gets
    */
@@ -58,7 +62,7 @@ export class Races {
     if (own) this.#audiences.add(own);
     else followed(promise, task);
     return () => {
-      // Such an inbox has won no race, and the agent has gone on before its end.
+      // An aborted inbox has won no race, and the agent has gone on before its end.
       const isAborted = task.awaited?.signal?.aborted;
       if (!isAborted) this.round++;
       if (own) this.#audiences.delete(own.close());
@@ -86,7 +90,7 @@ export class Audience {
   #timer;
   /** Whether a race has made the inbox its winner, before the messages are stored. */
   hasWon = false;
-  /** Whether `wants` may give another answer than the last time. */
+  /** Whether `wants` may give another result than the last time. */
   hasChanged = false;
   onChange = () => {};
 
@@ -100,7 +104,7 @@ export class Audience {
     this.#root = linked(promise, this);
   }
 
-  /** Reports whether the agent would hear the messages. If so, the inbox must be the next step that ends. */
+  /** Reports whether the agent still waits for the messages. If so, the inbox must be the next step that ends. */
   wants() {
     this.hasChanged = false;
     return this.hasWon || this.#isHeard(this.#root);
@@ -115,7 +119,7 @@ export class Audience {
   }
 
   /**
-   * Notes another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
+   * Records another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
    * @param {Task} task
    */
   called(task) {
@@ -158,7 +162,7 @@ export class Audience {
   }
 
   /**
-   * A promise that nobody waits for yet is heard later.
+   * Reports whether the value of a promise would reach the agent. If nobody waits for it yet, somebody will later.
    * @param {Link} link
    * @returns {boolean}
    */
@@ -183,7 +187,7 @@ export class Audience {
 }
 
 /**
- * Gives a race the outcome of a promise, and reports whether the race was still open. Only then it reads `then`.
+ * Resolves a race with a promise, and reports whether the race was still open. Only an open race reads `then`.
  * @param {Function} resolve of the race
  * @param {Promise<unknown>} promise
  */
@@ -210,7 +214,7 @@ function followed(promise, origin) {
 }
 
 /**
- * Notes all that waits for a promise. `await` calls no `then`, but it reads the constructor.
+ * Records all that waits for a promise. `await` calls no `then`, but it reads the constructor.
  * @param {Promise<unknown>} promise
  * @param {Audience} audience
  */
@@ -233,6 +237,7 @@ function join(link, consumer) {
 }
 
 /**
+ * The `then` of the promises of steps. It works like the usual one, and records who waits.
  * @this {Promise<unknown>}
  * @param {Task | undefined} origin
  * @param {any} onValue

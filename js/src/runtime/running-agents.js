@@ -1,3 +1,5 @@
+// What all agents of this process share.
+
 /**
  * The steps of the agents that this process has called and that have not ended. An agent of `serve` can trim its list
  * of messages, so the value is a copy of that list.

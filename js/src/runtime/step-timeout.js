@@ -1,3 +1,4 @@
+// An attempt of a step times out after its `timeoutMs`, or when the loop of its framework ends.
 import { timeoutCode } from "../events.js";
 import { longestTimerMs } from "../platform/timers.js";
 import { childController } from "../platform/abort-signals.js";

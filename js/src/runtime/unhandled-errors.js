@@ -1,6 +1,6 @@
 // Errors of agents that nobody handles. Node.js would end the process for each of them, and with it all other runs.
-// The async context of an error can mislead, because a shared connection keeps that of its first user. So no run gets
-// its text.
+// The async context of an error can mislead, because a shared connection keeps the context of its first user. So the
+// text of such an error goes only to the console, and never into a run.
 import { RunlogError, hasCode } from "../errors.js";
 import { StepFailed } from "../steps/errors.js";
 import { currentMarks, scopeAt } from "./async-context.js";
@@ -60,7 +60,8 @@ function isOwn(error) {
 }
 
 /**
- * Fails nothing, because the agent may still await the promise.
+ * Logs an unhandled rejection, and reports whether it is handled. The run goes on, because the agent may still await
+ * the promise.
  * @param {unknown} error
  * @param {object} promise
  * @param {() => boolean} tell calls the listeners of the program, and reports whether it has any
@@ -88,7 +89,7 @@ function onRejectionInBun(error) {
 }
 
 /**
- * Fails the step or the agent from which a callback stems that has thrown.
+ * Handles an exception from a callback. It fails the step or the agent from which the callback stems.
  * @param {unknown} error
  * @param {() => boolean} tell
  */

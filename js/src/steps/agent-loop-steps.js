@@ -1,3 +1,4 @@
+// The steps of a framework's agent loop, which calls a model and its tools in turn. The adapters use this.
 import { timeoutCode } from "../events.js";
 import { flagOf, timeoutOf } from "../options/value-checks.js";
 import { abortWith, childController } from "../platform/abort-signals.js";
@@ -6,18 +7,18 @@ import { StepFailed, textOf } from "./errors.js";
 /** @import { Attempt, Scope } from "../types.js" */
 
 /**
- * Has the steps of one loop of a framework. When a timeout, a signal or an error ends the loop, its running tools time
- * out, and a failed step in the place of the next model call says that the loop has given up. The agent may catch the
- * error and go on. A new host must then fail at the same point, and not try the model again. A retry of the run does
- * try.
+ * The steps of one agent loop. When a timeout, a signal or an error ends the loop, its running tools time out. Instead
+ * of the next model call, the loop then stores a failed step, which says that it has given up. The agent may catch the
+ * error and go on. A new host must then fail at the same point, and not call the model again. A retry of the run does
+ * call it.
  */
 export class LoopSteps {
-  /** What the error of that step begins with. */
+  /** The prefix of the error in the step that gives up. */
   #mark;
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
   /**
-   * The signals that end the loop, each with the function that lets go of it.
+   * The signals that end the loop, each with the function that removes its listener.
    * @type {Map<AbortSignal, () => void>}
    */
   #followed = new Map();
@@ -78,7 +79,7 @@ export class LoopSteps {
     }
   }
 
-  /** Lets go of the signals. */
+  /** Removes the listeners from the signals. */
   close() {
     for (const unfollow of this.#followed.values()) unfollow();
   }
@@ -127,6 +128,7 @@ export class LoopSteps {
   }
 
   /**
+   * Stores the outcome of an approved call, so that a later loop of this run does not execute the call again.
    * @param {string | undefined} callId
    * @param {() => Promise<any>} outcome
    */
@@ -134,12 +136,16 @@ export class LoopSteps {
     if (callId !== undefined && this.approvedIds.has(callId)) this.scope.executions.keep(callId, outcome);
   }
 
-  /** @param {string} name */
+  /**
+   * Reports whether no earlier host has begun the next step with this name.
+   * @param {string} name
+   */
   #isNew(name) {
     return this.scope.past.attemptsOf(this.scope.nextName(name)) === 0;
   }
 
   /**
+   * Counts a step as running until it ends, and records whether it has timed out.
    * @template T
    * @param {Promise<T>} outcome
    */
@@ -161,7 +167,7 @@ export class LoopSteps {
     throw error;
   }
 
-  /** Returns the error of a loop that has given up in the place of the next model call. */
+  /** Returns the error that an earlier host has stored instead of the next model call, if the loop gave up there. */
   #storedError() {
     const { error, cause, stack, value } = this.scope.past.recordOf(this.scope.nextName("model")) ?? {};
     // Older versions have stored the text as a value, and then as an error without a cause.
@@ -170,7 +176,7 @@ export class LoopSteps {
   }
 
   /**
-   * Returns the error for the agent.
+   * Stores that the loop has given up, and returns the error for the agent.
    * @param {unknown} error
    */
   async #giveUp(error) {

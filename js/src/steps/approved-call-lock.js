@@ -1,12 +1,12 @@
-// Each loop of a run finds an approved call open, because the history ends where the run begins. Only the first may
-// execute it.
+// An agent can run several loops in one run. Each loop sees an approved call without a result, because its history ends
+// where the run begins. Only the first loop may execute the call. The others reuse its outcome.
 import { outcomeOf } from "../records/step-outcome.js";
 import { escaped } from "./scope.js";
 /** @import { Scope, Steps } from "../types.js" */
 
 /**
- * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} Execution the form of TanStack's step
- *   `execute`
+ * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} Execution the outcome of a tool, as TanStack's
+ *   step `execute` stores it. `question` is an interrupt
  */
 
 /**
@@ -30,7 +30,7 @@ export class Executions {
   }
 
   /**
-   * Notes the first outcome of a call.
+   * Stores the first outcome of a call.
    * @param {string} id
    * @param {() => Promise<Execution>} outcome
    */
@@ -47,7 +47,7 @@ export class Executions {
   }
 
   /**
-   * Returns the outcome that a loop gets in place of a step, if any. A step that an earlier host has begun here is
+   * Returns the outcome that a loop gets instead of a step, if any. A step that an earlier host has begun here is
    * replayed.
    * @param {Scope} scope
    * @param {string} id
@@ -62,7 +62,7 @@ export class Executions {
   }
 
   /**
-   * Finds the outcome in the records. This host does not repeat a loop inside a finished step.
+   * Finds the outcome in the records. This host skips finished steps, so it has not seen the loops inside them.
    * @param {string} id
    * @returns {(() => Promise<Execution>) | undefined}
    */
@@ -73,6 +73,7 @@ export class Executions {
     for (const { step: name = "" } of past.records) {
       const prefix = name.slice(0, name.lastIndexOf("/") + 1);
       const record = past.recordOf(name);
+      // After a model call in the same scope, the id can belong to a new call of this run.
       const isNewCall = this.#steps.hasCall(id) && seen.has(`${prefix}model#1`);
       seen.add(name);
       if (!record || isNewCall) continue;

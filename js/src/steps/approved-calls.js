@@ -1,5 +1,5 @@
-// The run of an adapter executes each approved call as the asking run has stored it. Otherwise it fails, and the
-// interrupt reopens.
+// A run that resumes an interrupt can approve tool calls. With an adapter, it must execute each of them exactly as the
+// interrupted run has stored it. Otherwise the run fails, and the interrupt reopens.
 import { callIn, resolutionOf } from "../cluster/interrupt-calls.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits.js";
 import { readThread } from "../cluster/history.js";
@@ -27,7 +27,10 @@ import { warnOnce } from "../warnings.js";
  */
 export const inputIn = (args) => tryParseJson(args || "{}") ?? args;
 
-/** Knows the approved calls that a run must execute. An agent can have several loops, so only its end can tell. */
+/**
+ * Tracks the approved calls that a run must execute. An agent can have several loops, so a skipped call shows only at
+ * the end of the agent.
+ */
 export class ApprovedCalls {
   #nodes;
   #heldRun;
@@ -46,7 +49,7 @@ export class ApprovedCalls {
   /**
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
-   * @param {AbortController} path fails the run
+   * @param {AbortController} path aborting it fails the run
    */
   constructor(nodes, heldRun, path) {
     this.#nodes = nodes;
@@ -55,11 +58,11 @@ export class ApprovedCalls {
   }
 
   /**
-   * Returns the approved calls of a history. It throws if the run that asked was deleted after the approval.
+   * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
    * @param {History} history
    * @param {Parameters<typeof resolutionOf>[1]} run
-   * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework what it takes
-   *   for an approval
+   * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework says which
+   *   interrupts are approval requests, and which decisions approve
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
@@ -109,7 +112,8 @@ export class ApprovedCalls {
   }
 
   /**
-   * historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval.
+   * Calls `run.history()` for an adapter. An outdated approval fails the run. Only a custom loop may catch it and go
+   * on.
    * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
    */
   historyOf(run) {
@@ -140,8 +144,8 @@ export class ApprovedCalls {
   }
 
   /**
-   * Throws if a program's messages have a call neither as it was shown nor as the conversation has it. The program may
-   * have lowered an amount, or a page may have raised it, so neither version may run.
+   * Throws unless the program's messages have a call as the approver saw it, or as the conversation has it. The program
+   * may have lowered an amount, or a frontend may have raised it, so neither version may run.
    * @param {ApprovedCall} call
    * @param {{ name: string, input: unknown }} given
    * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
@@ -159,7 +163,7 @@ export class ApprovedCalls {
   }
 
   /**
-   * Throws if an expected call has neither a step nor a result. Usually each has a step, and it reads nothing.
+   * Throws if an expected call has neither a step nor a result. Usually each has a step, so no request is needed.
    * @param {(id: string) => boolean} isTaken whether a tool or a new interrupt has taken a call
    */
   async check(isTaken) {

@@ -13,7 +13,7 @@ const longestMs = 1e12;
 const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
 
 /**
- * Returns the function of a step.
+ * Checks the name and the function of a step, and returns the work of an attempt.
  * @param {string} method
  * @param {string} what
  * @param {unknown} name
@@ -40,6 +40,7 @@ export function nameOf(method, name) {
 }
 
 /**
+ * Checks the options of `step` or `tool`, and adds the defaults.
  * @param {"step" | "tool"} method
  * @param {StepOptions | undefined} options
  */
@@ -58,6 +59,8 @@ export function stepOptionsOf(method, options) {
 }
 
 /**
+ * Checks the arguments of `sleep`, and returns what the step waits for. The next three functions do the same for
+ * `inbox`, `call` and `defer`.
  * @param {unknown} time
  * @param {Clock} clock
  * @param {unknown[]} extra
@@ -134,7 +137,7 @@ function childOf(method, input, { agent, limit, metadata }) {
 }
 
 /**
- * Refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
+ * Rejects unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
  * @param {import("../options/option-names.js").OptionsOwner} taker
  * @param {string} what
  * @param {unknown} value
@@ -157,7 +160,7 @@ function objectOf(what, value) {
 }
 
 /**
- * Takes a negative duration as 0. A later host gets one from `deadline - Date.now()`, and must still find its step.
+ * Treats a negative duration as 0. A later host can get one from `deadline - Date.now()`, and must still find its step.
  * @param {string} what
  * @param {number} ms
  */
@@ -194,7 +197,7 @@ export function usageOf(usage) {
 const misreadDate = /^\s*(?:[\d.]+\s*$|\d{1,2}[.-]\s*\d{1,2}[.-])/;
 
 /**
- * Returns the end of a question as AG-UI writes it.
+ * Returns the time at which an interrupt expires, in the format of AG-UI.
  * @param {unknown} expiresAt
  */
 export function expiryOf(expiresAt) {

@@ -1,3 +1,4 @@
+// What the function of a step writes during one attempt: live text, events and token usage.
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
 import { serializeEvent } from "../lease/event-batches.js";
 import { digest } from "../platform/digest.js";
@@ -21,7 +22,7 @@ export class Attempt {
   #name;
   #told;
   /**
-   * Why the log has refused a live event.
+   * The error with which the log has refused a live event.
    * @type {unknown}
    */
   refused;
@@ -32,7 +33,7 @@ export class Attempt {
   usage = [];
   #began = performance.now();
   /**
-   * The members of the record that say what the attempt has cost. `close` sets them.
+   * The fields of the record that say what the attempt has cost. `close` sets them.
    * @type {{ tookMs?: number, usage?: Usage[] }}
    */
   cost = {};
@@ -46,9 +47,8 @@ export class Attempt {
    * @param {Outbox} outbox
    * @param {Scope} scope of the steps inside this one
    * @param {{ id: string, name: string, calls: Set<string>, told: Set<string>, key: string, attempt: number, signal:
-   *   AbortSignal }} facts
-   * `calls` gets the ids of the calls that the step makes. `told` has the digests of the instructions that the run has
-   * stored
+   *   AbortSignal }} facts `calls` gets the ids of the calls that the step makes. `told` has the digests of the
+   *   instructions that the run has stored
    */
   constructor(outbox, scope, { id, name, calls, told, key, attempt, signal }) {
     this.#name = name;
@@ -58,7 +58,7 @@ export class Attempt {
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
     /**
-     * What the function of a user gets.
+     * The `step` argument that the user's function gets.
      * @type {Step & Record<symbol, unknown>}
      */
     this.step = {
@@ -73,7 +73,7 @@ export class Attempt {
       emit: (...events) => this.emit(...events),
       progress: (name, value) => this.#progress(name, value),
       usage: (tokens) => void this.usage.push(usageOf(tokens)),
-      ...scope.forUsers(), // V8 is several times slower with members after a spread
+      ...scope.forUsers(), // V8 is several times slower with properties after a spread
     };
   }
 
@@ -117,7 +117,8 @@ export class Attempt {
   }
 
   /**
-   * Stores what a request tells the model. If the run has that already, it stores only the digest.
+   * Stores the instructions, tools and settings of a model request. If the run has stored the same ones before, it
+   * stores only their digest.
    * @param {Json} request
    */
   async storeInstructions(request) {
@@ -156,7 +157,8 @@ export class Attempt {
   }
 
   /**
-   * Returns the value of the step in a form that fits into one append with its events. `withTexts` must recall it.
+   * Returns the value of the step in a form that fits into one append with its events. Long texts can become references
+   * to these events. So the step must have `withTexts` as its `recall`.
    * @template T
    * @param {T} value
    */
@@ -170,7 +172,7 @@ export class Attempt {
     );
   }
 
-  /** Says that the function has ended. What it says later, for example from a timer, is dropped. */
+  /** Marks the function as ended. Later output, for example from a timer, is dropped. */
   close() {
     this.#over = true;
     this.cost = {
@@ -185,6 +187,7 @@ export class Attempt {
     return [...this.#ends(), ...this.#events];
   }
 
+  /** Returns the END events of the messages that are still open. */
   #ends() {
     return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) =>
       isEnded ? [] : serializeEvent({ type: `${kind}_MESSAGE_END`, messageId, metadata }),

@@ -1,3 +1,4 @@
+// The requests with which `call` and `defer` create child runs.
 import { lookUpCalls } from "../cluster/rejections.js";
 import { turn } from "../platform/timers.js";
 

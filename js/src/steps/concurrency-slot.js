@@ -1,3 +1,6 @@
+// A claimed run uses one slot of its host's `concurrency`, and one of its `limit` in the cluster. It gives both up
+// while it only waits for children, because these may need the slots. The API calls a slot a place, and a claim calls
+// it a seat.
 import { fallback } from "../errors.js";
 import { pause } from "../platform/timers.js";
 
@@ -27,8 +30,8 @@ export class Place {
   }
 
   /**
-   * Resolves when the run has its place. The limit comes first: the run that fills the limit may need a seat of this
-   * host before it can end.
+   * Resolves when the run has its slots. It takes the slot of the limit first, because the run that fills the limit may
+   * need a slot of this host before it can end.
    */
   take() {
     const { claim, signal } = this.#heldRun;

@@ -1,9 +1,10 @@
+// A host that drains lets its running steps finish, and leaves new steps to the next host.
 import { onAbort } from "../platform/abort-signals.js";
 /** @import { HeldRun, Task } from "../types.js" */
 
 /**
- * Decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
- * has called another one, the run is given up as soon as no step runs.
+ * Decides whether a step may begin. During a drain, a step may begin only if a running step waits for it. If the agent
+ * calls any other step, the host releases the run as soon as no step runs.
  */
 export class Admission {
   #heldRun;
@@ -15,7 +16,7 @@ export class Admission {
    */
   #running = new Set();
   /**
-   * Rejects when the run is given up. It exists when a step was refused.
+   * Rejects when the host releases the run. It exists once a step was kept from beginning.
    * @type {Promise<never> | undefined}
    */
   #refusal;
@@ -32,7 +33,7 @@ export class Admission {
   }
 
   /**
-   * Does the work of a step. If the step may not begin, it rejects when the run is given up.
+   * Does the work of a step. If the step may not begin, it rejects when the run is released.
    * @template T
    * @param {Task} task
    * @param {() => Promise<T>} work
@@ -52,7 +53,10 @@ export class Admission {
     }
   }
 
-  /** @param {Task} task */
+  /**
+   * Reports whether a running step may be waiting for this one.
+   * @param {Task} task
+   */
   #isAwaited({ name, doubtful }) {
     return [...this.#running].some((other) => doubtful || other.pulled || name.startsWith(`${other.name}/`));
   }

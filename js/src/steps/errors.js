@@ -1,3 +1,5 @@
+// The errors that steps throw, and the texts that records keep of an exception.
+
 /**
  * The `code` of a step whose function has returned something that cannot be stored. It has had its effect, so it never
  * runs again.
@@ -31,7 +33,8 @@ export class StepInterrupted extends StepFailed {
 const thrown = new WeakMap();
 
 /**
- * Remembers what the function of a failed step has thrown. The agent does not get it, because other hosts lack it.
+ * Attaches what the function of a failed step has thrown, and returns the failure. The agent does not get the thrown
+ * value, because other hosts lack it.
  * @param {StepFailed} failure
  * @param {unknown} error
  */

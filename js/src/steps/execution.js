@@ -1,3 +1,8 @@
+// The execution of one run with steps on one host. `Steps` connects the parts in this folder: it reads the journal,
+// calls the agent, replays or performs each step, and builds the terminal event.
+//
+// Other copies of this package use `Steps` and the objects that it leads to. So their public properties keep their
+// names.
 import { readInput, readRunHistory } from "../cluster/history.js";
 import { jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/levels.js";
 import { readRun } from "../cluster/nodes.js";
@@ -111,7 +116,7 @@ export class Steps {
   /** @type {Promise<History & { resume: unknown }> | undefined} */
   #history;
   /**
-   * What the caller of the run gets in place of the result of a framework.
+   * If the agent returns the result object of a framework, the function here gives the result of the run.
    * @type {WeakMap<object, () => unknown>}
    */
   answers = new WeakMap();
@@ -126,7 +131,7 @@ export class Steps {
    */
   expectedModels = new Set();
   /**
-   * They run when the agent has returned and its steps have ended.
+   * Checks that run when the agent has returned and its steps have ended. `pauses`: the run ends with an interrupt.
    * @type {Array<(pauses: boolean) => void>}
    */
   lastChecks = [];
@@ -176,12 +181,12 @@ export class Steps {
     });
   }
 
-  /** What the earlier hosts of the run have recorded. */
+  /** The step history: what the earlier hosts of the run have recorded. */
   get past() {
     return this.#journal.past;
   }
 
-  /** The steps of the earlier runs that have got an answer to the same question. */
+  /** The steps of the earlier runs that have resumed the same interrupt, and did not finish. */
   get earlier() {
     return this.#journal.earlier;
   }
@@ -202,8 +207,8 @@ export class Steps {
   }
 
   /**
-   * takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that
-   * this run answers.
+   * Returns the records of the tools that earlier runs have finished after resuming the same interrupt. Only the first
+   * call gets them.
    */
   takeEarlierTools() {
     return this.#journal.answers ? this.#journal.earlier.finishedTools.splice(0) : [];
@@ -228,7 +233,7 @@ export class Steps {
   }
 
   /**
-   * Reports whether the agent has asked a question about a call.
+   * Reports whether the agent has raised an interrupt about a call.
    * @param {string} id
    */
   asksAbout(id) {
@@ -236,7 +241,7 @@ export class Steps {
   }
 
   /**
-   * Returns the conversation up to the question, in the form of a provider.
+   * Returns the conversation up to the run's user message, in the form of a provider.
    * @param {import("../cluster/prompt.js").PromptQuery} query
    * @param {Json[]} conversation the same as AG-UI messages
    */
@@ -244,7 +249,7 @@ export class Steps {
     return readPrompt(this.#nodes, this.#heldRun, query, conversation);
   }
 
-  /** Returns the messages, the questions and the answers with which the run has begun, as the log has them. */
+  /** Returns the messages, the interrupts and the decisions with which the run has begun, as the log has them. */
   history() {
     return (this.#history ??= readRunHistory(this.#nodes, this.#heldRun, { forAdapter: true }).then(
       async (history) => ({
@@ -367,7 +372,7 @@ export class Steps {
   }
 
   /**
-   * Returns the short conversation. From then on, histories and prompts have it, too.
+   * Returns the summarized conversation. From then on, histories and prompts are summarized, too.
    * @param {Summarize} options
    * @param {Json[]} [claimed]
    */
@@ -388,8 +393,8 @@ export class Steps {
   }
 
   /**
-   * Returns a conversation with the results of the tools that an earlier run has begun after an answer.
-   * @param {Json[]} messages up to the question of the run
+   * Returns a conversation with the results of the tools that an earlier run has begun after a decision.
+   * @param {Json[]} messages up to the run's user message
    */
   async completed(messages) {
     if (!this.used && !hasOpenCalls(messages)) return messages;
@@ -397,7 +402,7 @@ export class Steps {
     if (!this.used) await journal.peek();
     if (!this.#closed && (this.used || journal.earlier.results.length > 0)) await this.ready();
     const owed = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
-    // Commit 06136c83 has closed such calls by itself. Its model has read that they were interrupted.
+    // An older version (commit 06136c83) closed such calls by itself. Its model has read that they were interrupted.
     const closed = [...journal.results.values()].filter(
       ({ toolCallId, metadata }) =>
         metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0,
@@ -406,13 +411,14 @@ export class Steps {
   }
 
   /**
-   * Returns the order of a scope.
+   * Creates the replay order of a scope.
    * @param {Scope} scope
    * @param {number} entered
    */
   orderOf(scope, entered) {
     const { past, prefix } = scope;
-    // The adapters of commit 06136c83 have closed the calls of earlier runs with these steps.
+    // The adapters of an older version (commit 06136c83) closed the calls of earlier runs with the steps `result:ID`
+    // and `interrupted:ID`. This host need not call these.
     const mayOmit = (/** @type {string} */ name) => {
       const { answers, results, calls } = this.#journal;
       if (!answers && results.size === 0) return false;
@@ -451,7 +457,7 @@ export class Steps {
   }
 
   /**
-   * Returns the answer to a call from a scope in which no step may begin. For other scopes it returns nothing.
+   * If no step may begin in a scope, returns the promise that a call from there gets. Otherwise it returns undefined.
    * @param {Scope} scope
    */
   refusal(scope) {
@@ -461,7 +467,7 @@ export class Steps {
     return refusal;
   }
 
-  /** Says that the agent returns events. */
+  /** Forbids steps, because the agent returns events. */
   forbid() {
     if (!this.#closed && !this.used) this.#unfollow?.();
     this.#closed ??=
@@ -490,13 +496,13 @@ export class Steps {
       : this.#activity.during({ name: "", repeat: true }, work);
   }
 
-  /** Keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
+  /** Keeps the run on this host during the loop of a framework, until the returned function is called. */
   loop() {
     return this.#activity.loop();
   }
 
   /**
-   * Returns the agent's result as JSON, for the run or the client that has asked.
+   * Returns the agent's result as JSON, for the calling run or client.
    * @param {any} result
    */
   async answerOf(result) {
@@ -639,7 +645,8 @@ export class Steps {
   }
 
   /**
-   * replay is `perform` for a stored outcome. Each wake repeats all steps of a run, and promises are most of that cost.
+   * The fast path of `perform` for a stored outcome. A run that wakes replays all its steps, and promises are most of
+   * that cost.
    * @param {Task} task
    * @param {Finished} record
    */
@@ -717,6 +724,9 @@ export class Steps {
     return this.#journal.shown.has(this.resultKeyOf(callId));
   }
 
+  /**
+   * Starts the run if it is new, and reads the journal. It fails a run that has lost too many hosts without progress.
+   */
   async #begin() {
     if (this.globalHooks) containStrays(this.remains);
     const heldRun = this.#heldRun;
@@ -750,8 +760,9 @@ export class Steps {
   }
 
   /**
-   * Returns what the host stores before it releases the run. After a cancel, the cluster answers only the calls
-   * that this run has made. An approved call is from an earlier run, so the host answers the calls of its tools.
+   * Returns what the host stores before it releases the run. After a cancel, the cluster gives results only to the
+   * calls that this run has made. An approved call is from an earlier run, so the host gives results to the calls of
+   * its tools.
    */
   #lastEvents() {
     const { reason } = this.#heldRun.signal;

@@ -1,3 +1,5 @@
+// The first decision about each step that the agent calls: whether a stored outcome stands for it, or its function must
+// run. step-runner.js then runs functions, and wait-steps.js performs the steps that only wait.
 import { firstRunOf } from "../cluster/history.js";
 import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
@@ -11,7 +13,7 @@ import { Abandoned } from "./errors.js";
  * @typedef {Object} Call one call of a step
  * @property {Scope} scope
  * @property {(attempt: Attempt) => unknown} [work]
- * @property {Awaited} [awaited] in place of `work`
+ * @property {Awaited} [awaited] instead of `work`
  * @property {boolean} repeat
  * @property {import("./retry.js").Retry} [retry]
  * @property {number} [timeoutMs] of each attempt
@@ -23,18 +25,18 @@ import { Abandoned } from "./errors.js";
  * @property {boolean} [doubtful] it may be inside another step, although its scope is not
  * @property {string} [callId] of a tool
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
- * @property {import("../context/change-tracker.js").Watch} [watch]
- * @property {import("../runtime/promise-races.js").Audience} [audience] of an inbox without a signal
+ * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
+ * @property {import("../runtime/promise-races.js").Audience} [audience] who waits for an inbox without a signal
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log
  * @typedef {import("../records/step-outcome.js").Subject & Call} Task
  */
 
 /**
- * @typedef {Object} Start where a step stands that has no outcome in this run
- * @property {import("../records/step-history.js").Past} past with the records of the step of an earlier run that it
- *   continues
+ * @typedef {Object} Start the starting point of a step that has no outcome in this run
+ * @property {import("../records/step-history.js").Past} past the step history. If the step continues one of an earlier
+ *   run, it includes the records of that
  * @property {import("./scope.js").Origin} [origin] of that step
- * @property {object} begin the members of its next `begin`
+ * @property {object} begin the fields of its next `begin`
  * @property {() => Promise<string>} key
  */
 
@@ -112,6 +114,7 @@ export class Performer {
    * @returns {Start}
    */
   #startOf({ name, scope, callId, repeat }, earlier, called) {
+    // Only tools and steps with `repeat: false` continue an earlier step. Other steps run again, but keep its key.
     const continued = callId !== undefined || !repeat ? earlier : undefined;
     const outer = scope.outer?.origin;
     const origin = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continued;
@@ -170,6 +173,7 @@ export class Performer {
     if (lost) path.abort(lost);
     scope.throwIfStopped();
     const value = outcomeOf(record, task);
+    // Older versions stored no `tookMs`, and had the tokens only inside the result.
     if (record.tookMs === undefined && !record.retried)
       for (const usage of task.usageOf?.(value) ?? []) scope.note({ usage });
     return value;

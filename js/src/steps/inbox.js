@@ -1,3 +1,4 @@
+// The `inbox` step, with which an open run takes the messages of the runs that are queued behind it in its thread.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/event-batches.js";
@@ -7,7 +8,7 @@ import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
 /** @import { HeldRun, Outbox, Task } from "../types.js" */
 
-/** Says that nobody listens to an inbox any more. */
+/** Thrown if the agent no longer waits for an inbox. */
 class Unheard extends Error {}
 
 /** Takes the messages of the runs that are queued behind a run, for one step after another. */
@@ -28,8 +29,8 @@ export class Inbox {
 
   /**
    * Stores the queued messages and the record of a step in one append, which also ends the queued runs. It returns
-   * their inputs. If there are none, it stores nothing. If nobody would hear them, it stores nothing and returns
-   * nothing.
+   * their inputs, or an empty list if none is queued. If the agent no longer waits, it stores nothing and returns
+   * undefined.
    * @param {Task} task
    */
   take(task) {
@@ -55,7 +56,8 @@ export class Inbox {
       } catch (error) {
         task.isDecided = false;
         if (error instanceof Unheard) return undefined;
-        // One of the runs may have been cancelled since the answer.
+        // One of the runs may have been cancelled since the response. So try again, unless the same events were
+        // refused.
         if (!hasCode(error, "invalid_event") || refused === events.join()) throw error;
         refused = events.join();
       }
@@ -64,8 +66,8 @@ export class Inbox {
 }
 
 /**
- * Lets the agent use the results that are stored. If it then returns, or goes on with another winner, nobody
- * would answer the messages.
+ * Throws if the agent no longer waits for an inbox. The agent first gets time to use the stored results. It may then
+ * return, or go on with another winner of a race, and nobody would reply to the messages.
  * @param {Task} task
  */
 async function checkWanted(task) {
@@ -86,7 +88,7 @@ async function checkWanted(task) {
 
 /**
  * Rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
- * goes on at the same place on each host.
+ * goes on at the same point on each host.
  * @param {Task} task
  * @param {AbortSignal} signal
  * @param {Promise<unknown>} outcome

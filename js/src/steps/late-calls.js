@@ -1,12 +1,13 @@
+// Code can go on calling steps after its run or step has stopped, for example in `catch` and `finally` blocks.
 import { turn } from "../platform/timers.js";
 
-/** So many calls that follow one another are rejected. That is enough for nested `finally` blocks. */
+/** The most consecutive calls that are rejected. That is enough for nested `finally` blocks. */
 const maxRounds = 20;
-/** The same for the jobs of a queue. A run can have many, and one that never returns would keep its place. */
+/** The same for the jobs of a queue. A run can have many, and one that never returns would block its queue. */
 const maxJobs = 1000;
 
 /**
- * Answers the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
+ * Handles the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
  * But a loop that catches all errors would never end, so the later calls never return.
  */
 export class Refusals {

@@ -1,3 +1,5 @@
+// A run that only waits for a time, a message or a child needs no host. This file decides when a host releases such a
+// run. The cluster wakes the run when a wait is over.
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -12,13 +14,16 @@ const shortMs = 5000;
 /** For this time after a result, the agent may be in code outside steps, or about to return. */
 const afterResultMs = 1000;
 /**
- * After a replay of more steps, a caller stays on its host. Otherwise each of its children would cost such a replay.
+ * If the replay had more steps, a run stays on its host while it waits for children. Otherwise each child would cost
+ * such a replay.
  */
 const fewSteps = 50;
-/** The cluster takes a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
+/** The cluster accepts a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
 const longestMs = 400 * 86_400_000 - 60_000;
 
-/** Knows whether the steps of a run work or only wait. When they only wait, it frees the run or its place. */
+/**
+ * Tracks whether the open steps of a run work or only wait. If all only wait, it releases the run or frees its slot.
+ */
 export class Activity {
   #heldRun;
   #outbox;
@@ -29,7 +34,7 @@ export class Activity {
    * @type {Set<Work>}
    */
   #busy = new Set();
-  /** Those that have a stored result are only counted. */
+  /** Counts the open steps that have a stored result. They are not in `#busy`. */
   replaying = new Count();
   /** @type {Map<Task, Wait>} */
   #waits = new Map();
@@ -43,6 +48,7 @@ export class Activity {
   #progressAt = -Infinity;
   /** The number of steps that earlier hosts have called. */
   replayedSteps = 0;
+  /** Whether a review is scheduled. */
   #planned = false;
   /** @type {Timer | undefined} */
   #timer;
@@ -60,7 +66,7 @@ export class Activity {
     this.#draining = draining;
   }
 
-  /** Whether the run only waits, and the agent has had its turn after the last change. */
+  /** Whether the run is idle: it only waits, and the agent has had its turn after the last change. */
   get rests() {
     return !this.#planned && !this.#refused && this.#onlyWaits();
   }
@@ -162,6 +168,7 @@ export class Activity {
     return (this.#waits.size > 0 || this.#refused) && [...this.#busy].every(({ name }) => waiting.has(name));
   }
 
+  /** Releases a run that only waits, or keeps it and schedules the next review. */
   #decide() {
     const waits = [...this.#waits.values()];
     const { claim } = this.#heldRun;

@@ -1,10 +1,12 @@
+// The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. To save
+// appends, it joins text deltas, and lets the start record of a step wait for the next append.
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
 import { splitIntoBatches, checkOneAppend, serializeEvent } from "../lease/event-batches.js";
 /** @import { Timer } from "../types.js" */
 
 /**
- * @typedef {Object} Speaker a step that streams live events
+ * @typedef {Object} Speaker the source of live events, usually an attempt of a step
  * @property {unknown} [refused] why the log has refused one of them. The later ones are then dropped
  * @typedef {{ type: string, messageId: string, delta: string }} Content a part of a message. It can grow until its
  *   append begins
@@ -25,12 +27,12 @@ export class Outbox {
   /** @type {Promise<unknown>} */
   #last = Promise.resolve();
   /**
-   * The live events of the last append in the line, until that append begins.
+   * The live events of the last append in the queue, until that append begins.
    * @type {Live[] | undefined}
    */
   #waiting;
   /**
-   * Is set while `waiting` has only text, and nobody waits for it.
+   * The ticket for the pacing of appends. It is set while `#waiting` has only text, and nobody waits for it.
    * @type {import("../cluster/append-pacing.js").Ticket | undefined}
    */
   #ticket;
@@ -44,11 +46,11 @@ export class Outbox {
   /** When the first of them was made. */
   #deferredAt = 0;
   /**
-   * Quick steps share it, because a timer costs much more than a look at the clock.
+   * Sends the deferred records. Quick steps share one timer, because a timer costs much more than reading the clock.
    * @type {Timer | undefined}
    */
   #timer;
-  /** The number of deferred records that have joined the line, and are not in the log. */
+  /** The number of deferred records that have joined the queue, and are not in the log. */
   #underway = 0;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
@@ -57,7 +59,7 @@ export class Outbox {
   }
 
   /**
-   * Returns the start record of a step. The first one of a host has its name.
+   * Returns the start record of a step. The first one that a host makes also names the host.
    * @param {string} name
    * @param {object} members
    */
@@ -111,8 +113,8 @@ export class Outbox {
   }
 
   /**
-   * Streams a part of a message. It joins the speaker's last part, if that belongs to the same message and still waits.
-   * So it can pass the text of parallel steps, but no other event.
+   * Streams a text delta. It is joined to the last delta of its source, if that belongs to the same message and still
+   * waits. So it can overtake the text of parallel steps, but no other event.
    * @param {Speaker} speaker
    * @param {Content} content
    */
@@ -163,7 +165,9 @@ export class Outbox {
     });
   }
 
-  /** Lets the waiting text pass the text of other runs, because something else waits for it. */
+  /**
+   * Ends the pacing of the waiting text, because something else waits for it. It then overtakes the text of other runs.
+   */
   #hurry() {
     if (this.#ticket) this.#heldRun.pace.leave(this.#ticket);
     this.#ticket = undefined;
@@ -204,7 +208,7 @@ export class Outbox {
   }
 
   /**
-   * storeUnchecked is `store` for events that the cluster has chosen. It knows which sizes it takes.
+   * Like `store`, but without the check of the size. It is for events that the cluster has chosen, and so accepts.
    * @param {() => Promise<string[]>} events
    */
   storeUnchecked(events) {
@@ -228,7 +232,11 @@ export class Outbox {
     return done;
   }
 
-  /** @param {Live[]} lives */
+  /**
+   * Appends live events. If the log refuses one, it drops all further events of that source, and sends the others
+   * again.
+   * @param {Live[]} lives
+   */
   async #send(lives) {
     let rest = lives.map((live) => ({
       ...live,

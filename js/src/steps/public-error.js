@@ -1,3 +1,5 @@
+// Readers of a run do not get the text of an exception, because it can be private. A PublicError is the exception to
+// that.
 import { optionError } from "../options/value-checks.js";
 
 /**

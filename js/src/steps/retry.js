@@ -1,3 +1,4 @@
+// The `retry` option of a step: whether a failed attempt gets another one, and after which delay.
 import { thrownIn } from "./errors.js";
 
 /** @typedef {{ attempts: number, delayMs: number, when?: (error: any) => unknown }} Retry */

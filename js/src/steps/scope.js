@@ -1,3 +1,5 @@
+// Steps can be nested. A scope is the code that calls steps: the agent, or the function of one step. A step's full name
+// has the names of the steps around it, and counts the uses of each name, as in `order#1/charge#2`.
 import { turn } from "../platform/timers.js";
 import { enter } from "../runtime/async-context.js";
 import { Races } from "../runtime/promise-races.js";
@@ -8,9 +10,9 @@ import { Refusals } from "./late-calls.js";
 /** @import { Context, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
-/** The member of an agent's context that has its steps. */
+/** The property of an agent's context that has its steps. */
 export const stepsMember = Symbol.for("@runlog/client/1/steps");
-/** The member of an agent's context, and of a step, that has the mark of its scope. */
+/** The property of an agent's context, and of a step, that identifies its scope. See `Mark` in async-context.js. */
 export const markMember = Symbol.for("@runlog/client/1/mark");
 
 /**
@@ -56,7 +58,7 @@ export class Scope {
    */
   #doubtful;
   /**
-   * The answers of `changed`.
+   * The results of `changed`.
    * @type {Map<string, Promise<boolean>> | undefined}
    */
   #changes;
@@ -65,7 +67,8 @@ export class Scope {
   /** @type {Races | undefined} */
   #races;
   /**
-   * What was noted in this scope. A new host skips a finished step, so its record keeps them.
+   * What this scope adds to the terminal event, such as interrupts. A new host skips a finished step, so the step's
+   * record keeps these.
    * @type {Note[]}
    */
   notes = [];
@@ -74,8 +77,9 @@ export class Scope {
    * @type {"returned" | "failed" | "retried" | undefined}
    */
   ended;
-  /** The running steps that have a stored result are only counted. */
+  /** Counts the open steps that have a stored result. They are not in `running`. */
   replaying = new Count();
+  /** Handles the calls that come after the scope has stopped. */
   refusals = new Refusals();
   /**
    * Ends the code of this scope with an error, from outside that code.
@@ -98,7 +102,7 @@ export class Scope {
     this.prefix = outer ? `${outer.name}/` : "";
   }
 
-  /** What earlier hosts have recorded. It is known when `ready` has resolved. */
+  /** The step history: what earlier hosts have recorded. It is known when `ready` has resolved. */
   get past() {
     return this.outer?.past ?? this.#steps.past;
   }
@@ -234,7 +238,7 @@ export class Scope {
   }
 
   /**
-   * Says what the caller of the run gets if the agent returns this result of a framework.
+   * Sets the function that gives the run's result, in case the agent returns this result object of a framework.
    * @param {object} result
    * @param {() => unknown} answer
    */
@@ -244,7 +248,7 @@ export class Scope {
 
   /**
    * Reports whether this scope takes the new path of a change in the code. It does not if an earlier host has called
-   * further steps without asking.
+   * further steps without calling `changed`.
    * @param {string} change
    */
   changed(change) {
@@ -280,7 +284,7 @@ export class Scope {
   }
 
   /**
-   * Gives a context the changes of the tools that an earlier run has finished after an answer.
+   * Gives a context the changes of the tools that an earlier run has finished after a decision.
    * @param {Context} context
    */
   restoreEarlier(context) {
@@ -296,7 +300,7 @@ export class Scope {
   }
 
   /**
-   * Adds something to the end of the run.
+   * Adds an interrupt, tokens or metadata to the terminal event of the run.
    * @param {Note} note
    */
   note(note) {
@@ -337,7 +341,7 @@ export class Scope {
 
   /**
    * Returns the public methods that start steps.
-   * @param {boolean} [doubtful]
+   * @param {boolean} [doubtful] the caller may be inside another step, and the runtime cannot tell
    * @returns {PlainRunner}
    */
   forUsers(doubtful) {
@@ -366,6 +370,7 @@ export class Scope {
   }
 
   /**
+   * Counts a use of a name, and returns the full name of the step.
    * @param {string} name
    * @param {boolean | undefined} doubtful
    */

@@ -1,15 +1,17 @@
+// A run that wakes replays all its steps, so a very long run becomes slow. The host warns of that.
+
 /** A host warns of a replay that takes longer. */
 const slowMs = 1000;
 /** With fewer steps, a new run would not help. */
 const manySteps = 100;
-/** The host forgets the oldest of so many runs. */
+/** The most runs for which the host stores that it has warned. */
 const maxRuns = 10_000;
 
 /** @type {Set<string>} */
 const warned = new Set();
 
 /**
- * checkReplay warns, once for each run, if a host has needed too long to catch up with many earlier steps.
+ * Warns, once for each run, if a host has needed too long to catch up with many earlier steps.
  * @param {string} runId
  * @param {number} steps
  * @param {number} ms

@@ -1,3 +1,4 @@
+// Runs the function of a step: its start record, its attempts with their timeouts and retries, and its outcome.
 import { timeoutCode } from "../events.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorOf } from "../records/failures.js";
@@ -105,9 +106,9 @@ export class Runner {
   #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
     const { hold: heldRun, journal, outbox } = this.#parts;
     if (!repeat || !heldRun.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
-    // If the question opens again, the next run learns from these records what has begun, and with which keys.
+    // If the interrupt opens again, the next run learns from these records what has begun, and with which keys.
     if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
-    // So `attempt` grows if a step kills each of its hosts.
+    // The record lets `attempt` grow even if the step kills each of its hosts.
     return attempt > 1 || (heldRun.leases > 1 && !outbox.hasBegun);
   }
 
@@ -274,8 +275,9 @@ const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, cont
 });
 
 /**
- * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored. The
- * step around it would only get the same failure again.
+ * Reports whether a failed attempt gets another one. A function that has returned gets none, because it has had its
+ * effect even if its value cannot be stored. The step around it gets none either: it would only get the same failure
+ * again.
  * @param {Try} one
  * @param {unknown} error
  */

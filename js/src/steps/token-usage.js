@@ -1,3 +1,4 @@
+// The result of `run.usage`.
 import { runPath } from "../cluster/nodes.js";
 /** @import { Nodes, Usage, UsageSoFar } from "../types.js" */
 

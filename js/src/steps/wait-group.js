@@ -1,4 +1,6 @@
-/** Counts work in progress. Unlike a set of promises, it costs nothing until somebody waits for it. */
+/**
+ * Counts work in progress, like Go's sync.WaitGroup. Unlike a set of promises, it costs nothing until somebody waits.
+ */
 export class Count {
   size = 0;
   /** @type {Array<(value: void) => void>} */

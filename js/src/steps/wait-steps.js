@@ -1,3 +1,4 @@
+// The steps that have no function, and only wait for a time, a message or a child. waits.js ends their waits.
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
@@ -34,7 +35,7 @@ export class Waiter {
   }
 
   /**
-   * perform waits, and stores the outcome. It returns the record when it is its turn.
+   * Waits, and stores the outcome. It returns the record when it is its turn.
    * @param {Task} task
    * @param {Awaited} awaited
    * @param {import("./function-step.js").Start} start
@@ -81,6 +82,7 @@ export class Waiter {
   }
 
   /**
+   * Creates a child. Unless it is deferred, the step waits for its end.
    * @param {Task} task
    * @param {Child} call
    * @param {Promise<string>} keyed
@@ -93,8 +95,8 @@ export class Waiter {
       tenant,
       waits,
     } = this.#parts;
-    // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes
-    // it from the record.
+    // A deferred child need not wait for the start record: it does nothing yet, and a new host has the same key. Only
+    // the run after a reopened interrupt takes the key from the record.
     const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
     const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(
       ([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)),
@@ -118,6 +120,7 @@ export class Waiter {
   }
 
   /**
+   * Reads the inbox until it has messages, its time is over, or its signal aborts.
    * @param {Task} task
    * @param {number | undefined} until
    */

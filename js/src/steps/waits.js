@@ -1,3 +1,5 @@
+// While a run stays on its host, the host itself ends its waits: times with a timer, and messages and children with a
+// long poll.
 import { pause, turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
 /** @import { Clock, HeldRun, Task, Timer } from "../types.js" */
@@ -32,13 +34,14 @@ export class Waits {
    * @type {Array<Open & { end: End }>}
    */
   #over = [];
+  /** The open requests that `look` has got. */
   /** @type {Set<Promise<unknown>>} */
   #looks = new Set();
   /** @type {Timer | undefined} */
   #timer;
   #timerAt = Infinity;
   /**
-   * Aborts when the request no longer names the right things.
+   * Controls the long poll. It aborts when the set of watched waits changes.
    * @type {AbortController | undefined}
    */
   #watching;
@@ -56,7 +59,7 @@ export class Waits {
     path.signal.addEventListener("abort", () => this.abandon(), { once: true });
   }
 
-  /** Whether the run only waits, and the log has all its records. */
+  /** Whether the run is idle: it only waits, and the log has all its records. */
   get rests() {
     return this.#activity.rests && !this.#heldRun.writes && !this.#heldRun.signal.aborted;
   }
@@ -88,8 +91,8 @@ export class Waits {
   }
 
   /**
-   * Asks the cluster whether a wait is over. Other waits do not end meanwhile, because this one may have ended before
-   * them.
+   * Tracks a request that checks whether a wait is over. Other waits do not end meanwhile, because this one may have
+   * ended before them.
    * @template T
    * @param {Promise<T>} answer
    */
@@ -132,6 +135,7 @@ export class Waits {
     if (this.#over.push({ ...open, end }) === 1) void this.#handOver();
   }
 
+  /** Lets the steps go on whose waits are over, in the order in which the waits have ended. */
   async #handOver() {
     await turn();
     await Promise.allSettled(this.#looks);
@@ -144,7 +148,7 @@ export class Waits {
     }
   }
 
-  /** Asks for messages and children before a time wins against them. The open request may be at a silent node. */
+  /** Checks for messages and children before a time wins against them. The long poll may be at an unresponsive node. */
   async lookAtWatched() {
     const watched = [...this.#open].filter(isWatched);
     if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#heldRun.stop(error));

@@ -1,10 +1,11 @@
+// The messages of a crash test name the line of the user's program that has called a step or an effect.
 import { relative, sep } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
 const ownFolder = fileURLToPath(new URL("..", import.meta.url));
 
-/** The place in a user's program from which the running code was called. */
+/** The line in a user's program from which the running code was called. */
 export class Line {
   #trace = new Error();
 

@@ -1,3 +1,4 @@
+// The points of a run at which a crash test can kill its host, such as before and after the function of each step.
 import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
@@ -14,8 +15,8 @@ import { Line } from "./call-site.js";
  */
 
 /**
- * Follows the steps of one run on one host. It tells the host each point, and holds the run there when the host is
- * dead.
+ * Follows the steps of one run on one host. It reports each point to the host. If the host dies there, the run goes no
+ * further.
  */
 export class Probe {
   #heldRun;
@@ -50,7 +51,8 @@ export class Probe {
     this.#steps = steps;
     this.#reached = reached;
     heldRun.probe = this;
-    // A release for a sleep would repeat the agent's code, and so a run without a crash would have the same mistakes.
+    // Keep the run on this host. A release for a sleep would replay the agent, so that even a run without a crash would
+    // show the mistakes that the test looks for.
     steps.loop();
   }
 
@@ -105,6 +107,7 @@ export class Probe {
    */
   async attempt(task, attempt, work) {
     this.keys.push(attempt.step.key);
+    // The first text of the attempt is a point, too.
     const { say } = attempt;
     attempt.say = (...text) => {
       attempt.say = say;

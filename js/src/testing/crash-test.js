@@ -1,3 +1,5 @@
+// `crashTest` runs an agent twice without a crash, and then once for each point at which its host can die. Each of
+// these trials must end like the first one.
 import { isDeepStrictEqual } from "node:util";
 import { checkSummarize } from "../hosting/summarize-option.js";
 import { checkCount, checkDuration, optionError } from "../options/value-checks.js";
@@ -70,6 +72,7 @@ export async function crashTest(create, options = {}) {
 }
 
 /**
+ * Runs all trials, and throws at the first difference.
  * @param {Run} run
  * @param {number} concurrency
  * @param {string | undefined} status
@@ -117,9 +120,9 @@ async function tryPoints(run, concurrency, status) {
 }
 
 /**
- * Returns a function that begins to count the points of a trial. A point gets the same text in each trial, also if
- * parallel steps end in another order. The name of a step only counts if both trials have it, because it can contain a
- * new id.
+ * Returns a factory of functions that name the points of one trial. A point gets the same name in each trial, also if
+ * parallel steps end in another order. The name of a step can contain a new id, so it only counts if both trials have
+ * it.
  * @param {Point[]} first
  * @param {Point[]} second
  */

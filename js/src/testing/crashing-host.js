@@ -1,3 +1,4 @@
+// A simulated host of a crash test. It runs in the process of the test, and can die at any crash point.
 import { findHeldRun } from "../lease/leases.js";
 import { stepsMember } from "../steps/scope.js";
 import { Probe } from "./crash-points.js";
@@ -23,8 +24,9 @@ export class Host {
 
   /**
    * @param {(point: Point) => boolean} diesAt is called for each point that the host reaches
-   * @param {number} since when the first host began, as `performance.now` gives it. The times of records include the
-   *   skips
+   * @param {number} since when the first host began, as `performance.now` gives it. The times of records cannot tell
+   *   that,
+   *   because they include skipped time
    */
   constructor(diesAt, since) {
     this.#since = since;
@@ -37,7 +39,7 @@ export class Host {
   }
 
   /**
-   * Makes a run one of this host. Call it before the agent.
+   * Attaches a run to this host. Call it before the agent.
    * @param {RecordContext} run
    * @param {string} holder of the client that has the run
    * @param {string} [agent]

@@ -1,3 +1,4 @@
+// A `fetch` on top of node:http, which the mocks of a test do not replace.
 import { Agent, request } from "node:http";
 
 const agent = new Agent({ keepAlive: true });

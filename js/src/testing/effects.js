@@ -1,3 +1,5 @@
+// In a crash test, an agent reports each side effect with `effect(name, key)`. Reports with the same idempotency key
+// count as one effect.
 import { currentMarks, scopeAt } from "../runtime/async-context.js";
 import { Line } from "./call-site.js";
 /** @import { Scope, Task } from "../types.js" */
@@ -36,7 +38,7 @@ export class Effects {
   }
 
   /**
-   * Returns one entry for each time that an effect has happened. It is empty text without a key.
+   * Returns one key for each time that an effect has happened. An effect without a key has the empty string.
    * @param {string} name
    */
   keysOf(name) {

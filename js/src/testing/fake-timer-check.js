@@ -1,4 +1,4 @@
-// Hosts share their timers with the test. If those stand still, a test would hang without a word.
+// Hosts share their timers with the test. If fake timers stop these, the test would hang without a message.
 import { Socket } from "node:net";
 import { MessageChannel } from "node:worker_threads";
 import { pause, turn } from "../platform/timers.js";
@@ -11,7 +11,8 @@ const advice =
   "Use real timers in this test, or fake only Date. The time of runs moves with skip, and crashTest skips sleeps by itself.";
 
 /**
- * Uses the timeout of a socket without a connection, which no tool replaces. It does not keep the process alive.
+ * Calls a function after `tickMs`, and returns a function that cancels that. It uses the timeout of a socket without a
+ * connection, which no library for fake timers replaces. It does not keep the process alive.
  * @param {() => void} callback
  */
 function realTimer(callback) {

@@ -1,3 +1,4 @@
+// `testCluster` starts a temporary node for a test, and can move its clock forward.
 import { spawn } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";

@@ -10,7 +10,7 @@ const maxChars = 300;
 /**
  * @param {Report} got
  * @param {Report} wanted
- * @param {string} there says where `wanted` is from
+ * @param {string} there names the trial of `wanted` in a message, such as "without a crash"
  * @param {(name: string) => boolean} hasFixedKeys whether each run without a crash gives an effect the same keys
  * @returns {Difference | undefined}
  */
@@ -144,7 +144,7 @@ function counts(name, got, wanted, there, line = got.effects.lineOf(name) ?? wan
 }
 
 /**
- * Returns the path of the first member in which two JSON values differ, and both its values.
+ * Returns the path of the first field in which two JSON values differ, and both its values.
  * @param {any} got
  * @param {any} wanted
  * @returns {[string, unknown, unknown] | undefined}
@@ -163,7 +163,7 @@ function firstChange(got, wanted, path = "") {
 }
 
 /**
- * Removes one equal value for each of the others.
+ * Returns `values` without `others`. Each of the others removes only one equal value.
  * @template T
  * @param {T[]} values
  * @param {T[]} others

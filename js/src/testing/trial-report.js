@@ -18,7 +18,7 @@ import { textOf } from "../steps/errors.js";
  *   explain a difference
  * @typedef {Object} Report
  * @property {RunReport[]} runs
- * @property {RunReport} last the first run, or the one that has got its last answer
+ * @property {RunReport} last the first run, or the one that has got its last decision
  * @property {import("./effects.js").Effects} effects
  * @property {<T>(value: T) => T} withoutIds
  * @property {boolean} interrupted whether the crash has interrupted a step with `repeat: false`
@@ -140,7 +140,7 @@ function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, 
 }
 
 /**
- * Returns a function that copies a value as JSON, with `<id>` in the place of these ids.
+ * Returns a function that copies a value as JSON, with `<id>` instead of these ids.
  * @param {string[]} ids
  * @returns {Report["withoutIds"]}
  */

@@ -1,24 +1,24 @@
+// The trials of a crash test share one node, and so one test clock. The scheduler skips their sleeps together.
 import { pause } from "../platform/timers.js";
 import { jump, longestSkipMs } from "./test-cluster.js";
 import { reportOf } from "./trial-report.js";
 /** @import { Trial } from "./trial.js" */
 
 /**
- * @typedef {{ report: import("./trial-report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending
- *   `obstacle`
- *   says why the run does not end
+ * @typedef {{ report: import("./trial-report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending how a
+ *   trial has ended. `obstacle` says why its run does not end
  * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running
  */
 
-/** The time between two looks at the trials. It grows while nothing happens. */
+/** The time between two polls of the trials. It grows while nothing happens. */
 const shortestLookMs = 3;
 const longestLookMs = 50;
 /** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
 const settleMs = 250;
 
 /**
- * Runs trials side by side on one cluster. It skips time only while all of them rest, and never beyond the first of
- * several times of one trial. So each trial sees its waits end in their real order.
+ * Runs trials side by side on one cluster. It skips time only while all of them are idle. If a trial waits for several
+ * times, it never skips beyond the first. So each trial sees its waits end in their real order.
  */
 export class Bench {
   #url;
@@ -81,6 +81,7 @@ export class Bench {
     this.#isDriving = false;
   }
 
+  /** Polls all trials once. Then it skips time if all are idle, and otherwise pauses. */
   async #round() {
     const began = performance.now();
     const trials = [...this.#running];
@@ -108,7 +109,7 @@ export class Bench {
   }
 
   /**
-   * Ends a trial that is over. For one that rests until a time, it returns that rest.
+   * Ends a trial that is over. If the trial is idle until some time, it returns that state.
    * @param {Trial} trial
    */
   async #look(trial) {

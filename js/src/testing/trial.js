@@ -1,3 +1,5 @@
+// One trial of a crash test. It serves the agent on simulated hosts, decides on its interrupts, and tells the scheduler
+// when it is idle.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
@@ -16,7 +18,7 @@ import { Host } from "./crashing-host.js";
 
 /**
  * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject
- * @typedef {Object} Rest nothing happens in a trial before some time has passed
+ * @typedef {Object} Rest the state of an idle trial: nothing happens in it before some time has passed
  * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will
  *   happen
  * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
@@ -34,7 +36,7 @@ const current = new AsyncLocalStorage();
 const usage = "crashTest: the first argument must return the agent, as in (effect) => async (run) => { … }";
 const childUsage = "To report the effects of children, write agents: (effect) => ({ name: async (run) => { … } })";
 
-/** One run of the agent with its answers and children, and with at most one crash. */
+/** One run of the agent with its decisions and children, and with at most one crash. */
 export class Trial {
   #subject;
   #diesAt;
@@ -46,7 +48,7 @@ export class Trial {
   /** @type {Set<string | undefined>} */
   #served = new Set();
   /**
-   * The runs whose questions have their answers.
+   * The runs whose interrupts have their decisions.
    * @type {Set<string>}
    */
   #answered = new Set();
@@ -111,7 +113,8 @@ export class Trial {
   }
 
   /**
-   * Answers the open questions. It returns nothing while a run works, or can begin to work.
+   * Resumes the open interrupts, and returns the idle state. It returns undefined while a run works, or can begin to
+   * work.
    * @param {number} aheadMs how far the time of the log is ahead of `performance.now`
    * @returns {Promise<Rest | undefined>}
    */
@@ -175,7 +178,7 @@ export class Trial {
     );
   }
 
-  /** stop also ends the runs that are left, because each skip would wait for their hosts. */
+  /** Stops the hosts. It also cancels the open runs, because each skip would wait for their hosts. */
   async stop() {
     await this.log.close();
     const runs = this.stillRests && this.#rest ? this.#rest.runs : await this.#runs();
@@ -258,7 +261,7 @@ export class Trial {
   }
 
   /**
-   * Creates the runs that answer new questions. It reports whether there were any.
+   * Creates the runs that resume new interrupts. It reports whether there were any.
    * @param {RunInfo[]} runs
    */
   async #answer(runs) {
