@@ -54,11 +54,11 @@ export class Context {
     // An outer step makes its own changes again before it gets this record, which then overwrites them.
     const others = [...this.#running].filter(([other]) => !name.startsWith(`${other}/`));
     // The changes can build on what the others had done before this step began. No record has that yet.
-    if (others.length > 0)
-      changes = storable(
-        [...new Set([...states, ...others.flatMap(([, other]) => other.states)])].sort((a, b) => a.number - b.number),
-        now,
-      );
+    if (others.length > 0) {
+      const allStates = new Set([...states, ...others.flatMap(([, other]) => other.states)]);
+      const oldestFirst = [...allStates].sort((a, b) => a.number - b.number);
+      changes = storable(oldestFirst, now);
+    }
     for (const [, other] of others) other.states.push(now);
     const beside = others.filter(([, { repeat }]) => repeat).map(([other]) => other);
     return { changes, beside: beside.length > 0 ? beside : undefined, version: ++this.#version };
@@ -94,9 +94,8 @@ export class Context {
    * @param {import("../records/step-history.js").Finished[]} records
    */
   restoreEarlier(records) {
-    for (const { step, context } of [...records].sort(
-      (a, b) => (a.context?.version ?? 0) - (b.context?.version ?? 0),
-    )) {
+    const byVersion = [...records].sort((a, b) => (a.context?.version ?? 0) - (b.context?.version ?? 0));
+    for (const { step, context } of byVersion) {
       const lost = context && this.restore(step, context, (name) => records.some((other) => other.step === name));
       if (lost) throw lost;
     }
@@ -104,7 +103,8 @@ export class Context {
 
   /** An object that a framework was given as its context is always read, whatever its class is. */
   #snapshot() {
-    return { ...snapshot(this.objects, 2), number: ++this.#snapshots };
+    const levels = 2; // `objects`, and each context object in it
+    return { ...snapshot(this.objects, levels), number: ++this.#snapshots };
   }
 }
 
@@ -122,7 +122,8 @@ function storable(states, now) {
       let chars = 0;
       for (const change of changesBetween(state, now)) {
         const text = JSON.stringify(change);
-        if ((chars += text.length) > maxChars) return undefined;
+        chars += text.length;
+        if (chars > maxChars) return undefined;
         changes.set(text, change);
       }
     }

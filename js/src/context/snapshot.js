@@ -1,9 +1,11 @@
 // Finds the changes of an object as JSON, and makes the same changes in another object.
 
 /**
- * @typedef {{ value: unknown, members?: Map<unknown, Snapshot>, whole?: string, hidden?: string }} Snapshot
- * `members` are those of an object, an array or a Map. `whole` is the content of a Set, a Date or bytes. `hidden` is
- * what getters show of private fields
+ * @typedef {Object} Snapshot
+ * @property {unknown} value
+ * @property {Map<unknown, Snapshot>} [entries] of an object, an array or a Map
+ * @property {string} [whole] the content of a Set, a Date or bytes, which are compared as a whole
+ * @property {string} [hidden] what getters show of private fields
  * @typedef {[how: "set" | "fill" | "delete", path: Array<string | number>, encoded?: unknown]} Change
  */
 
@@ -32,10 +34,10 @@ const isWhole = (value) => value instanceof Set || value instanceof Date || valu
  */
 function membersOf(value) {
   if (value instanceof Map) return [...value];
-  const members = Object.entries(Object.getOwnPropertyDescriptors(value));
-  return members.flatMap(([key, member]) =>
-    "value" in member && (member.enumerable || Array.isArray(value)) ? [[key, member.value]] : [],
-  );
+  const descriptors = Object.entries(Object.getOwnPropertyDescriptors(value));
+  return descriptors
+    .filter(([, descriptor]) => "value" in descriptor && (descriptor.enumerable || Array.isArray(value)))
+    .map(([key, descriptor]) => [key, descriptor.value]);
 }
 
 /**
@@ -59,13 +61,18 @@ export function snapshot(value, always = 0, known = new Map()) {
   if (!isComposite(value)) return { value };
   if (isWhole(value)) return { value, whole: fingerprint(value) };
   if (always <= 0 && isResource(value)) return { value };
-  const taken = known.get(value) ?? { value };
-  if (known.has(value)) return taken;
+  const existing = known.get(value);
+  if (existing) return existing;
+  /** @type {Snapshot} */
+  const taken = { value };
   known.set(value, taken);
   if (!isPlain(value)) taken.hidden = privateFields(value).map(fingerprint).join();
-  taken.members = new Map(membersOf(value).map(([key, member]) => [key, snapshot(member, always - 1, known)]));
+  taken.entries = new Map(membersOf(value).map(([key, member]) => [key, snapshot(member, always - 1, known)]));
   return taken;
 }
+
+/** The source of a getter whose body reads a private field, and has no call and no assignment. */
+const plainGetter = /^[^{]*\{[^(=]*this\.#[^(=]*$/;
 
 /**
  * Returns what the getters of an instance show of its private fields. It leaves out a getter that calls or assigns
@@ -81,7 +88,7 @@ function privateFields(instance) {
   ) {
     for (const { get } of Object.values(Object.getOwnPropertyDescriptors(type))) {
       try {
-        if (get && /^[^{]*\{[^(=]*this\.#[^(=]*$/.test(String(get))) shown.push(get.call(instance));
+        if (get && plainGetter.test(String(get))) shown.push(get.call(instance));
       } catch {
         shown.push(undefined); // for example, a proxy has no private fields
       }
@@ -112,8 +119,8 @@ export function* changesBetween(before, after, path = [], skipped = new Set()) {
   if (!Object.is(before.value, after.value)) return yield ["set", checked(path), encode(after.value)];
   if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
   if (before.hidden !== after.hidden) throw new NotData();
-  const { members: old } = before;
-  const { members, value } = after;
+  const { entries: old } = before;
+  const { entries: members, value } = after;
   if (!old || !members || skipped.has(value)) return;
   skipped.add(value);
   const changes = (function* () {
@@ -146,21 +153,27 @@ export function apply(root, [how, path, encoded]) {
   const place = (how === "fill" ? path : path.slice(0, -1)).reduce(memberOf, root);
   if (!isComposite(place) || (how === "fill") !== isWhole(place)) throw new NotData();
   if (how === "fill") return fill(place, decode(encoded));
-  if (place instanceof Map) return void (how === "set" ? place.set(key, decode(encoded)) : place.delete(key));
-  const member = {
+  if (place instanceof Map) {
+    if (how === "set") place.set(key, decode(encoded));
+    else place.delete(key);
+    return;
+  }
+  const descriptor = {
     value: decode(encoded),
     ...(!Object.hasOwn(place, key) && { writable: true, enumerable: true, configurable: true }),
   };
-  if (!(how === "set" ? Reflect.defineProperty(place, key, member) : Reflect.deleteProperty(place, key)))
-    throw new NotData();
+  const succeeded = how === "set" ? Reflect.defineProperty(place, key, descriptor) : Reflect.deleteProperty(place, key);
+  if (!succeeded) throw new NotData();
 }
 
 /**
  * @param {unknown} value
  * @param {string | number} key
  */
-const memberOf = (value, key) =>
-  value instanceof Map ? value.get(key) : isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+function memberOf(value, key) {
+  if (value instanceof Map) return value.get(key);
+  return isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+}
 
 /**
  * Replaces the content of a Date, of bytes or of a Set.
@@ -168,10 +181,14 @@ const memberOf = (value, key) =>
  * @param {any} content
  */
 function fill(place, content) {
-  if (place instanceof Date) return void place.setTime(content);
-  if (place instanceof Uint8Array) return place.set(content);
-  place.clear();
-  for (const member of content) place.add(member);
+  if (place instanceof Date) {
+    place.setTime(content);
+  } else if (place instanceof Uint8Array) {
+    place.set(content);
+  } else {
+    place.clear();
+    for (const member of content) place.add(member);
+  }
 }
 
 /**

@@ -46,12 +46,17 @@ export function emitExtras({ steps, attempt, speaker }, request, body, callIds) 
     const place = /** @type {Place} */ ({ at });
     if (name) {
       const isFree = typeof id === "string" && /^[!-~]{1,200}$/.test(id) && !taken.has(id) && !steps.hasCall(id);
-      taken.add((place.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`));
+      place.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`;
+      taken.add(place.callId);
       if (extra.result === undefined) openCalls.push([id, place.callId]);
-    } else if (!activity) place.callId = openCallsOf(steps).get(id) ?? String(id);
-    if (activity || name) place.messageId = activity ? speaker.nextId() : speaker.parentOfBuiltIn();
+    } else if (!activity) {
+      place.callId = openCallsOf(steps).get(id) ?? String(id); // the result of an earlier call
+    }
+    if (activity) place.messageId = speaker.nextId();
+    else if (name) place.messageId = speaker.parentOfBuiltIn();
     const events = eventsOf(extra, place);
-    [chars, count] = [chars + JSON.stringify(events).length, count + events.length];
+    chars += JSON.stringify(events).length;
+    count += events.length;
     // The log can refuse a result without its call. So that goes into its own append, and cannot lose the reply.
     if (chars > roomChars || count > roomEvents || !place.messageId) late.push(place);
     else attempt.emit(...events);
@@ -85,13 +90,14 @@ export async function finishExtras(steps, request, answer) {
 export async function builtInResults(steps, { input, previous_response_id, conversation }) {
   const items = objectsIn(input).filter(({ type }) => /(?<!(function|custom_tool)_call)_(output|response)$/.test(type));
   const earlier = items.length > 0 && (previous_response_id || conversation) ? await earlierCallsOf(steps) : [];
-  return [...new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]))].flatMap(
-    ([sentId, item]) => {
-      const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
-      openCallsOf(steps).delete(sentId);
-      return id && !steps.toolPlaces.has(id) ? resultEvent(id, JSON.stringify(item), { providerTool: true }) : [];
-    },
-  );
+  const itemsByCall = new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]));
+  const events = [];
+  for (const [sentId, item] of itemsByCall) {
+    const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
+    openCallsOf(steps).delete(sentId);
+    if (id && !steps.toolPlaces.has(id)) events.push(resultEvent(id, JSON.stringify(item), { providerTool: true }));
+  }
+  return events;
 }
 
 /**

@@ -54,14 +54,7 @@ const readers = {
         .map(({ type, image_url }) =>
           image_url ? file(image_url.url ?? image_url, "image/*") : unknown("openai", type),
         ),
-      // The joined pieces of a stream are no valid base64 if one has padding.
-      ...(audio?.data
-        ? [
-            /=[^=]/.test(audio.data)
-              ? unknown("openai", "audio")
-              : inline(`audio/${request.audio?.format ?? "wav"}`, audio.data),
-          ]
-        : []),
+      ...audioExtras(audio, request),
       ...objectsIn(annotations).map((one) => source(isObject(one[one.type]) ? one[one.type] : one)),
       ...objectsIn(search_results).map(source),
       ...[citations]
@@ -119,13 +112,30 @@ export function extrasOf({ format, body: asked }, body) {
   const sources = new Set();
   for (const extra of readers[format.name](body, asked)) {
     const { activity, id, name, result, failed } = extra;
-    const call =
-      !activity && !name && extras.find((one) => one.name && one.result === undefined && (!id || one.id === id));
-    if (call) Object.assign(call, { result, failed });
-    else if (activity?.sourceId ? sources.size < sources.add(activity.sourceId).size : activity || name || id)
+    const isOnlyResult = !activity && !name;
+    const call = isOnlyResult && extras.find((one) => one.name && one.result === undefined && (!id || one.id === id));
+    if (call) {
+      Object.assign(call, { result, failed });
+    } else if (activity?.sourceId) {
+      if (!sources.has(activity.sourceId)) extras.push(extra);
+      sources.add(activity.sourceId);
+    } else if (activity || name || id) {
       extras.push(extra);
+    }
   }
   return extras;
+}
+
+/**
+ * Reads the audio of a reply of Chat Completions.
+ * @param {Json | undefined} audio
+ * @param {Json} request
+ */
+function audioExtras(audio, request) {
+  if (!audio?.data) return [];
+  // The joined pieces of a stream are no valid base64 if one has padding.
+  if (/=[^=]/.test(audio.data)) return [unknown("openai", "audio")];
+  return [inline(`audio/${request.audio?.format ?? "wav"}`, audio.data)];
 }
 
 /**

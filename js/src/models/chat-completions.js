@@ -177,12 +177,10 @@ class ChunkJoiner {
     const isCut = [...this.#choices.values()].some(({ calls }) =>
       calls.some((call) => tryParseJson(textIn(call.function?.arguments) || "{}") === undefined),
     );
-    const hasEnd = isDone && !isCut && Boolean(this.#head.usage || !request.stream_options?.include_usage);
-    return (
-      this.#choices.size > 0 &&
-      (hasEnd ||
-        [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at))
-    );
+    if (this.#choices.size === 0) return false;
+    const hasUsageIfRequested = this.#head.usage || !request.stream_options?.include_usage;
+    if (isDone && !isCut && hasUsageIfRequested) return true;
+    return [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at);
   }
 }
 
@@ -194,7 +192,10 @@ class ChunkJoiner {
 function callFor(calls, { index, id, function: called }) {
   const last = calls.findLast((call) => typeof index !== "number" || call.index === index);
   const isNext = called?.name && last?.function?.name && (id ? id !== last.id : typeof index !== "number");
-  return last && !isNext ? last : calls[calls.push(emptyObject()) - 1];
+  if (last && !isNext) return last;
+  const call = emptyObject();
+  calls.push(call);
+  return call;
 }
 
 /**
@@ -205,13 +206,20 @@ function callFor(calls, { index, id, function: called }) {
 function join(into, delta) {
   for (const [name, value] of Object.entries(delta)) {
     const before = into[name];
-    if (value === null || value === undefined) into[name] = before === undefined ? value : before;
-    else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before)))
+    if (value === null || value === undefined) {
+      if (before === undefined) into[name] = value;
+    } else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before))) {
       into[name] = joinLists(listOf(before), listOf(value));
-    else if (isObject(value)) join((into[name] = isObject(before) ? before : emptyObject()), value);
-    else if (typeof value !== "string" || typeof before !== "string") into[name] = value;
-    else if (labels.has(name)) into[name] = value || before;
-    else if (texts.has(name) || value !== before) into[name] = before + value;
+    } else if (isObject(value)) {
+      if (!isObject(before)) into[name] = emptyObject();
+      join(into[name], value);
+    } else if (typeof value !== "string" || typeof before !== "string") {
+      into[name] = value;
+    } else if (labels.has(name)) {
+      into[name] = value || before;
+    } else if (texts.has(name) || value !== before) {
+      into[name] = before + value; // an unknown field counts as a text unless it repeats
+    }
   }
   return into;
 }
@@ -221,8 +229,10 @@ function join(into, delta) {
  * @param {unknown} value
  * @returns {any[]}
  */
-const listOf = (value) =>
-  Array.isArray(value) ? value : typeof value === "string" && value !== "" ? [{ type: "text", text: value }] : [];
+function listOf(value) {
+  if (Array.isArray(value)) return value;
+  return typeof value === "string" && value !== "" ? [{ type: "text", text: value }] : [];
+}
 
 /**
  * @param {any[]} list

@@ -29,10 +29,10 @@ import { durableNames, pairingOf } from "./result-pairing.js";
  * @property {string} name
  * @property {unknown} args
  * @property {boolean} isSilent whether the conversation lacks it
- * @typedef {Call & { answer: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has
- *   taken. `at`: when the library has got it
+ * @typedef {Call & { reply: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has
+ *   taken. `at`: when the library has got the reply
  * @typedef {{ name: string, args: unknown, id?: string, ownStep: string }} Use one call of a tool's function. `ownStep`
- *   answers no call
+ *   is the name of its step if it belongs to no call of the model
  * @typedef {{ callId: string, isRefused?: boolean } | { step: string }} Choice the call whose result a use stores, or
  *   else the name of its step
  */
@@ -55,14 +55,14 @@ const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
  */
 export async function expectCalls(scope, made) {
   const calls = callsOf(scope);
-  const answer = { at: 0, calls: made };
-  const own = made.map((call) => ({ ...call, answer }));
+  const reply = { at: 0, calls: made };
+  const own = made.map((call) => ({ ...call, reply }));
   const isAhead = (/** @type {Expected} */ other) =>
     durableNames.has(other.name) &&
-    performance.now() < other.answer.at + headStartMs &&
+    performance.now() < other.reply.at + headStartMs &&
     own.some(({ name, args }) => name === other.name && canonicalJson(args) === canonicalJson(other.args));
   while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
-  answer.at = performance.now();
+  reply.at = performance.now();
   calls.expected.unshift(...own);
 }
 
@@ -102,9 +102,11 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
       id === undefined ||
       caller.steps.hasCall(id) ||
       callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
-    const choice = (isOwn ? undefined : await takeEarlierById(caller, id, use)) ??
-      takeCall(caller, use) ??
-      (await takeEarlierByArguments(caller, use)) ?? { step: use.ownStep };
+    /** @type {Choice | undefined} */
+    let choice = isOwn ? undefined : await takeEarlierById(caller, id, use);
+    choice ??= takeCall(caller, use);
+    choice ??= await takeEarlierByArguments(caller, use);
+    choice ??= { step: use.ownStep };
     if ("step" in choice) return runner.step(choice.step, work, options).catch(asToolResult);
     const settings = choice.isRefused ? { ...options, repeat: false } : options; // it has begun, and must not run again
     return runner
@@ -148,14 +150,9 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
   const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
   if (isElsewhere && pairingOf(steps).isAnswered(id) && !isRecorded(scope, `tool:${id}`)) return { step: ownStep };
   if (isElsewhere && !calls.begun.has(id) && !isInTool(scope))
-    withId.push({ id, name, args, isSilent: false, answer: { at: 0, calls: [] } });
-  const best =
-    withId.length === 1
-      ? withId
-      : bestFor(
-          args,
-          named.filter((call) => withId.length === 0 || withId.includes(call)),
-        );
+    withId.push({ id, name, args, isSilent: false, reply: { at: 0, calls: [] } });
+  const candidates = named.filter((call) => withId.length === 0 || withId.includes(call));
+  const best = withId.length === 1 ? withId : bestFor(args, candidates);
   if (best.length === 0) return undefined;
   const call =
     best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
@@ -167,7 +164,9 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
   const wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
   // An older host has misread the name of the call.
   if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined;
-  if (wasSure === wasUnsure ? !isSure : wasUnsure) {
+  const earlierHostHasChosen = wasSure !== wasUnsure;
+  const isUnsure = earlierHostHasChosen ? wasUnsure : !isSure;
+  if (isUnsure) {
     warnOnce(`the arguments of the tool ${name} do not show its call. Pass { toolCallId } after them`);
     call.mayHaveRun = true;
     return { step };
@@ -183,13 +182,13 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
  * @param {unknown} given
  * @param {Expected[]} best
  */
-function showsCall(given, [{ name, args, answer }, ...others]) {
+function showsCall(given, [{ name, args, reply }, ...others]) {
   const rivals = bestFor(
     given,
-    answer.calls.filter((call) => call.name === name),
+    reply.calls.filter((call) => call.name === name),
   );
   return (
-    others.every((call) => call.answer === answer) &&
+    others.every((call) => call.reply === reply) &&
     rivals.every((call) => canonicalJson(call.args) === canonicalJson(args))
   );
 }
@@ -250,15 +249,9 @@ async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
       `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`,
     );
   }
-  return (
-    call &&
-    takeEarlier(
-      caller,
-      call,
-      ownStep,
-      others.some(({ args }) => canonicalJson(args) !== canonicalJson(call.args)),
-    )
-  );
+  if (!call) return undefined;
+  const isTied = others.some(({ args }) => canonicalJson(args) !== canonicalJson(call.args));
+  return takeEarlier(caller, call, ownStep, isTied);
 }
 
 /**

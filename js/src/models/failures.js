@@ -100,16 +100,21 @@ export function throwErrorIn(frame) {
     (hasFailed && "the provider reports that the reply has failed");
   if (!found) return;
   const error = typeof found === "object" ? found : { message: String(found) };
-  const status = /^[45]\d\d$/.test(error.code)
-    ? Number(error.code)
-    : lasting.test(`${error.type} ${error.code}`)
-      ? 400
-      : 502;
+  const status = statusOf(error);
   throw new ModelError(JSON.stringify({ error }), {
     status,
     transient: isTransient(status),
     retryAfterMs: delayOf(new Headers(), error),
   });
+}
+
+/**
+ * Returns the HTTP status that stands for an error inside a reply.
+ * @param {Json} error
+ */
+function statusOf(error) {
+  if (/^[45]\d\d$/.test(error.code)) return Number(error.code);
+  return lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
 }
 
 /**

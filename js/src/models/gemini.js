@@ -67,8 +67,9 @@ function inputsIn({ role, parts }) {
  * @param {Json} result
  */
 function resultOf({ id, name, response, parts }) {
-  const value =
-    (Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined) ?? response ?? null;
+  const hasOneField = Object.keys(response ?? {}).length === 1;
+  const unwrapped = hasOneField ? (response.output ?? response.result) : undefined;
+  const value = unwrapped ?? response ?? null;
   return {
     id,
     name,
@@ -84,10 +85,10 @@ const partsOf = (candidate) => objectsIn(candidate?.content?.parts);
  * @param {Json} part
  * @returns {Piece}
  */
-const pieceOf = (part) => ({
-  kind: isBuiltInPart(part) ? "TOOL" : part.thought ? "REASONING" : "TEXT",
-  text: part.text,
-});
+function pieceOf(part) {
+  if (isBuiltInPart(part)) return { kind: "TOOL", text: part.text };
+  return { kind: part.thought ? "REASONING" : "TEXT", text: part.text };
+}
 
 /**
  * Gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call.
@@ -172,10 +173,9 @@ class ChunkJoiner {
 function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
   delete given.willContinue;
   if (given.name) parts.push({ functionCall: given });
-  const { functionCall: call } = Object.assign(
-    parts.findLast(({ functionCall }) => functionCall) ?? { functionCall: {} },
-    rest,
-  );
+  const lastCallPart = parts.findLast(({ functionCall }) => functionCall) ?? { functionCall: {} };
+  Object.assign(lastCallPart, rest);
+  const call = lastCallPart.functionCall;
   for (const { jsonPath, stringValue, numberValue, boolValue } of objectsIn(partialArgs)) {
     const path = [...jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g)].map(
       ([, name, index, quoted]) => name ?? quoted ?? Number(index),

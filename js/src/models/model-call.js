@@ -148,8 +148,9 @@ export class ModelCall {
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
       letGo();
       return new Promise((resolve, reject) => {
-        const onAbandoned = () =>
-          this.#isJob && reject(new Error("runlog: the step or the agent around this request has ended"));
+        const onAbandoned = () => {
+          if (this.#isJob) reject(new Error("runlog: the step or the agent around this request has ended"));
+        };
         scope
           .step(name, (attempt) => this.#ask(attempt), {
             retry,
@@ -302,7 +303,9 @@ export class ModelCall {
     const failure =
       error instanceof ModelError ? error : unanswered(`no whole reply from the model: ${reasons.join(": ")}`);
     failure.message = withoutKeys(failure.message, this.#request);
-    return Object.assign(failure, this.#head && { code: brokeOffCode, requestId: Object.values(this.#head)[0] });
+    if (!this.#head) return failure;
+    // The library reads a stream already, so the error must go into that stream.
+    return Object.assign(failure, { code: brokeOffCode, requestId: Object.values(this.#head)[0] });
   }
 
   /** @param {Answer} answer */
@@ -383,7 +386,9 @@ export class ModelCall {
     if (this.#stream) return;
     this.#head = headers;
     const body = new ReadableStream({
-      start: (controller) => void (this.#stream = controller),
+      start: (controller) => {
+        this.#stream = controller;
+      },
       cancel: (reason) => {
         this.#isCancelled = true;
         this.#unwanted.abort(reason);

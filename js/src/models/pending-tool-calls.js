@@ -162,10 +162,11 @@ function stateOf(status, answer) {
 export async function settleCalls(steps, scope) {
   const calls = await earlierCallsOf(steps);
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
-  for (const call of calls.filter(
+  const denied = calls.filter(
     ({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun,
-  )) {
-    // An older host has seen no refusal in the answer.
+  );
+  for (const call of denied) {
+    // An older host did not take the decision for a denial.
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
     const events =
       call.hasDenial || steps.toolPlaces.has(call.id)

@@ -128,17 +128,19 @@ export async function readAnswer(request, response, step, speaker, taken = new S
 
   const ids = format.callsOf(body).map(({ id }) => id);
   const short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
-  const callIds = short.map((id, at) =>
-    typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at),
-  );
+  const callIds = short.map((id, at) => {
+    const isUsable = typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id);
+    return isUsable ? id : newId(at);
+  });
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
 
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
   if (echoed.length > 0) answer.echoed = echoed;
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
-  if (!answer.frames || hasNewIds || canonicalJson(sent.frames) === canonicalJson(streamOf(request, answer.frames)))
-    return answer;
+  const canBeRebuilt = (/** @type {Json[]} */ frames) =>
+    canonicalJson(sent.frames) === canonicalJson(streamOf(request, frames));
+  if (!answer.frames || hasNewIds || canBeRebuilt(answer.frames)) return answer;
   return { ...answer, sent: await packed(sent.frames, answer.frames) };
 }
 
@@ -170,7 +172,10 @@ function replaceRepeatedIds({ body }, answer, newId, earlier) {
   ]);
   let hasChanged = false;
   for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
-    if (call[name] && used.has(call[name])) [call[name], hasChanged] = [newId(at), true];
+    if (call[name] && used.has(call[name])) {
+      call[name] = newId(at);
+      hasChanged = true;
+    }
     used.add(call[name]);
   }
   return hasChanged;
@@ -265,8 +270,11 @@ export const callsIn = (request, answer) =>
  */
 export async function rebuilt(request, stored) {
   const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
-  const stream =
-    frames && (sent && "DecompressionStream" in globalThis ? await unpacked(sent, frames) : streamOf(request, frames));
+  let stream;
+  if (frames) {
+    const canUnpack = sent && "DecompressionStream" in globalThis;
+    stream = canUnpack ? await unpacked(sent, frames) : streamOf(request, frames);
+  }
   setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
   return stream && !request.isList
     ? { events: request.format.eventsOf(stream) }

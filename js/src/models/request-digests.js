@@ -34,10 +34,14 @@ const searched = new Cache();
  */
 export function formsOf(text) {
   const forms = { shape: "", timeless: "", whole: "" };
-  for (let start = 0, end; start < text.length; start = end) {
+  let start = 0;
+  while (start < text.length) {
     blockEnd.lastIndex = start + blockChars;
-    end = blockEnd.test(text) ? blockEnd.lastIndex : text.length;
-    const { shape, timeless, whole } = (end < text.length ? searchOnce : search)(text.slice(start, end));
+    const end = blockEnd.test(text) ? blockEnd.lastIndex : text.length;
+    const block = text.slice(start, end);
+    const isLast = end === text.length; // the next request continues it, so it is not worth caching
+    const { shape, timeless, whole } = isLast ? search(block) : searchOnce(block);
+    start = end;
     forms.shape += shape;
     forms.timeless += timeless;
     forms.whole += whole;
@@ -47,9 +51,11 @@ export function formsOf(text) {
 
 /** @param {string} block */
 function searchOnce(block) {
-  let forms = searched.get(block);
-  // A slice would keep its whole request.
-  if (!forms) searched.set(structuredClone(block), (forms = search(block)), 4 * block.length);
+  const cached = searched.get(block);
+  if (cached) return cached;
+  const forms = search(block);
+  // The key is a copy, because a slice would keep its whole request in memory.
+  searched.set(structuredClone(block), forms, 4 * block.length);
   return forms;
 }
 

@@ -61,10 +61,11 @@ export async function readRequest(input, init) {
   if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
-  const bytes =
-    typeof given === "string"
-      ? given
-      : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
+  /** @type {string | ArrayBuffer} */
+  let bytes;
+  if (typeof given === "string") bytes = given;
+  else if (given === undefined && input.clone) bytes = await input.clone().arrayBuffer();
+  else bytes = await new Response(given).arrayBuffer();
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);
   const body = tryParseJson(text);
   const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };

@@ -93,7 +93,7 @@ class Pairing {
       Object.assign(known, { askedAt, isDelivered: true });
       if (call.reply === undefined) continue;
       this.unanswered.add(call.id);
-      if (known === call) this.#steps.toolPlaces.delete(call.id); // an answered call can have had its id
+      if (known === call) this.#steps.toolPlaces.delete(call.id); // a call with a result can have had its id
     }
   }
 
@@ -118,7 +118,7 @@ class Pairing {
     const paired = [];
     for (const sent of results.filter(({ id, isNewest }) => isNewest || openIds.has(id))) {
       const call = this.#callOf(sent, (await shortIdOf(sent.id)) ?? sent.id, sender);
-      if (sender.isSilent && call?.reply !== undefined) continue; // a guard can judge a call with a made-up result
+      if (sender.isSilent && call?.reply !== undefined) continue; // a guard can check a call with a made-up result
       if (call && (await this.#pair(call, sent))) paired.push(call.id);
     }
     return paired;
@@ -219,7 +219,9 @@ class Pairing {
     call.isPaired = true;
     if (call.reply === undefined || this.#hasOpenQuestion(call) || this.#hasStep(call)) return false;
     const isDenied = earlier?.question === "denied" || earlier?.question === "cancelled";
-    const metadata = isDenied ? { denied: true } : result.failed ? { failed: true } : undefined;
+    let metadata;
+    if (isDenied) metadata = { denied: true };
+    else if (result.failed) metadata = { failed: true };
     const events = call.hasResult ? [] : [{ ...resultEvent(id, "", metadata), content }];
     call.hasResult = true;
     const outcome = await this.#steps.storeOnce(resultKey(call), events);

@@ -58,7 +58,8 @@ export function callerOf() {
   const mark = currentMarks().at(-1);
   const steps = mark?.run.steps.deref();
   const scope = scopeAt(mark);
-  if (mark && !mark.run.returnsEvents) return steps && scope ? { steps, scope } : "ended";
+  if (!mark || mark.run.returnsEvents) return undefined;
+  return steps && scope ? { steps, scope } : "ended";
 }
 
 /**

@@ -209,12 +209,8 @@ export async function withoutStaleThinking(steps, { body, headers: given }) {
   if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body };
   const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data);
   const setup = await setupOf(body);
-  if (
-    blocksOf(body.messages)
-      .filter(isEarlier)
-      .every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)
-  )
-    return { body };
+  const fitsSetup = (/** @type {Json} */ { signature, data }) => (setups.get(signature ?? data) ?? setup) === setup;
+  if (blocksOf(body.messages).filter(isEarlier).every(fitsSetup)) return { body };
   const fresh = { ...body, messages: without(body.messages, isEarlier) };
   const headers = new Headers(given);
   headers.delete("content-length");

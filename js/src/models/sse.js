@@ -43,12 +43,20 @@ async function* eventsOf(body) {
   for await (const line of linesOf(body)) {
     if (line === "") {
       if (data.length + bare.length > 0) yield { name, data: (data.length > 0 ? data : bare).join("\n") };
-      [name, data, bare] = ["", [], []];
-    } else if (line.startsWith("data:")) data.push(line.slice("data:".length));
-    else if (line.startsWith("event:")) name = line.slice("event:".length).trim();
-    else if (line.startsWith("error:"))
-      [name, data] = ["error", [line.slice("error:".length)]]; // older versions of llama.cpp
-    else if (bare.length > 0 || line.startsWith("{")) bare.push(line);
+      name = "";
+      data = [];
+      bare = [];
+    } else if (line.startsWith("data:")) {
+      data.push(line.slice("data:".length));
+    } else if (line.startsWith("event:")) {
+      name = line.slice("event:".length).trim();
+    } else if (line.startsWith("error:")) {
+      // Older versions of llama.cpp send this.
+      name = "error";
+      data = [line.slice("error:".length)];
+    } else if (bare.length > 0 || line.startsWith("{")) {
+      bare.push(line);
+    }
   }
 }
 
@@ -62,7 +70,9 @@ async function* linesOf(body) {
   let line = "";
   let afterReturn = false;
   try {
-    for (let next; !(next = await reader.read()).done;) {
+    for (;;) {
+      const next = await reader.read();
+      if (next.done) break;
       const text = decoder.decode(next.value, { stream: true });
       if (text === "") continue;
       const [first, ...others] = (afterReturn && text[0] === "\n" ? text.slice(1) : text).split(/\r\n|\r|\n/);

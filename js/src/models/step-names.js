@@ -97,14 +97,22 @@ export function digestsOf({ format, url, body, text, streams }) {
  * The name of a request without times has its last digest only once.
  * @param {Digests} digests
  */
-const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.slice(0, 3) : digests)].join(":");
+function nameOf(digests) {
+  const [userMessage, shape, timeless, whole] = digests;
+  const parts = timeless === whole ? [userMessage, shape, timeless] : digests;
+  return ["model", ...parts].join(":");
+}
 
 /**
  * Returns the number of equal digests, counted from the first.
  * @param {Digests} a
  * @param {Digests} b
  */
-const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
+function fit(a, b) {
+  let equal = 0;
+  while (equal < a.length && a[equal] === b[equal]) equal++;
+  return equal;
+}
 
 /**
  * Returns the answers that earlier hosts have stored, also inside steps that this host skips.
@@ -173,9 +181,14 @@ class Names {
     if (best === exactly) return step(nameOf(own));
     if (best > 0) {
       this.#undecided.add(own);
-      await (this.#hasChanged
-        ? pause(momentMs)
-        : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
+      if (this.#hasChanged) {
+        await pause(momentMs);
+      } else {
+        this.#patience ??= pause(patienceMs).then(() => {
+          this.#patience = undefined;
+        });
+        await this.#patience;
+      }
       // Those that fit better choose first.
       for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs);
       this.#undecided.delete(own);

@@ -51,7 +51,9 @@ export class Sent {
     const last = delta && this.#open.get(delta.lane);
     if (!last || last.kind !== delta.kind) {
       this.frames.push(frame);
-      return void (delta ? this.#open.set(delta.lane, delta) : this.#open.clear());
+      if (delta) this.#open.set(delta.lane, delta);
+      else this.#open.clear();
+      return;
     }
     for (const [at, { holder, name, grows }] of last.slots.entries()) {
       const value = delta.slots[at].holder[name];
@@ -86,7 +88,10 @@ function deltaIn(frame, form) {
       kind.push([name, grows]);
       if (grows || form.counts?.test(path)) {
         slots.push({ holder, name, grows });
-        return !grows || grown.size < grown.add(path).size;
+        if (!grows) return true;
+        if (grown.has(path)) return false; // one frame has several deltas for this text
+        grown.add(path);
+        return true;
       }
       if (Array.isArray(value) && form.grows.test(`${path}.text`)) joinParts(value);
       if (!isEmpty && typeof value === "object") return isKnown(value, path);
@@ -120,7 +125,9 @@ export async function packed(sent, joined) {
   if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${reference}":`)) return undefined;
   /** @type {Map<string, Array<string | number>>} */
   const paths = new Map();
-  mapLong(joined, [], (json, path) => void paths.set(json, path));
+  mapLong(joined, [], (json, path) => {
+    paths.set(json, path);
+  });
   const text = JSON.stringify(
     mapLong(sent, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined)),
   );
@@ -160,10 +167,9 @@ function mapLong(value, path, replacement) {
   if (json.length <= shortChars) return value;
   const inner = (/** @type {unknown} */ part, /** @type {string | number} */ key) =>
     mapLong(part, [...path, key], replacement);
-  return (
-    replacement(json, path) ??
-    (isObject(value)
-      ? Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part, name)]))
-      : (value.map?.(inner) ?? value))
-  );
+  const replaced = replacement(json, path);
+  if (replaced !== undefined) return replaced;
+  if (isObject(value))
+    return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part, name)]));
+  return Array.isArray(value) ? value.map(inner) : value;
 }

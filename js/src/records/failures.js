@@ -48,8 +48,10 @@ const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, E
 export function stepFailureOf(error) {
   const wrappers = new Set();
   let first = error;
-  for (; first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first); first = first.cause)
+  while (first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first)) {
     wrappers.add(first);
+    first = first.cause;
+  }
   const { code, runId } = [...wrappers].find((wrapper) => wrapper.code ?? wrapper.runId) ?? {};
   return {
     error: textOf(error),
@@ -109,17 +111,13 @@ export function errorOf(record, { name, call }) {
   const { interrupted, code, runId } = record;
   const what = code === timeoutCode ? "has timed out" : "was cut off";
   const explanation = interrupted ? `the step ${name} ${what}, and must not run again` : String(record.error);
-  const cause = standInFor(
-    record.cause ?? {
-      ...causeIn(explanation),
-      ...(interrupted && code === timeoutCode && { name: "TimeoutError", code }),
-    },
-    record.stack,
-  );
-  const error = new (interrupted ? StepInterrupted : StepFailed)(
-    interrupted && call ? interruptedResult(code) : explanation,
-    { cause, code, runId },
-  );
+  const fallbackCause = causeIn(explanation);
+  if (interrupted && code === timeoutCode) Object.assign(fallbackCause, { name: "TimeoutError", code });
+  const cause = standInFor(record.cause ?? fallbackCause, record.stack);
+
+  const ErrorClass = interrupted ? StepInterrupted : StepFailed;
+  const message = interrupted && call ? interruptedResult(code) : explanation;
+  const error = new ErrorClass(message, { cause, code, runId });
   blame(cause, name);
   return blame(error, name);
 }
@@ -131,12 +129,16 @@ export function errorOf(record, { name, call }) {
  * @param {string} [stack]
  */
 export function standInFor({ name = "Error", message, code, status, members, refusal, public: shown }, stack) {
-  const error = new (builtIn.find((type) => type.name === name) ?? Error)(message);
+  const ErrorClass = builtIn.find((type) => type.name === name) ?? Error;
+  const error = new ErrorClass(message);
   Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
   error.stack = stack ?? String(error);
   if (refusal) refusals.set(error, refusal);
   if (shown) Object.defineProperty(error, publicText, { value: shown });
-  return Object.assign(error, members, code !== undefined && { code }, status !== undefined && { status });
+  Object.assign(error, members);
+  if (code !== undefined) Object.assign(error, { code });
+  if (status !== undefined) Object.assign(error, { status });
+  return error;
 }
 
 /**
@@ -199,13 +201,12 @@ function wrappedIn(error) {
 function causeOf(error) {
   try {
     const { name, message, code, status } = error ?? {};
-    const members = Object.entries(typeof error === "object" ? (error ?? {}) : {}).filter(
-      ([member, value]) => !ownMembers.includes(member) && isShort(member) && isShort(value),
-    );
+    const properties = typeof error === "object" && error !== null ? Object.entries(error) : [];
+    const members = properties.filter(([key, value]) => !ownMembers.includes(key) && isShort(key) && isShort(value));
     return {
       name: cut(typeof name === "string" ? name : "Error"),
       message: cut(typeof message === "string" ? message : textOf(error)),
-      code: typeof code === "string" ? cut(code) : Number.isFinite(code) ? code : undefined,
+      code: storableCode(code),
       status: Number.isSafeInteger(status) ? status : undefined,
       refusal: hasCode(error, "too_large") ? cut(error.message) : refusals.get(error),
       members: members.length > 0 ? Object.fromEntries(members.slice(0, maxMembers)) : undefined,
@@ -213,6 +214,12 @@ function causeOf(error) {
   } catch {
     return { name: "Error", message: "unknown error" };
   }
+}
+
+/** @param {any} code */
+function storableCode(code) {
+  if (typeof code === "string") return cut(code);
+  return Number.isFinite(code) ? code : undefined;
 }
 
 /** @param {unknown} value */

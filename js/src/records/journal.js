@@ -166,15 +166,19 @@ export class Journal {
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#heldRun;
     const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
+    const query = `limit=10000&rows=true&joined=${joined}&consistency=linearizable`;
     const pages = [];
-    do {
-      const path = runPath(
-        runId,
-        `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&joined=${joined}&consistency=linearizable`,
-      );
-      pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
+    let start = "from=0&earlier=true&retried=true";
+    for (;;) {
+      const path = runPath(runId, `/records?${start}&${query}`);
+      /** @type {any} */
+      const page = await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity });
+      pages.push(page);
       if (pages.length === 1) this.answeredAt = performance.now();
-    } while (pages.at(-1).next < pages.at(-1).tail);
+      const hasMore = page.next < page.tail;
+      if (!hasMore) break;
+      start = `from=${page.next}`;
+    }
     if (this.#complete) return; // another read was faster
     const [{ earlier, ...first }] = pages;
     if (!this.known) {
@@ -220,8 +224,8 @@ export class Journal {
     else if (!this.past.add({ record, epoch, time, joined })) return;
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
-    for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--)
-      this.#referring.set(offset - back, record);
+    const referredEvents = record.result ? 1 : (record.emitted ?? 0);
+    for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
     if (record.interrupted) return;
     this.#excused = epoch % epochsPerCycle;
     this.cutOffs = 0;
@@ -241,12 +245,7 @@ export class Journal {
       for (const { offset, event } of events) {
         const record = this.#referring.get(offset);
         if (record) takeEvents(record, [event]);
-        if (event.type === "RUN_STARTED") [this.answers, this.#knowsInput] = [event.input?.resume?.length > 0, true];
-        if (event.type === "TOOL_CALL_START")
-          for (const ids of [this.calls, this.unanswered]) ids.add(event.toolCallId);
-        if (event.type === "TOOL_CALL_RESULT") this.unanswered.delete(event.toolCallId);
-        if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId))
-          this.results.set(event.toolCallId, event);
+        this.#trackEvent(event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
         const kind = /** @type {Kind | undefined} */ (message) ?? "CALL";
@@ -256,5 +255,23 @@ export class Journal {
       }
     }
     return [...open.values()];
+  }
+
+  /**
+   * Records what an event says about the run's input and its tool calls.
+   * @param {Json} event
+   */
+  #trackEvent(event) {
+    const { type, toolCallId } = event;
+    if (type === "RUN_STARTED") {
+      this.answers = event.input?.resume?.length > 0;
+      this.#knowsInput = true;
+    } else if (type === "TOOL_CALL_START") {
+      this.calls.add(toolCallId);
+      this.unanswered.add(toolCallId);
+    } else if (type === "TOOL_CALL_RESULT") {
+      this.unanswered.delete(toolCallId);
+      if (!this.calls.has(toolCallId)) this.results.set(toolCallId, event);
+    }
   }
 }

@@ -106,10 +106,12 @@ export class Order {
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
   call(name, streams) {
-    const isAlone = this.#open++ === 0 && !this.#replaying;
+    const isAlone = this.#open === 0 && !this.#replaying;
+    this.#open++;
     const step = this.#replaying ? this.#recorded.get(name) : undefined;
     const dropped = this.replies.call(name);
-    this.earlyCalls.call(name, step !== undefined && !step.optional && this.#seen < this.#entries[step.at].seen);
+    const isEarly = step !== undefined && !step.optional && this.#seen < this.#entries[step.at].seen;
+    this.earlyCalls.call(name, isEarly);
     if (step) {
       step.called = true;
       if (streams) this.#excuseCallsDuring(step);
@@ -184,14 +186,15 @@ export class Order {
   /** Resolves when it is the turn of a result that was just stored. */
   live() {
     const before = this.#line ?? Promise.resolve();
-    return (this.#line = new Promise((resolve) => {
+    this.#line = new Promise((resolve) => {
       const handOver = () => {
         this.#seen++;
         this.#open--;
         resolve();
       };
       void before.then(() => afterTurn(handOver));
-    }));
+    });
+    return this.#line;
   }
 
   /**
@@ -268,9 +271,10 @@ export class Order {
       if (!isCall) {
         this.#pausing = true;
         const isAlone = this.#open === 1 && step.called && step.at === this.#at - 1;
-        return isAlone && this.#entries.length > manyEntries
-          ? (this.#quickTurn ??= quickTurns(this.#handOver))()
-          : afterTurn(this.#handOver);
+        if (!isAlone || this.#entries.length <= manyEntries) return afterTurn(this.#handOver);
+        // The only open step cannot race with another one, so a cheaper kind of turn is enough.
+        this.#quickTurn ??= quickTurns(this.#handOver);
+        return this.#quickTurn();
       }
       if (!step.called && !this.#isOptional(step)) return this.#expect(step);
       if (this.#limit) clearTimeout(this.#limit);
@@ -305,10 +309,10 @@ export class Order {
           `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`,
         ),
       );
-    this.#limit = setTimeout(
-      giveUp,
-      this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, longestTimerMs),
-    );
+    const limitMs = this.#test
+      ? Math.min(ms, this.#test.earlierMs) + testGraceMs
+      : Math.min(ms + graceMs, longestTimerMs);
+    this.#limit = setTimeout(giveUp, limitMs);
   }
 
   get #advice() {
@@ -347,7 +351,8 @@ function entriesOf(records, prefix) {
     let step = steps.get(name);
     if (!step) {
       const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
-      steps.set(name, (step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 }));
+      step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 };
+      steps.set(name, step);
       const seen = unplaced.has(name) ? records.length : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });
@@ -357,6 +362,8 @@ function entriesOf(records, prefix) {
     entries.push({ isCall: false, step, seen: results++ });
   }
   if (!isSorted) entries.sort((a, b) => a.seen - b.seen || Number(b.isCall) - Number(a.isCall));
-  entries.forEach(({ isCall, step }, at) => isCall && (step.at = at));
+  entries.forEach(({ isCall, step }, at) => {
+    if (isCall) step.at = at;
+  });
   return [entries, steps];
 }

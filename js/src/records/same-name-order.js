@@ -40,7 +40,8 @@ export class EarlyCalls {
     if (this.reordered || (!isEarly && this.#early.size === 0)) return;
     const name = withoutNumber(step);
     if (isEarly && !isModelCall(step)) this.#early.set(name, step); // model calls with one name have the same request
-    if (step !== `${name}#1` || this.#recorded.has(`${name}#2`)) this.reordered = this.#early.get(name);
+    const nameRepeats = step !== `${name}#1` || this.#recorded.has(`${name}#2`);
+    if (nameRepeats) this.reordered = this.#early.get(name);
     if (this.reordered) this.#onReordered?.(this.reordered);
   }
 }

@@ -26,10 +26,10 @@ const recordBytes = 8000;
  */
 export function needsSharing(value, events) {
   if (!events.some(({ length }) => length > longText)) return false;
-  const sizes = [JSON.stringify(value), ...events]
-    .map((json, i) => new TextEncoder().encode(json).length + (i === 0 ? recordBytes : 0))
-    .sort((a, b) => b - a);
-  return sizes.slice(1).reduce((sum, size) => sum + size) > room;
+  const bytesOf = (/** @type {string | undefined} */ json) => new TextEncoder().encode(json).length;
+  const sizes = [bytesOf(JSON.stringify(value)) + recordBytes, ...events.map(bytesOf)];
+  const withoutLargest = sizes.sort((a, b) => b - a).slice(1);
+  return withoutLargest.reduce((sum, size) => sum + size) > room;
 }
 
 /**
@@ -41,7 +41,9 @@ export function needsSharing(value, events) {
 export function withReferences(value, events) {
   /** @type {Map<unknown, Array<string | number>>} */
   const paths = new Map();
-  mapped(events, (part, path) => void (typeof part === "string" && part.length > longText && paths.set(part, path)));
+  mapped(events, (part, path) => {
+    if (typeof part === "string" && part.length > longText) paths.set(part, path);
+  });
   return { [wrapper]: mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) }) };
 }
 
@@ -58,10 +60,10 @@ export const unwrapped = (value) => value?.[wrapper] ?? value;
  */
 export const withTexts = (value, events) =>
   mapped(unwrapped(value), (part) => {
-    const text =
-      Array.isArray(part?.[reference]) &&
-      part[reference].reduce((/** @type {any} */ holder, /** @type {string} */ key) => holder?.[key], events);
-    return typeof text === "string" && text;
+    const path = part?.[reference];
+    if (!Array.isArray(path)) return undefined;
+    const text = path.reduce((/** @type {any} */ parent, /** @type {string} */ key) => parent?.[key], events);
+    return typeof text === "string" ? text : undefined;
   });
 
 /**

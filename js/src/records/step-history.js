@@ -69,18 +69,21 @@ export class Past {
     const name = nameIn(record);
     if (typeof name !== "string") return false;
     this.#all.push(stored);
-    if (record.cancelled === name) return (this.#cancelled.add(name), true);
+    if (record.cancelled === name) {
+      this.#cancelled.add(name);
+      return true;
+    }
     let step = this.#steps.get(name);
-    if (!step)
-      this.#steps.set(
-        name,
-        (step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined }),
-      );
+    if (!step) {
+      step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined };
+      this.#steps.set(name, step);
+    }
     step.last = record;
     step.isCutOff = false;
     if (record.retry === name) {
       if (!record.retried) step.failures++; // the retry of a run gives a step all its attempts again
-      return (this.#resetInside(name), true);
+      this.#resetInside(name);
+      return true;
     }
     if (record.step === name) {
       step.finished = record;
@@ -113,8 +116,8 @@ export class Past {
       step.failures = 0;
       step.last = undefined;
       const { error, code } = step.finished ?? {};
-      if (typeof error === "string" && code !== unstoredCode && !other.startsWith("tool:", prefixOf(other).length))
-        step.finished = undefined;
+      const isTool = other.startsWith("tool:", prefixOf(other).length);
+      if (typeof error === "string" && code !== unstoredCode && !isTool) step.finished = undefined;
     }
   }
 
@@ -236,13 +239,14 @@ const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
  */
 export function takeEvents(record, events) {
   for (const event of events) {
-    if (record.result)
-      Object.assign(
-        record,
-        record.result === "json"
-          ? { value: JSON.parse(event.content), types: event.metadata?.[typesKey] }
-          : { value: event.content },
-      );
-    else (record.events ??= []).push(event);
+    if (!record.result) {
+      record.events ??= [];
+      record.events.push(event);
+    } else if (record.result === "json") {
+      record.value = JSON.parse(event.content);
+      record.types = event.metadata?.[typesKey];
+    } else {
+      record.value = event.content;
+    }
   }
 }

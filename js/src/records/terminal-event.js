@@ -17,9 +17,9 @@ import { publicIn, refusalIn } from "./failures.js";
  * @param {Usage[]} usage
  */
 export function finishedEvent({ runId, threadId }, notes, usage) {
-  const interrupts = [
-    ...new Map(notes.flatMap(({ interrupt }) => (interrupt ? [[interrupt.id, interrupt]] : []))).values(),
-  ];
+  const interruptsById = new Map();
+  for (const { interrupt } of notes) if (interrupt) interruptsById.set(interrupt.id, interrupt);
+  const interrupts = [...interruptsById.values()];
   const metadata = Object.assign({}, ...notes.map((note) => note.metadata));
   return {
     type: "RUN_FINISHED",

@@ -49,7 +49,10 @@ let agents = 0;
  */
 export function followAgent() {
   agents++;
-  return () => void (--agents === 0 && storage.disable?.());
+  return () => {
+    agents--;
+    if (agents === 0) storage.disable?.();
+  };
 }
 
 /**
@@ -86,8 +89,10 @@ export const isBound = () => storage.getStore()?.job === "bound";
  * Calls a function in the scope of a mark.
  * @type {<T>(mark: Mark, work: () => T) => T}
  */
-export const enter = (mark, work) =>
-  storage.run({ marks: [...currentMarks().filter(({ run }) => run !== mark.run && run.steps.deref()), mark] }, work);
+export const enter = (mark, work) => {
+  const ofOtherLiveRuns = currentMarks().filter(({ run }) => run !== mark.run && run.steps.deref());
+  return storage.run({ marks: [...ofOtherLiveRuns, mark] }, work);
+};
 
 /**
  * Returns a function that has one context, wherever it is called.

@@ -57,8 +57,14 @@ export class SharedNames {
 
   /** Returns the current burst. It ends with a `nextTick` from a microtask, which runs after all other reactions. */
   #enter() {
-    if (!this.#burst) queueMicrotask(() => nextTick?.(() => (this.#burst = undefined)));
-    return (this.#burst ??= { isOrdered: false });
+    if (!this.#burst) {
+      this.#burst = { isOrdered: false };
+      const endBurst = () => {
+        this.#burst = undefined;
+      };
+      queueMicrotask(() => nextTick?.(endBurst));
+    }
+    return this.#burst;
   }
 }
 
@@ -79,11 +85,10 @@ export async function checkQuestions(nodes, heldRun, notes, made) {
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
   // A warning is not worth a failure.
   const branch = await nodes.json(path, { signal: heldRun.signal, patienceMs: 0 }).catch(() => undefined);
-  const question =
-    branch &&
-    doubtful.find(
-      ({ toolCallId }) => !branch.messages.some(({ toolCalls }) => toolCalls?.some(({ id }) => id === toolCallId)),
-    );
+  if (!branch) return;
+  const isInBranch = (/** @type {unknown} */ callId) =>
+    branch.messages.some(({ toolCalls }) => toolCalls?.some(({ id }) => id === callId));
+  const question = doubtful.find(({ toolCallId }) => !isInBranch(toolCallId));
   if (!question) return;
   warnOnce(
     `the interrupt ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the interrupt opens again. Call step.toolCall before you ask.`,

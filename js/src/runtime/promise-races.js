@@ -58,9 +58,14 @@ export class Races {
   watch(task, promise) {
     const { round } = this;
     for (const audience of this.#audiences) audience.called(task);
-    const own = task.awaited?.inbox && !task.awaited.signal ? (task.audience = new Audience(this, promise)) : undefined;
-    if (own) this.#audiences.add(own);
-    else followed(promise, task);
+    const isInboxWithoutSignal = task.awaited?.inbox && !task.awaited.signal;
+    const own = isInboxWithoutSignal ? new Audience(this, promise) : undefined;
+    if (own) {
+      task.audience = own;
+      this.#audiences.add(own);
+    } else {
+      followed(promise, task);
+    }
     return () => {
       // An aborted inbox has won no race, and the agent has gone on before its end.
       const isAborted = task.awaited?.signal?.aborted;
@@ -130,7 +135,10 @@ export class Audience {
     guess.later.add(task);
     guess.replaced ||= task.awaited?.inbox;
     if (guess.loops) return;
-    if (!guess.waits.has(stemOf(task))) return void (isRival(task) && guess.waits.add(stemOf(task)));
+    if (!guess.waits.has(stemOf(task))) {
+      if (isRival(task)) guess.waits.add(stemOf(task));
+      return;
+    }
     guess.loops = true;
     this.#change();
   }
@@ -180,9 +188,13 @@ export class Audience {
     if (next?.consumers.length) return this.#isHeard(next);
     if (isSpent(consumer)) return false;
     if (listens || combinator === "all" || combinator === "allSettled") return true;
-    if (combinator && link === this.#root) return (this.hasWon = wins(settlers[0], link.promise));
+    if (combinator && link === this.#root) {
+      this.hasWon = wins(settlers[0], link.promise);
+      return this.hasWon;
+    }
     const guess = this.#guess;
-    return !guess || Boolean(guess.idle || (guess.loops && !guess.replaced));
+    if (!guess || guess.idle) return true;
+    return Boolean(guess.loops && !guess.replaced);
   }
 }
 
@@ -222,7 +234,10 @@ function linked(promise, audience) {
   /** @type {Link} */
   const link = { audience, consumers: [], promise };
   links.set(promise, link);
-  const get = () => (isOwnRead || join(link, {}), Promise);
+  const get = () => {
+    if (!isOwnRead) join(link, {});
+    return Promise;
+  };
   Object.defineProperty(followed(promise), "constructor", { get, configurable: true });
   return link;
 }
@@ -295,8 +310,11 @@ const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)
  * Reports whether a step was in a race, or is a wait that agents race against an inbox.
  * @param {Task} task
  */
-const isRival = (task) =>
-  raced.has(task) || (task.awaited?.call ? !task.awaited.call.defer : task.awaited?.until !== undefined);
+function isRival(task) {
+  if (raced.has(task)) return true;
+  const { call, until } = task.awaited ?? {};
+  return call ? !call.defer : until !== undefined;
+}
 
 /**
  * Returns what the names of a step in a loop have in common.

@@ -31,7 +31,9 @@ export class Timeout {
     const { timeoutMs, endsWith } = this.#task;
     if (endsWith?.aborted) return this.#loopEnded();
     endsWith?.addEventListener("abort", this.#loopEnded);
-    if (timeoutMs !== undefined) this.#waitUntil((this.#end ??= performance.now() + timeoutMs));
+    if (timeoutMs === undefined) return;
+    this.#end ??= performance.now() + timeoutMs;
+    this.#waitUntil(this.#end);
   }
 
   stop() {

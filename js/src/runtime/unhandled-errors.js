@@ -24,12 +24,14 @@ export function containStrays(run) {
   run.isContained = true;
   if (installed) return;
   installed = true;
-  runtime.addEventListener?.(
-    "unhandledrejection",
-    (/** @type {any} */ event) => isOwn(event.reason) && event.preventDefault(),
-  );
+  runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => {
+    if (isOwn(event.reason)) event.preventDefault();
+  });
   const { process } = runtime;
-  if (runtime.Bun) return void process.on("unhandledRejection", onRejectionInBun);
+  if (runtime.Bun) {
+    process.on("unhandledRejection", onRejectionInBun);
+    return;
+  }
   const emit = process?.emit;
   if (typeof emit !== "function") return;
   Reflect.set(process, "emit", function (/** @type {unknown} */ name, /** @type {any[]} */ ...details) {

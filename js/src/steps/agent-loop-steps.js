@@ -96,7 +96,11 @@ export class LoopSteps {
     if (this.#earlier) throw this.#earlier.error;
     const name = this.scope.nextName("model");
     const gaveUp = this.#storedError();
-    const outcome = this.#track(this.scope.step("model", (attempt) => work((this.#asked = attempt)), options));
+    const trackedWork = (/** @type {Attempt} */ attempt) => {
+      this.#asked = attempt;
+      return work(attempt);
+    };
+    const outcome = this.#track(this.scope.step("model", trackedWork, options));
     if (!gaveUp) return outcome;
     await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
     this.#earlier = { error: blame(gaveUp, name), isReplayed: true };
@@ -152,7 +156,9 @@ export class LoopSteps {
   #track(outcome) {
     /** @type {Promise<unknown>} */
     const ended = outcome
-      .catch((error) => (this.#hasTimedOut ||= error?.code === timeoutCode))
+      .catch((error) => {
+        if (error?.code === timeoutCode) this.#hasTimedOut = true;
+      })
       .then(() => this.#running.delete(ended));
     this.#running.add(ended);
     return outcome;

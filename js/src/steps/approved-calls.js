@@ -66,41 +66,43 @@ export class ApprovedCalls {
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
-    const lackedBy = (/** @type {Json[]} */ known) =>
+    const approvalMissingFrom = (/** @type {Json[]} */ entries) =>
       run.resume.find(
         ({ interruptId, status, payload }) =>
-          status === "resolved" && isYes(payload) && !known.some((asked) => asked.interruptId === interruptId),
+          status === "resolved" && isYes(payload) && !entries.some((entry) => entry.interruptId === interruptId),
       );
-    const deleted =
-      lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#heldRun.threadId, this.#init)).interrupts);
-    if (deleted) throw this.#fail(outdatedApproval(deleted.interruptId));
-    return interrupts.flatMap((asked) => {
-      const { interrupt, toolCall } = asked;
-      const { payload } = resolutionOf(asked, run) ?? {};
-      if (!toolCall || !isRequest(interrupt) || denies(payload)) return [];
+    if (approvalMissingFrom(interrupts)) {
+      // The history has only the branch of the run. The interrupt can be in another branch of the thread.
+      const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#init);
+      const outdated = approvalMissingFrom(thread.interrupts);
+      if (outdated) throw this.#fail(outdatedApproval(outdated.interruptId));
+    }
+
+    /** @type {ApprovedCall[]} */
+    const approved = [];
+    for (const entry of interrupts) {
+      const { interrupt, toolCall } = entry;
+      const { payload } = resolutionOf(entry, run) ?? {};
+      if (!toolCall || !isRequest(interrupt) || denies(payload)) continue;
+
       const call = callIn(messages, interrupt.toolCallId);
       const id = call?.id ?? interrupt.toolCallId;
       const result = messages.findLast(({ toolCallId }) => toolCallId === id);
-      if (result && !result.metadata?.denied) return [];
-      const logged = messages
-        .flatMap(({ toolCalls }) => toolCalls ?? [])
-        .flatMap((made) => (made.id === id ? [made.function] : []));
-      if (isYes(payload))
-        return [
-          {
-            ...toolCall,
-            id,
-            logged,
-            interrupt,
-            editedArgs: payload.editedArgs ?? undefined,
-            isClosed: !call || result !== undefined,
-          },
-        ];
-      warnOnce(
-        'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
-      );
-      return [];
-    });
+      const hasRun = result && !result.metadata?.denied;
+      if (hasRun) continue;
+
+      if (!isYes(payload)) {
+        warnOnce(
+          'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
+        );
+        continue;
+      }
+      const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
+      const logged = allCalls.filter((other) => other.id === id).map((other) => other.function);
+      const isClosed = !call || result !== undefined;
+      approved.push({ ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed });
+    }
+    return approved;
   }
 
   /**
@@ -151,13 +153,12 @@ export class ApprovedCalls {
    * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
    */
   checkGiven(call, { name, input }, forms) {
-    const known = [call, ...call.logged];
-    const inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
-    if (
-      known.some((one) => one.name === name) &&
-      inputs.some((one) => one !== undefined && canonicalJson(one) === canonicalJson(input))
-    )
-      return;
+    const versions = [call, ...call.logged];
+    const allowedInputs = [...versions.map((version) => inputIn(version.arguments)), ...forms];
+    const hasSameName = versions.some((version) => version.name === name);
+    const equalsInput = (/** @type {unknown} */ allowed) =>
+      allowed !== undefined && canonicalJson(allowed) === canonicalJson(input);
+    if (hasSameName && allowedInputs.some(equalsInput)) return;
     const advice = `Leave the call as it is, and change its input in the tool. Then approve the interrupt ${call.interrupt.id} again, or cancel it.`;
     throw this.rejectEdit(`The messages of invoke change the approved call of ${call.name}. ${advice}`);
   }

@@ -12,6 +12,9 @@ import { plainJson } from "../value-codec.js";
 const longestMs = 1e12;
 const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
 
+/** @param {unknown} value */
+const isAbsent = (value) => value === undefined || value === null;
+
 /**
  * Checks the name and the function of a step, and returns the work of an attempt.
  * @param {string} method
@@ -50,10 +53,9 @@ export function stepOptionsOf(method, options) {
     throw new TypeError("the options of a step must be an object with repeat (true or false), timeoutMs or retry");
   checkOptions(method, options);
   const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
-  if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
+  if (isAbsent(options?.retry)) return { repeat, timeoutMs };
   const { attempts, delayMs, when } = optionsOf("the retry of a step", "retry", options?.retry);
-  if ((when ?? undefined) !== undefined && typeof when !== "function")
-    throw optionError("retry.when", "a function", when);
+  if (!isAbsent(when) && typeof when !== "function") throw optionError("retry.when", "a function", when);
   if (attempts !== Infinity) checkCount("retry.attempts", attempts);
   return { repeat, timeoutMs, retry: { attempts, when, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
 }
@@ -132,7 +134,7 @@ function childOf(method, input, { agent, limit, metadata }) {
     input: objectOf(what, plainJson(what, input ?? {})),
     agent: agentOf(agent),
     limit: limitOf(limit ?? undefined),
-    metadata: (metadata ?? undefined) === undefined ? undefined : objectOf("metadata", plainJson("metadata", metadata)),
+    metadata: isAbsent(metadata) ? undefined : objectOf("metadata", plainJson("metadata", metadata)),
   };
 }
 
@@ -189,7 +191,7 @@ export function usageOf(usage) {
     else if (!Number.isSafeInteger(value) || value < 0)
       throw optionError(`usage.${name}`, "a whole number that is 0 or more", value);
   }
-  warnOfUnknown("usage", usage); // the model has answered, so an error would lose its answer
+  warnOfUnknown("usage", usage); // the model has replied already, and an error would lose the reply
   return Object.fromEntries(given);
 }
 

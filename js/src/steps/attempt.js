@@ -66,13 +66,19 @@ export class Attempt {
       attempt,
       signal,
       [markMember]: scope.mark,
-      text: (delta) => void (delta !== "" && this.say("TEXT", id, delta)),
-      reasoning: (delta) => void (delta !== "" && this.say("REASONING", `${id}-reasoning`, delta)),
+      text: (delta) => {
+        if (delta !== "") this.say("TEXT", id, delta);
+      },
+      reasoning: (delta) => {
+        if (delta !== "") this.say("REASONING", `${id}-reasoning`, delta);
+      },
       toolCall: (toolCallId, toolCallName, args) =>
         this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
       emit: (...events) => this.emit(...events),
       progress: (name, value) => this.#progress(name, value),
-      usage: (tokens) => void this.usage.push(usageOf(tokens)),
+      usage: (tokens) => {
+        this.usage.push(usageOf(tokens));
+      },
       ...scope.forUsers(), // V8 is several times slower with properties after a spread
     };
   }

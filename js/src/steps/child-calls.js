@@ -41,9 +41,7 @@ export class Calls {
     this.#sending = true;
     await turn();
     while (this.#unsent.length > 0) {
-      let chars = 0;
-      const end = this.#unsent.findIndex(({ json }, i) => (chars += json.length) > maxChars || i === maxCalls);
-      const batch = this.#unsent.splice(0, end < 0 ? maxCalls : Math.max(end, 1));
+      const batch = this.#unsent.splice(0, this.#nextBatchSize());
       try {
         const lookUp = lookUpCalls(
           (init) => this.#heldRun.request("/calls", init),
@@ -59,5 +57,17 @@ export class Calls {
       }
     }
     this.#sending = false;
+  }
+
+  /** Returns how many unsent calls fit into one request. A call that is too large goes alone. */
+  #nextBatchSize() {
+    let size = 0;
+    let chars = 0;
+    for (const { json } of this.#unsent) {
+      chars += json.length;
+      if (chars > maxChars || size === maxCalls) break;
+      size++;
+    }
+    return Math.max(size, 1);
   }
 }

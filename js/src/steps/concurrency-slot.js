@@ -4,10 +4,10 @@
 import { fallback } from "../errors.js";
 import { pause } from "../platform/timers.js";
 
-/**
- * What a claimed run counts for: the `concurrency` of its host, and its `limit`. A run gives both up while it only
- * waits for children, because these may need them.
- */
+const firstPollMs = 50;
+const longestPollMs = 1000;
+
+/** Gives up the two slots of a run, and takes them again. */
 export class Place {
   #heldRun;
   #left = false;
@@ -38,8 +38,11 @@ export class Place {
     if (!this.#left || !claim) return this.#last;
     this.#left = false;
     return this.#inOrder(async () => {
-      for (let ms = 50; claim.limited && !(await this.#takeInLimit()); ms = Math.min(2 * ms, 1000))
-        await pause(ms, signal);
+      let pollMs = firstPollMs;
+      while (claim.limited && !(await this.#takeInLimit())) {
+        await pause(pollMs, signal);
+        pollMs = Math.min(2 * pollMs, longestPollMs);
+      }
       await claim.seat.take(signal);
     });
   }
@@ -50,6 +53,7 @@ export class Place {
 
   /** @param {() => Promise<void>} change */
   #inOrder(change) {
-    return (this.#last = this.#last.then(change).catch((error) => this.#heldRun.stop(error)));
+    this.#last = this.#last.then(change).catch((error) => this.#heldRun.stop(error));
+    return this.#last;
   }
 }

@@ -43,7 +43,8 @@ export class Admission {
       const { signal } = this.#heldRun;
       signal.throwIfAborted();
       this.#activity.refuse(task);
-      return (this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject)));
+      this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject));
+      return this.#refusal;
     }
     this.#running.add(task);
     try {

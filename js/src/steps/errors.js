@@ -38,7 +38,10 @@ const thrown = new WeakMap();
  * @param {StepFailed} failure
  * @param {unknown} error
  */
-export const keepThrown = (failure, error) => (thrown.set(failure, error), failure);
+export function keepThrown(failure, error) {
+  thrown.set(failure, error);
+  return failure;
+}
 
 /**
  * Returns what an error wraps. For a step that has failed on this host, that is what its function has thrown.
@@ -59,10 +62,8 @@ const maxChars = 100_000;
 export function textOf(error) {
   if (error instanceof StepFailed) return error.message;
   try {
-    return (typeof error === "object" && !(error instanceof Error) ? JSON.stringify(error) : String(error)).slice(
-      0,
-      maxChars,
-    );
+    const text = typeof error === "object" && !(error instanceof Error) ? JSON.stringify(error) : String(error);
+    return text.slice(0, maxChars);
   } catch {
     return "unknown error";
   }
@@ -70,6 +71,8 @@ export function textOf(error) {
 
 /** The most bytes of each text in the record of a failure, and of each stack. */
 const maxBytes = 32 << 10;
+/** The most errors of one chain of causes whose stacks are kept. */
+const maxChainLength = 16;
 const causedBy = "\nCaused by: ";
 
 /**
@@ -77,8 +80,20 @@ const causedBy = "\nCaused by: ";
  * @param {string} text
  */
 export function cut(text, limit = maxBytes) {
-  const bytes = new Uint8Array(Math.min(3 * text.length, limit));
-  return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
+  const bytes = new Uint8Array(Math.min(3 * text.length, limit)); // a character has up to three bytes
+  const { written } = new TextEncoder().encodeInto(text, bytes);
+  return new TextDecoder().decode(bytes.subarray(0, written));
+}
+
+/**
+ * Returns the message and the stack of one error, without its causes.
+ * @param {any} error
+ * @returns {string}
+ */
+function singleStackOf(error) {
+  if (typeof error?.stack !== "string") return textOf(error);
+  // In Firefox and Safari, a stack does not begin with the message.
+  return error.stack.includes(error.message) ? error.stack : `${error}\n${error.stack}`;
 }
 
 /**
@@ -92,13 +107,9 @@ export function stackOf(error) {
     if (typeof error?.stack !== "string") return undefined;
     const chain = new Set([error]);
     for (const link of chain) {
-      const hasStack = typeof link?.stack === "string";
-      // In Firefox and Safari, a stack does not begin with the message.
-      stacks.push(
-        hasStack && link.stack.includes(link.message) ? link.stack : hasStack ? `${link}\n${link.stack}` : textOf(link),
-      );
+      stacks.push(singleStackOf(link));
       for (const cause of [thrownIn(link), ...(Array.isArray(link?.errors) ? link.errors : [])])
-        if (cause !== undefined && chain.size < 16) chain.add(cause);
+        if (cause !== undefined && chain.size < maxChainLength) chain.add(cause);
     }
   } catch {} // a getter has thrown
   const share = Math.floor(maxBytes / stacks.length) - causedBy.length; // a long message must not push the causes out

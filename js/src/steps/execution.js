@@ -61,10 +61,17 @@ import { Waits } from "./waits.js";
  */
 
 /**
- * @typedef {{ steps: Steps, hold: HeldRun, journal: Journal, outbox: Outbox, path: AbortController, admission:
- *   Admission,
- *   place: Place, waits: Waits,
- *   level: Level, tenant: Tenant }} Parts what the performers of a run's steps share
+ * @typedef {Object} Parts what the classes that perform the steps of a run share
+ * @property {Steps} steps
+ * @property {HeldRun} heldRun
+ * @property {Journal} journal
+ * @property {Outbox} outbox
+ * @property {AbortController} halt aborts when no step of the run may begin
+ * @property {Admission} drainGate
+ * @property {Place} slot
+ * @property {Waits} waits
+ * @property {Level} level
+ * @property {Tenant} tenant
  */
 
 /** After this time, the host names the steps that keep the run of an ended agent open. */
@@ -113,7 +120,7 @@ export class Steps {
   scopes = new WeakMap();
   /** @type {(() => void) | undefined} */
   #unfollow;
-  /** @type {Promise<History & { resume: unknown }> | undefined} */
+  /** @type {Promise<History & { resume?: Json[] }> | undefined} */
   #history;
   /**
    * If the agent returns the result object of a framework, the function here gives the result of the run.
@@ -165,14 +172,18 @@ export class Steps {
     /** Aborts when no step of the run may begin. */
     this.halted = path.signal;
     this.clock = heldRun.clock ??= new Clock(); // it can be from an older copy of this package
-    const journal = (this.#journal = new Journal(nodes, heldRun, input?.resume?.length > 0));
-    const outbox = (this.#outbox = new Outbox(heldRun));
-    const place = new Place(heldRun);
-    this.#activity = new Activity(heldRun, outbox, place, draining);
-    const waits = (this.#waits = heldRun.waits = new Waits(heldRun, path, this.#activity, place));
+    const journal = new Journal(nodes, heldRun, input?.resume?.length > 0);
+    this.#journal = journal;
+    const outbox = new Outbox(heldRun);
+    this.#outbox = outbox;
+    const slot = new Place(heldRun);
+    this.#activity = new Activity(heldRun, outbox, slot, draining);
+    const waits = new Waits(heldRun, path, this.#activity, slot);
+    this.#waits = waits;
+    heldRun.waits = waits;
     heldRun.onDrain = () => this.#activity.review();
-    const admission = new Admission(heldRun, this.#activity, draining);
-    const parts = { steps: this, hold: heldRun, journal, outbox, path, admission, place, waits, level, tenant };
+    const drainGate = new Admission(heldRun, this.#activity, draining);
+    const parts = { steps: this, heldRun, journal, outbox, halt: path, drainGate, slot, waits, level, tenant };
     this.#runner = new Runner(parts);
     this.#performer = new Performer({ ...parts, runner: this.#runner, waiter: new Waiter(parts) });
     onAbort(heldRun.signal, (reason) => {
@@ -251,15 +262,12 @@ export class Steps {
 
   /** Returns the messages, the interrupts and the decisions with which the run has begun, as the log has them. */
   history() {
-    return (this.#history ??= readRunHistory(this.#nodes, this.#heldRun, { forAdapter: true }).then(
-      async (history) => ({
-        ...history,
-        resume:
-          history.interrupts.length > 0 && this.#journal.mayAnswer
-            ? (await readInput(this.#nodes, this.#heldRun))?.resume
-            : [],
-      }),
-    ));
+    this.#history ??= readRunHistory(this.#nodes, this.#heldRun, { forAdapter: true }).then(async (history) => {
+      const mayResume = history.interrupts.length > 0 && this.#journal.mayAnswer;
+      const resume = mayResume ? (await readInput(this.#nodes, this.#heldRun))?.resume : [];
+      return { ...history, resume };
+    });
+    return this.#history;
   }
 
   /**
@@ -307,7 +315,12 @@ export class Steps {
 
   /** Returns what steps add to the context of an agent. */
   context() {
-    const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
+    const runner = () => {
+      const scope = this.scope();
+      // Without AsyncLocalStorage, a call after an `await` can come from inside any step that runs.
+      const mayBeInsideStep = !followsAwait && !currentScope(this) && this.#runner.working > 0;
+      return scope.forUsers(mayBeInsideStep);
+    };
     return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying"> & Record<symbol, object>} */ ({
       [stepsMember]: this,
       [markMember]: this.#root.mark,
@@ -355,7 +368,8 @@ export class Steps {
    */
   async call(agent, contextOf) {
     this.hasAgent = true;
-    if ((this.#heldRun.takenOver && this.#heldRun.leases > 1) || this.#heldRun.retryOf !== undefined) {
+    const hadEarlierHost = this.#heldRun.takenOver && this.#heldRun.leases > 1;
+    if (hadEarlierHost || this.#heldRun.retryOf !== undefined) {
       await this.#journal.peek();
       if (this.#journal.hasRecords) await this.ready();
     }
@@ -381,11 +395,7 @@ export class Steps {
     await this.ready();
     heldRun.view = { summarized: true };
     const messages = await this.completed(
-      await summarize(
-        { steps: this, nodes: this.#nodes, hold: heldRun, answers: this.#journal.answers },
-        options,
-        claimed,
-      ),
+      await summarize({ steps: this, nodes: this.#nodes, heldRun, resumes: this.#journal.answers }, options, claimed),
     );
     this.halted.throwIfAborted();
     workingAgents.set(this, messages.slice());
@@ -452,7 +462,10 @@ export class Steps {
   /** Says that the agent uses steps. It resolves when the first one can begin. */
   ready() {
     if (this.#closed) throw this.#heldRun.signal.reason ?? new TypeError(this.#closed);
-    if (!this.#ready) (this.#ready = this.#begin()).catch((error) => this.#path.abort(error));
+    if (!this.#ready) {
+      this.#ready = this.#begin();
+      this.#ready.catch((error) => this.#path.abort(error));
+    }
     return this.#ready;
   }
 
@@ -461,7 +474,9 @@ export class Steps {
    * @param {Scope} scope
    */
   refusal(scope) {
-    if (!scope.isStopped) return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed), isJob()) : undefined;
+    if (!scope.isStopped) {
+      return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed), isJob()) : undefined;
+    }
     const refusal = scope.refusals.refuse(scope.stopReason, isJob());
     refusal.catch(() => {}); // the agent need not await it
     return refusal;
@@ -507,9 +522,9 @@ export class Steps {
    */
   async answerOf(result) {
     const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
-    return value === undefined
-      ? undefined
-      : plainJson(this.#heldRun.claim?.callerRunId ? "the result of a child" : "the result of the agent", value);
+    if (value === undefined) return undefined;
+    const isChild = this.#heldRun.claim?.callerRunId;
+    return plainJson(isChild ? "the result of a child" : "the result of the agent", value);
   }
 
   /**
@@ -529,22 +544,22 @@ export class Steps {
       this.#closed = "the run has ended, so no step can begin";
     }
     if (this.#heldRun.probe) await this.#heldRun.probe.ends();
-    if (returned && !this.#heldRun.test)
-      await checkQuestions(this.#nodes, this.#heldRun, this.#root.notes, this.#journal.calls);
-    if (returned && !this.#heldRun.test?.onlyReads)
-      await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
-    const asked = returned ? this.#root.notes.map(({ interrupt }) => interrupt) : [];
-    if (returned && !this.#heldRun.test?.onlyReads) for (const check of this.lastChecks) check(asked.some(Boolean));
-    if (asked.some(expectsApproval))
-      await this.#options.level.need(
-        lifetimesLevel,
-        "an interrupt that expects an approval",
-        this.#heldRun.signal,
-        Infinity,
-      );
-    if (asked.some(isRestricted))
-      // An older node lets everybody answer.
-      await this.#options.level.need(retriesLevel, "an interrupt that needs write", this.#heldRun.signal, Infinity);
+    if (returned) {
+      const { notes } = this.#root;
+      const { test, signal } = this.#heldRun;
+      if (!test) await checkQuestions(this.#nodes, this.#heldRun, notes, this.#journal.calls);
+      if (!test?.onlyReads)
+        await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
+
+      const interrupts = this.#root.notes.map(({ interrupt }) => interrupt);
+      if (!test?.onlyReads) for (const check of this.lastChecks) check(interrupts.some(Boolean));
+      // An older node would ignore these options. For example, it lets everybody decide.
+      const { level } = this.#options;
+      if (interrupts.some(expectsApproval))
+        await level.need(lifetimesLevel, "an interrupt that expects an approval", signal, Infinity);
+      if (interrupts.some(isRestricted))
+        await level.need(retriesLevel, "an interrupt that needs write", signal, Infinity);
+    }
     return finishedEvent(this.#heldRun, this.#root.notes, this.usage);
   }
 
@@ -584,7 +599,12 @@ export class Steps {
     /** @type {Set<string | undefined>} */
     const named = new Set([undefined]);
     const timer = setInterval(() => {
-      const names = [...this.#running.values()].filter((name) => !named.has(name) && named.add(name));
+      const names = [];
+      for (const name of this.#running.values()) {
+        if (named.has(name)) continue;
+        named.add(name);
+        names.push(name);
+      }
       if (names.length > 0)
         console.warn(
           `runlog: the agent of run ${this.runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`,
@@ -621,9 +641,10 @@ export class Steps {
     const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
-    // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its
-    // queue.
-    const returned = (signal ? endingWith(task, signal, outcome, this.#waits) : outcome).catch((error) => {
+    const abortable = signal ? endingWith(task, signal, outcome, this.#waits) : outcome;
+    // An abandoned step never returns, and the end of the run does not wait for it. But a job that `bindToRun` or
+    // `fetchFor` has bound gets an error, so that it does not block its queue.
+    const returned = abortable.catch((error) => {
       if (!(error instanceof Abandoned)) throw error;
       if (scope.ended && isBound()) throw new RunlogError("run_ended", "the agent or the step of this job has ended");
       return new Promise(() => task.onAbandoned?.());
@@ -640,7 +661,10 @@ export class Steps {
    */
   #recall(task, record) {
     return new Promise((resolve, reject) =>
-      this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)),
+      this.#performer.replay(task, record, (isFailure, outcome) => {
+        if (isFailure) reject(outcome);
+        else resolve(outcome);
+      }),
     );
   }
 
@@ -660,7 +684,8 @@ export class Steps {
         if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
         this.#sharedNames.gotResult();
         ended();
-        (isFailure ? reject : resolve)(value);
+        if (isFailure) reject(value);
+        else resolve(value);
         task.scope.replaying.down();
         this.#activity.endReplay();
       }),
@@ -768,8 +793,7 @@ export class Steps {
     const { reason } = this.#heldRun.signal;
     if (hasCode(reason, "cancelled"))
       return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
-    return hasCode(reason, "released") && this.#journal.known
-      ? [stepRecord({ released: true, cutOff: this.#heldRun.isCutOff || undefined })]
-      : [];
+    if (!hasCode(reason, "released") || !this.#journal.known) return [];
+    return [stepRecord({ released: true, cutOff: this.#heldRun.isCutOff || undefined })];
   }
 }

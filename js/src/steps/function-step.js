@@ -56,20 +56,20 @@ export class Performer {
    */
   async perform(task, called) {
     const { name, scope, awaited } = task;
-    const { admission, hold: heldRun, place, runner, waiter } = this.#parts;
+    const { drainGate, heldRun, slot, runner, waiter } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
     await scope.order.replayed();
     if (heldRun.test?.onlyReads)
       heldRun.stop(new RunlogError("released", "the check has reached the end of the records"));
-    await place.take();
+    await slot.take();
     scope.throwIfStopped();
     if (scope.ended === "retried") throw new Abandoned();
     const start = this.#startOf(task, earlier, called);
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#adopt(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
-    if (awaited) return outcomeOf(await admission.admit(task, () => waiter.perform(task, awaited, start)), task);
+    if (awaited) return outcomeOf(await drainGate.admit(task, () => waiter.perform(task, awaited, start)), task);
     return runner.perform(task, start);
   }
 
@@ -104,7 +104,9 @@ export class Performer {
   #earlierOf({ name, callId, scope }) {
     const { earlier, calls } = this.#parts.journal;
     const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
-    return scope.outer?.origin || (callId !== undefined && calls.has(callId)) ? undefined : step;
+    if (scope.outer?.origin) return undefined; // the outer step has brought the records of its inner steps
+    const isCallOfThisRun = callId !== undefined && calls.has(callId);
+    return isCallOfThisRun ? undefined : step;
   }
 
   /**
@@ -118,7 +120,7 @@ export class Performer {
     const continued = callId !== undefined || !repeat ? earlier : undefined;
     const outer = scope.outer?.origin;
     const origin = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continued;
-    const first = origin ?? earlier ?? { runId: firstRunOf(this.#parts.hold), name };
+    const first = origin ?? earlier ?? { runId: firstRunOf(this.#parts.heldRun), name };
     return {
       past: continued ? scope.past.continuing(name, continued) : scope.past,
       origin,
@@ -161,16 +163,14 @@ export class Performer {
    */
   #skip(task, record) {
     const { scope, watch } = task;
-    const { journal, path } = this.#parts;
+    const { journal, halt } = this.#parts;
     for (const note of record.notes ?? []) scope.note(note);
-    const lost =
-      record.context &&
-      watch?.context.restore(
-        watch.tool,
-        record.context,
-        (name) => (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined,
-      );
-    if (lost) path.abort(lost);
+    if (record.context && watch) {
+      const hasFinished = (/** @type {string} */ name) =>
+        (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined;
+      const error = watch.context.restore(watch.tool, record.context, hasFinished);
+      if (error) halt.abort(error);
+    }
     scope.throwIfStopped();
     const value = outcomeOf(record, task);
     // Older versions stored no `tookMs`, and had the tokens only inside the result.

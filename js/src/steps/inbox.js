@@ -44,7 +44,8 @@ export class Inbox {
    * @returns {Promise<unknown[] | undefined>}
    */
   async #take(task) {
-    for (let refused; ;) {
+    let refused;
+    for (;;) {
       const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {

@@ -24,8 +24,13 @@ export class Refusals {
    * @returns {Promise<never>}
    */
   refuse(why, isJob) {
-    if (!this.#round && ++this.#rounds > (isJob ? maxJobs : maxRounds)) return new Promise(() => {});
-    this.#round ??= turn().then(() => (this.#round = undefined));
+    if (!this.#round) {
+      this.#rounds++;
+      if (this.#rounds > (isJob ? maxJobs : maxRounds)) return new Promise(() => {});
+      this.#round = turn().then(() => {
+        this.#round = undefined;
+      });
+    }
     return this.#round.then(() => Promise.reject(why));
   }
 }

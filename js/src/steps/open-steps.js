@@ -162,10 +162,11 @@ export class Activity {
   #onlyWaits() {
     if (this.replaying.size > 0) return false;
     if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
-    const waiting = new Set();
+    if (this.#waits.size === 0 && !this.#refused) return false;
+    const aroundWaits = new Set(); // the names of the steps that have a wait inside them
     for (const { scope } of this.#waits.keys())
-      for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);
-    return (this.#waits.size > 0 || this.#refused) && [...this.#busy].every(({ name }) => waiting.has(name));
+      for (let { outer } = scope; outer; outer = outer.parent.outer) aroundWaits.add(outer.name);
+    return [...this.#busy].every(({ name }) => aroundWaits.has(name));
   }
 
   /** Releases a run that only waits, or keeps it and schedules the next review. */
@@ -176,13 +177,11 @@ export class Activity {
     const isLong = until - this.#heldRun.clock.now() > shortMs;
     const { aborted: drains } = this.#draining;
     const hasChildren = waits.some(({ call }) => call);
-    // Code outside steps may be about to abort.
+    // If only inboxes with signals are open, code outside steps may be about to abort them.
     const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal);
-    const stayMs = onlyListens
-      ? shortMs
-      : hasChildren && !drains && this.replayedSteps > fewSteps
-        ? (claim?.stayMs ?? 0)
-        : 0;
+    let stayMs = 0;
+    if (onlyListens) stayMs = shortMs;
+    else if (hasChildren && !drains && this.replayedSteps > fewSteps) stayMs = claim?.stayMs ?? 0;
     const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
     const canSleep =
       claim !== undefined &&
@@ -194,19 +193,26 @@ export class Activity {
         warnOnce(
           "a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step",
         );
-      const calls = waits.flatMap(({ call }) => call ?? []);
-      return this.#release("the run waits", {
-        until:
-          until === Infinity
-            ? undefined
-            : this.#heldRun.clock.toLog(Math.ceil(Math.min(until, this.#heldRun.clock.now() + longestMs))),
-        message: waits.some(({ message }) => message) || undefined,
-        calls: calls.length > 0 ? calls : undefined,
-      });
+      return this.#release("the run waits", this.#wakeFor(waits, until));
     }
     if (drains && [...this.#busy].every(({ repeat }) => repeat && isLong)) return this.#release("the client drains");
     if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), settlesInMs);
     if (hasChildren) this.#place.leave();
+  }
+
+  /**
+   * Returns the conditions on which the cluster wakes the released run.
+   * @param {Wait[]} waits
+   * @param {number} until the earliest of their times, or Infinity
+   */
+  #wakeFor(waits, until) {
+    const { clock } = this.#heldRun;
+    const calls = waits.flatMap(({ call }) => call ?? []);
+    return {
+      until: until === Infinity ? undefined : clock.toLog(Math.ceil(Math.min(until, clock.now() + longestMs))),
+      message: waits.some(({ message }) => message) || undefined,
+      calls: calls.length > 0 ? calls : undefined,
+    };
   }
 
   /**

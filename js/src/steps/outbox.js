@@ -84,7 +84,8 @@ export class Outbox {
    * @param {string} event
    */
   defer(event) {
-    if (this.#deferred.push(event) === 1) this.#deferredAt = performance.now();
+    this.#deferred.push(event);
+    if (this.#deferred.length === 1) this.#deferredAt = performance.now();
     if (this.#timer === undefined) this.#timer = setTimeout(this.#streamOverdue, deferMs);
   }
 
@@ -121,14 +122,16 @@ export class Outbox {
   say(speaker, { type, messageId, delta }) {
     this.#streamDeferred();
     const last = this.#waiting?.findLast((live) => live.speaker === speaker || typeof live.event === "string")?.event;
-    if (
+    const canJoin =
       typeof last === "object" &&
       last.messageId === messageId &&
       last.type === type &&
-      last.delta.length + delta.length <= deltaChars
-    )
+      last.delta.length + delta.length <= deltaChars;
+    if (canJoin) {
       last.delta += delta;
-    else for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, speaker });
+      return;
+    }
+    for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, speaker });
   }
 
   #streamDeferred() {
@@ -143,16 +146,24 @@ export class Outbox {
 
   /** @param {string[]} begins */
   #asLive(begins) {
-    return begins.map((event) => ({ event, speaker: {}, isBegin: true, onStored: () => void this.#underway-- }));
+    const onStored = () => {
+      this.#underway--;
+    };
+    return begins.map((event) => ({ event, speaker: {}, isBegin: true, onStored }));
   }
 
   /** @param {Live} live */
   #enqueue(live) {
     const isText = typeof live.event !== "string";
     if (!isText) this.#hurry();
-    if (this.#waiting) return void this.#waiting.push(live);
-    const waiting = (this.#waiting = [live]);
-    const ticket = (this.#ticket = isText ? {} : undefined);
+    if (this.#waiting) {
+      this.#waiting.push(live);
+      return;
+    }
+    const waiting = [live];
+    const ticket = isText ? {} : undefined;
+    this.#waiting = waiting;
+    this.#ticket = ticket;
     void this.#inOrder(async () => {
       const { pace } = this.#heldRun;
       if (ticket && ticket === this.#ticket) await pace.enter(ticket);
@@ -242,7 +253,9 @@ export class Outbox {
       ...live,
       event: typeof live.event === "string" ? live.event : serializeEvent(live.event),
     }));
-    while ((rest = rest.filter(({ speaker }) => !speaker.refused)).length > 0) {
+    for (;;) {
+      rest = rest.filter(({ speaker }) => !speaker.refused);
+      if (rest.length === 0) return;
       const [batch] = splitIntoBatches(rest.map(({ event }) => event));
       try {
         await this.#heldRun.appendWhole(batch);
@@ -263,10 +276,13 @@ export class Outbox {
  */
 function partsOf(text) {
   const parts = [];
-  for (let at = 0, end; at < text.length; at = end) {
-    end = at + deltaChars;
-    if ((text.codePointAt(end - 1) ?? 0) > 0xffff) end--;
-    parts.push(text.slice(at, end));
+  let start = 0;
+  while (start < text.length) {
+    let end = start + deltaChars;
+    const splitsPair = (text.codePointAt(end - 1) ?? 0) > 0xffff;
+    if (splitsPair) end--;
+    parts.push(text.slice(start, end));
+    start = end;
   }
   return parts;
 }

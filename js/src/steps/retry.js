@@ -28,8 +28,10 @@ export async function triesAgain({ attempts, when }, failures, error) {
  * @param {any} error
  */
 export function delayOf({ delayMs }, failures, error) {
-  // An inner step has wrapped the error of its function.
-  const asked = [error?.retryAfterMs, thrownIn(error)?.retryAfterMs].find((ms) => Number.isFinite(ms) && ms >= 0);
-  const doubled = delayMs * 2 ** Math.min(failures - 1, 64) * (1 + Math.random() / 4);
-  return asked ?? Math.min(doubled, Math.max(longestMs, delayMs));
+  // The error can ask for a delay. If an inner step has failed, its error wraps the one that asks.
+  const requestedMs = [error?.retryAfterMs, thrownIn(error)?.retryAfterMs].find((ms) => Number.isFinite(ms) && ms >= 0);
+  const doublings = Math.min(failures - 1, 64);
+  const jitter = 1 + Math.random() / 4;
+  const backoffMs = delayMs * 2 ** doublings * jitter;
+  return requestedMs ?? Math.min(backoffMs, Math.max(longestMs, delayMs));
 }

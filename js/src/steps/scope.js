@@ -216,7 +216,10 @@ export class Scope {
    * @param {Task} task
    */
   abandons({ awaited }) {
-    return this.ended !== undefined && (awaited !== undefined || this.outer !== undefined || this.ended !== "returned");
+    if (this.ended === undefined) return false;
+    const isReturnedAgent = this.outer === undefined && this.ended === "returned";
+    const waitsForRetry = awaited === undefined;
+    return !(isReturnedAgent && waitsForRetry);
   }
 
   /** Resolves when no step of this scope runs. */
@@ -257,14 +260,21 @@ export class Scope {
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
     const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind || this.order.missing === undefined;
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
-    // A call that is due can come from a parallel branch in this turn. For a later call, a wait would let other results
-    // overtake.
-    const decide = () => (isNew() ? store() : this.order.isCallDue && turn().then(() => isNew() && store()));
+    const decide = () => {
+      if (isNew()) return store();
+      // If a recorded call is due, a parallel branch can still make it in this turn. For a later call, waiting would
+      // let other results overtake this one.
+      if (!this.order.isCallDue) return false;
+      return turn().then(() => (isNew() ? store() : false));
+    };
     this.#changes ??= new Map();
-    const answer = this.#changes.get(name) ?? this.ready().then(decide);
-    if (!this.#changes.has(name)) void this.#steps.track(answer);
-    this.#changes.set(name, answer);
-    return answer;
+    let result = this.#changes.get(name);
+    if (!result) {
+      result = this.ready().then(decide);
+      void this.#steps.track(result);
+      this.#changes.set(name, result);
+    }
+    return result;
   }
 
   /**
@@ -331,8 +341,14 @@ export class Scope {
       this.crash = reject;
       const outcome = Promise.resolve(this.enter(work));
       outcome.then(
-        (value) => (ended(), resolve(value)),
-        (error) => (ended(), reject(error)),
+        (value) => {
+          ended();
+          resolve(value);
+        },
+        (error) => {
+          ended();
+          reject(error);
+        },
       );
       if (signal.aborted) abort();
       else signal.addEventListener("abort", abort, { once: true });

@@ -18,7 +18,8 @@ const warned = new Set();
  */
 export function checkReplay(runId, steps, ms) {
   if (ms <= slowMs || steps < manySteps || warned.has(runId)) return;
-  if (warned.add(runId).size > maxRuns) warned.delete(warned.values().next().value ?? "");
+  warned.add(runId);
+  if (warned.size > maxRuns) warned.delete(warned.values().next().value ?? ""); // the oldest
   console.warn(
     `runlog: the replay of run ${runId} took ${(ms / 1000).toFixed(1)} s for ${steps} steps, and each wake repeats it. ` +
       `Continue in a new run (see "Agents that never end" in queues.md), and put slow code into steps.`,

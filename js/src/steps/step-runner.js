@@ -56,21 +56,15 @@ export class Runner {
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
     const { name, scope, watch } = task;
-    const {
-      admission,
-      hold: { clock },
-      journal,
-      outbox,
-    } = this.#parts;
+    const { drainGate, heldRun, journal, outbox } = this.#parts;
+    const { clock } = heldRun;
     const key = keyOf();
     let until = past.untilOf(name, clock);
-    for (
-      let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name);
-      ;
-      attempt++, failures++, begin = {}
-    ) {
+    let attempt = past.attemptsOf(name) + 1;
+    let failures = past.failuresOf(name);
+    for (;;) {
       if (until !== undefined) await this.#delay(task, until);
-      const end = await admission.admit(task, async () => {
+      const end = await drainGate.admit(task, async () => {
         const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
         if (this.#mustWaitForBegin(task, attempt))
@@ -83,6 +77,9 @@ export class Runner {
       if (!end.retry) return end.value;
       until = end.retry.until;
       if (end.retry.hasSteps) past = past.renewed(await journal.readAgain());
+      attempt++;
+      failures++;
+      begin = {}; // only the first start record describes the call
     }
   }
 
@@ -104,7 +101,7 @@ export class Runner {
    * @param {number} attempt
    */
   #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
-    const { hold: heldRun, journal, outbox } = this.#parts;
+    const { heldRun, journal, outbox } = this.#parts;
     if (!repeat || !heldRun.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
     // If the interrupt opens again, the next run learns from these records what has begun, and with which keys.
     if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
@@ -119,12 +116,8 @@ export class Runner {
    * @returns {Try}
    */
   #prepare(task, outer, { key, number, failures }) {
-    const {
-      steps,
-      hold: { runId, epoch },
-      journal,
-      outbox,
-    } = this.#parts;
+    const { steps, heldRun, journal, outbox } = this.#parts;
+    const { runId, epoch } = heldRun;
     task.scope.throwIfStopped();
     const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
@@ -148,7 +141,9 @@ export class Runner {
   async #attempt(one) {
     let value;
     try {
-      value = await (this.#parts.hold.probe?.attempt(one.task, one.attempt, () => this.#work(one)) ?? this.#work(one));
+      const { probe } = this.#parts.heldRun; // only in a crash test
+      const work = () => this.#work(one);
+      value = await (probe?.attempt(one.task, one.attempt, work) ?? work());
       value = await storeValue(this.#parts.outbox, subjectOf(one), one.attempt, value);
     } catch (error) {
       return this.#fail(one, one.timeout?.failure ?? error);
@@ -168,7 +163,7 @@ export class Runner {
       inner,
       timeout,
     } = one;
-    const { steps, hold: heldRun, journal, place } = this.#parts;
+    const { steps, heldRun, journal, slot } = this.#parts;
     watch?.context.begin(name, repeat);
     this.working++;
     this.unrecorded.add(attempt);
@@ -188,7 +183,7 @@ export class Runner {
       if (!heldRun.signal.aborted) this.unrecorded.delete(attempt);
       attempt.close();
       journal.addUsage(attempt.cost.usage);
-      await place.take();
+      await slot.take();
       one.context = watch?.context.end(name);
     }
   }
@@ -217,11 +212,10 @@ export class Runner {
     if (timeout?.failure && !task.repeat)
       return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
     if (await mayRetry(one, error)) return this.#retry(one, error);
-    return this.#throw(
-      task,
-      await storeError(outbox, subjectOf(one), attempt, error, inner.ended === "returned" ? unstoredCode : undefined),
-      error,
-    );
+    // If the function has returned, the error comes from storing its result.
+    const code = inner.ended === "returned" ? unstoredCode : undefined;
+    const record = await storeError(outbox, subjectOf(one), attempt, error, code);
+    return this.#throw(task, record, error);
   }
 
   /**
@@ -230,7 +224,7 @@ export class Runner {
    * @returns {Promise<never>}
    */
   async #cutOff({ task, attempt }) {
-    const { hold: heldRun, outbox } = this.#parts;
+    const { heldRun, outbox } = this.#parts;
     if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt); // no takeover will withdraw its text
     throw task.scope.stopReason;
   }
@@ -240,10 +234,8 @@ export class Runner {
    * @param {unknown} error
    */
   async #retry({ task, attempt, inner, timeout, failures }, error) {
-    const {
-      hold: { clock },
-      outbox,
-    } = this.#parts;
+    const { heldRun, outbox } = this.#parts;
+    const { clock } = heldRun;
     const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
     timeout?.start(); // it also limits the steps that the attempt has left behind
     await inner.retract().finally(() => timeout?.stop());

@@ -14,15 +14,15 @@ export const isOfSummary = (name) => name.startsWith(prefix);
 
 /**
  * Repeats the summaries of earlier hosts, writes those that are due, and returns the short conversation.
- * @param {{ steps: Steps, nodes: Nodes, hold: HeldRun, answers: boolean }} run whose steps are ready
+ * @param {{ steps: Steps, nodes: Nodes, heldRun: HeldRun, resumes: boolean }} run whose steps are ready
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
  */
-export async function summarize({ steps, nodes, hold: heldRun, answers }, { aboveChars, keepChars, write }, claimed) {
+export async function summarize({ steps, nodes, heldRun, resumes }, { aboveChars, keepChars, write }, claimed) {
   const scope = steps.scope();
   const begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
   const limits = { aboveChars, keepChars };
-  const mayBegin = !answers && begun.every(isOfSummary);
+  const mayBegin = !resumes && begun.every(isOfSummary);
   /** @type {import("../cluster/history.js").StoredSummary | undefined} */
   let newest;
   for (let n = 1; ; n++) {

@@ -11,7 +11,9 @@ export class Count {
   }
 
   down() {
-    if (--this.size === 0 && this.#waiting.length > 0) for (const resolve of this.#waiting.splice(0)) resolve();
+    this.size--;
+    if (this.size !== 0 || this.#waiting.length === 0) return;
+    for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
   /**

@@ -30,8 +30,8 @@ export class Waiter {
   /** @param {Parts} parts */
   constructor(parts) {
     this.#parts = parts;
-    this.#calls = new Calls(parts.hold);
-    this.#inbox = new Inbox(parts.hold, parts.outbox);
+    this.#calls = new Calls(parts.heldRun);
+    this.#inbox = new Inbox(parts.heldRun, parts.outbox);
   }
 
   /**
@@ -43,17 +43,14 @@ export class Waiter {
    */
   async perform(task, { inbox, call, ...awaited }, { begin, key }) {
     const { name, scope } = task;
-    const {
-      hold: { clock },
-      outbox,
-      waits,
-    } = this.#parts;
+    const { heldRun, outbox, waits } = this.#parts;
+    const { clock } = heldRun;
     const stored = scope.past.untilOf(name, clock);
     const until = stored ?? awaited.until;
     const time = until === Infinity ? undefined : until;
     const members = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
-    const begun =
-      scope.order.hasCall(name) && time === stored ? undefined : outbox.join(outbox.beginEvent(name, members));
+    const hasBeginRecord = scope.order.hasCall(name) && time === stored;
+    const begun = hasBeginRecord ? undefined : outbox.join(outbox.beginEvent(name, members));
     try {
       if (call) return await this.#call(task, call, key(), begun);
       await begun;
@@ -73,12 +70,10 @@ export class Waiter {
    * @param {Child} call
    */
   #needLevel({ defer, timeoutMs, metadata }) {
-    const { hold: heldRun, level } = this.#parts;
+    const { heldRun, level } = this.#parts;
     if (metadata) return level.need(jobsLevel, "the metadata of a child", heldRun.signal, Infinity);
-    return (
-      (defer || timeoutMs !== undefined) &&
-      level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", heldRun.signal, Infinity)
-    );
+    if (!defer && timeoutMs === undefined) return undefined;
+    return level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", heldRun.signal, Infinity);
   }
 
   /**
@@ -89,18 +84,15 @@ export class Waiter {
    * @param {Promise<unknown> | undefined} begun resolves when the start record is in the log
    */
   async #call(task, call, keyed, begun) {
-    const {
-      hold: { clock },
-      journal,
-      tenant,
-      waits,
-    } = this.#parts;
+    const { heldRun, journal, tenant, waits } = this.#parts;
+    const { clock } = heldRun;
     // A deferred child need not wait for the start record: it does nothing yet, and a new host has the same key. Only
     // the run after a reopened interrupt takes the key from the record.
     const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
-    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(
-      ([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)),
-    );
+    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(([key]) => {
+      task.scope.throwIfStopped();
+      return this.#calls.start(key, call);
+    });
     const [started] = await waits.look(Promise.all([starting, begun]));
     if (call.defer)
       return this.#store(
@@ -135,9 +127,15 @@ export class Waiter {
         return { step: task.name, value: inputs };
       }
       if (until === undefined || signal?.aborted || audience?.hasWon) break;
-      if (!inputs && audience?.hasChanged) continue;
-      if (audience) audience.onChange = () => inputs || waits.wake(task);
-      if (!(await waits.wait(task, inputs ? { until, message: true } : { until, unheard: true })).message) break;
+      const isUnheard = !inputs; // there are messages, but the agent does not wait for them
+      if (isUnheard && audience?.hasChanged) continue;
+      if (audience) {
+        audience.onChange = () => {
+          if (isUnheard) waits.wake(task);
+        };
+      }
+      const end = await waits.wait(task, isUnheard ? { until, unheard: true } : { until, message: true });
+      if (!end.message) break;
     }
     task.isDecided = !signal?.aborted;
     if (task.isDecided) return this.#store(task, { value: [] });

@@ -132,7 +132,8 @@ export class Waits {
    */
   #end(open, end) {
     this.#close(open);
-    if (this.#over.push({ ...open, end }) === 1) void this.#handOver();
+    this.#over.push({ ...open, end });
+    if (this.#over.length === 1) void this.#handOver();
   }
 
   /** Lets the steps go on whose waits are over, in the order in which the waits have ended. */
@@ -183,11 +184,17 @@ export class Waits {
   /** Keeps a request open while a step waits for a message or a child. */
   async #watch() {
     for (;;) {
-      (this.#watching = new AbortController()).abort();
+      // An aborted controller tells `#watchAgain` that the next request is planned.
+      this.#watching = new AbortController();
+      this.#watching.abort();
       await pause(gatherMs);
       const watched = [...this.#open].filter(isWatched);
-      if (watched.length === 0) return void (this.#watching = undefined);
-      const { signal } = (this.#watching = new AbortController());
+      if (watched.length === 0) {
+        this.#watching = undefined;
+        return;
+      }
+      this.#watching = new AbortController();
+      const { signal } = this.#watching;
       try {
         await this.#ask(watched, waitMs, signal);
       } catch (error) {

@@ -4,6 +4,8 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 
 const ownFolder = fileURLToPath(new URL("..", import.meta.url));
+/** A line of a stack trace, with its file or URL and its line number. */
+const stackFrame = /^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm;
 
 /** The line in a user's program from which the running code was called. */
 export class Line {
@@ -11,9 +13,7 @@ export class Line {
 
   /** Returns ` (agent.js:12)`. It is empty if only libraries are on the stack. */
   toString() {
-    for (const [, place, number] of String(this.#trace.stack).matchAll(
-      /^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm,
-    )) {
+    for (const [, place, number] of String(this.#trace.stack).matchAll(stackFrame)) {
       const file = place.startsWith("file:") ? fileURLToPath(place) : place;
       if (!file.startsWith("node:") && !file.startsWith(ownFolder) && !file.includes(`${sep}node_modules${sep}`))
         return ` (${relative(process.cwd(), file)}:${number})`;

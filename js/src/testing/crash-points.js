@@ -82,10 +82,10 @@ export class Probe {
     /** @type {Called} */
     const called = { step: task.name, line };
     if (!task.scope.outer) this.called.push(called);
-    const ended = (/** @type {boolean} */ isStored) => (
-      this.open.delete(task),
-      isStored ? this.#pass("stored", task, line) : undefined
-    );
+    const ended = (/** @type {boolean} */ isStored) => {
+      this.open.delete(task);
+      return isStored ? this.#pass("stored", task, line) : undefined;
+    };
     return outcome.then(
       async (value) => {
         called.value = JSON.stringify(value, (_, member) => (typeof member === "bigint" ? String(member) : member));

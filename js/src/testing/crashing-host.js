@@ -50,7 +50,9 @@ export class Host {
     run.signal.throwIfAborted();
     if (!heldRun) throw new TypeError(`${holder} does not have run ${run.runId}`);
     heldRun.test = { earlierMs: performance.now() - this.#since };
-    const probe = new Probe(heldRun, steps, (point) => this.#diesAt({ ...point, agent }) && this.#die());
+    const probe = new Probe(heldRun, steps, (point) => {
+      if (this.#diesAt({ ...point, agent })) this.#die();
+    });
     this.probes.set(run.runId, probe);
     if (this.signal.aborted) probe.crash();
   }

@@ -26,7 +26,10 @@ export const directFetch = (url, { method, headers, body, signal } = {}) =>
         );
       },
     );
-    const abort = () => (reject(signal?.reason), sent.destroy());
+    const abort = () => {
+      reject(signal?.reason);
+      sent.destroy();
+    };
     signal?.addEventListener("abort", abort);
     sent
       .on("error", reject)

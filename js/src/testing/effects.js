@@ -28,9 +28,7 @@ export class Effects {
     if (typeof name !== "string" || name === "")
       throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
     if (host.signal.aborted) return;
-    const text =
-      key === undefined || key === null ? undefined : typeof key === "object" ? JSON.stringify(key) : String(key);
-    this.#all.push({ name, key: text, host, scope: scopeAt(currentMarks().at(-1)), line: new Line() });
+    this.#all.push({ name, key: keyText(key), host, scope: scopeAt(currentMarks().at(-1)), line: new Line() });
   }
 
   get names() {
@@ -90,6 +88,12 @@ export class Effects {
   #named(name) {
     return this.#all.filter((reported) => reported.name === name);
   }
+}
+
+/** @param {unknown} key */
+function keyText(key) {
+  if (key === undefined || key === null) return undefined;
+  return typeof key === "object" ? JSON.stringify(key) : String(key);
 }
 
 /** @param {Reported} reported */

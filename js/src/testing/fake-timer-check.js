@@ -30,7 +30,9 @@ export async function needRealTimers() {
   const fired = await new Promise((resolve) => {
     void Promise.all([pause(1, over.signal), turn()]).then(() => resolve(true));
     // After a blocked event loop, the turn comes between these two.
-    cancel = realTimer(() => (cancel = realTimer(() => resolve(false))));
+    cancel = realTimer(() => {
+      cancel = realTimer(() => resolve(false));
+    });
   });
   cancel();
   over.abort();
@@ -55,5 +57,7 @@ export function watchTimers(onStopped) {
     }
   };
   realTimer(look);
-  return () => void (isOver = true);
+  return () => {
+    isOver = true;
+  };
 }

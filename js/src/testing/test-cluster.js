@@ -34,7 +34,11 @@ export async function testCluster() {
   const unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
   /** @type {Promise<void> | undefined} */
   let stopped;
-  return { log, url, skip: (ms) => skip(url, ms), stop: () => (stopped ??= log.close().finally(unwatch).finally(end)) };
+  const stop = () => {
+    stopped ??= log.close().finally(unwatch).finally(end);
+    return stopped;
+  };
+  return { log, url, skip: (ms) => skip(url, ms), stop };
 }
 
 /** Returns the program of a package that is installed beside this one, or in the project. */
@@ -63,7 +67,10 @@ async function startNode(binary) {
   );
   const closed = new Promise((resolve) => child.once("close", resolve));
   let errors = "";
-  child.stderr.setEncoding("utf8").on("data", (text) => (errors = (errors + text).slice(-4000)));
+  const keptChars = 4000;
+  child.stderr.setEncoding("utf8").on("data", (text) => {
+    errors = (errors + text).slice(-keptChars);
+  });
   /** @type {string} */
   const url = await new Promise((resolve, reject) => {
     child.on("error", (cause) =>
@@ -76,10 +83,9 @@ async function startNode(binary) {
         ),
       ),
     );
-    createInterface({ input: child.stdout }).on(
-      "line",
-      (line) => line.startsWith("ready ") && resolve(line.slice("ready ".length)),
-    );
+    createInterface({ input: child.stdout }).on("line", (line) => {
+      if (line.startsWith("ready ")) resolve(line.slice("ready ".length));
+    });
   });
   for (const handle of handles) handle.unref();
   const end = async () => {

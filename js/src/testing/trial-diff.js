@@ -107,11 +107,10 @@ function inRun(got, wanted, there) {
   const moved = got.transcript.findIndex((message, at) => !isDeepStrictEqual(message, wanted.transcript[at]));
   if (moved >= 0 && !got.hasParallelSteps && !wanted.hasParallelSteps) return changed(moved, wanted.transcript[moved]);
 
-  const asksTheSame =
+  const hasSameInterrupts =
     got.questions.length === wanted.questions.length && without(got.questions, wanted.questions).length === 0;
-  return asksTheSame
-    ? undefined
-    : `The interrupts are ${shown(got.questions)}, but ${shown(wanted.questions)} ${there}.`;
+  if (hasSameInterrupts) return undefined;
+  return `The interrupts are ${shown(got.questions)}, but ${shown(wanted.questions)} ${there}.`;
 }
 
 /** @type {typeof differenceOf} */
@@ -154,12 +153,10 @@ function firstChange(got, wanted, path = "") {
   const areAlike =
     [got, wanted].every((value) => typeof value === "object" && value !== null) &&
     Array.isArray(got) === Array.isArray(wanted);
-  const name = areAlike
-    ? Object.keys({ ...wanted, ...got }).find((name) => !isDeepStrictEqual(got[name], wanted[name]))
-    : undefined;
-  return name === undefined
-    ? [path, got, wanted]
-    : firstChange(got[name], wanted[name], path + (Array.isArray(got) ? `[${name}]` : `.${name}`));
+  if (!areAlike) return [path, got, wanted];
+  const name = Object.keys({ ...wanted, ...got }).find((name) => !isDeepStrictEqual(got[name], wanted[name]));
+  if (name === undefined) return [path, got, wanted];
+  return firstChange(got[name], wanted[name], path + (Array.isArray(got) ? `[${name}]` : `.${name}`));
 }
 
 /**

@@ -98,7 +98,12 @@ export class Bench {
       rests.length === trials.length &&
       trials.length === this.#running.size &&
       trials.every(([trial]) => trial.stillRests);
-    await (skips ? (this.#skip = this.#skipTo(dueAt)) : pause(this.#lookMs));
+    if (skips) {
+      this.#skip = this.#skipTo(dueAt);
+      await this.#skip;
+    } else {
+      await pause(this.#lookMs);
+    }
     this.#lookMs = changes() === before ? Math.min(1.2 * this.#lookMs, longestLookMs) : shortestLookMs;
     for (const [at, [trial, running]] of trials.entries()) {
       if (skips || dues[at] === undefined) running.leftMs -= performance.now() - began;

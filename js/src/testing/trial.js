@@ -95,7 +95,8 @@ export class Trial {
   }
 
   async start() {
-    const { agents } = await (this.#living = this.#startHost());
+    this.#living = this.#startHost();
+    const { agents } = await this.#living;
     await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), {
       threadId: this.threadId,
       runId: `${this.prefix}run`,
@@ -105,7 +106,8 @@ export class Trial {
       this.changes++;
       if (error !== undefined) Object.assign(this.seen.get(runId) ?? {}, { error });
     };
-    for (const agent of (this.#served = new Set(agents.keys()))) {
+    this.#served = new Set(agents.keys());
+    for (const agent of this.#served) {
       this.log
         .serve((run) => this.#work(run, agent), { agent, prefix: this.prefix, onEnd })
         .catch((error) => (this.#broken ??= { error }));
@@ -126,13 +128,12 @@ export class Trial {
     const heldRuns = this.log._leases.all;
     const runs = await this.#runs();
     const open = runs.filter(({ ended }) => !ended);
-    if (
-      open.some((run) =>
-        heldRuns.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run),
-      ) ||
-      (await this.#answer(runs))
-    )
-      return undefined;
+    const isAboutToWork = (/** @type {RunInfo} */ run) => {
+      const isHeld = heldRuns.some(({ runId }) => runId === run.runId);
+      return isHeld ? run.cancelRequested : this.#getsHost(run);
+    };
+    if (open.some(isAboutToWork)) return undefined;
+    if (await this.#answer(runs)) return undefined;
     await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
     const sleeps = heldRuns.flatMap(
@@ -204,7 +205,9 @@ export class Trial {
     const isFirst = this.hosts.length === 0;
     const host = new Host((point) => {
       this.changes++;
-      return isFirst && (this.points.push(point), this.#diesAt(point));
+      if (!isFirst) return false;
+      this.points.push(point);
+      return this.#diesAt(point);
     }, this.#began);
     this.hosts.push(host);
     host.signal.addEventListener("abort", () => (this.#living = undefined));
@@ -240,9 +243,11 @@ export class Trial {
    */
   async #work(run, name) {
     this.changes++;
-    const { host, agents } = await (this.#living ??= this.#startHost()).catch((error) =>
-      Promise.reject((this.#broken ??= { error }).error),
-    );
+    this.#living ??= this.#startHost();
+    const { host, agents } = await this.#living.catch((error) => {
+      this.#broken ??= { error };
+      return Promise.reject(this.#broken.error);
+    });
     host.take(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
