@@ -6,7 +6,7 @@ import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
 import { testCluster } from "@runlog/client/testing";
-import { Host } from "../../js/src/testing/crashing-host.js";
+import { CrashingHost } from "../../js/src/testing/crashing-host.js";
 import { provideBinary } from "../../js/tests/stage.js";
 
 /**
@@ -106,11 +106,14 @@ export class World {
       // A new host tries a failed model call again, as a new step. If that always fails, there is always a new point to
       // die at.
       assert.ok(this.deaths - before < 60, `no host survives. The last one died at ${[...this.#deadly].at(-1)}`);
-      const host = new Host((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
+      const host = new CrashingHost((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
       const log = runlog(this.#url, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity });
-      const { done } = await log.record((run) => (host.take(run, log.holder), agent(run, this.witness(host.signal))), {
-        runId,
-      });
+      const { done } = await log.record(
+        (run) => (host.attach(run, log.holder), agent(run, this.witness(host.signal))),
+        {
+          runId,
+        },
+      );
       const { result, error } = await done;
       if (!host.signal.aborted)
         return void this.results.push(error ? { error: /** @type {Error} */ (error).message } : result);

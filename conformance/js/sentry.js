@@ -5,8 +5,8 @@ import * as Sentry from "@sentry/node";
 
 if (process.env.SENTRY_STARTS === "after") {
   await import("../../js/index.js");
-  const { containStrays } = await import("../../js/src/runtime/unhandled-errors.js");
-  containStrays({ runId: "first", steps: { deref: () => undefined } }); // as the first run of a client does
+  const { containUnhandledErrors } = await import("../../js/src/runtime/unhandled-errors.js");
+  containUnhandledErrors({ runId: "first", steps: { deref: () => undefined } }); // as the first run of a client does
 }
 
 Sentry.init({

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { after, describe, it } from "node:test";
-import { callsIn, readAnswer, rebuilt } from "../../js/src/models/reply-record.js";
+import { callsIn, readReply, rebuilt } from "../../js/src/models/reply-record.js";
 import { readRequest } from "../../js/src/models/request.js";
 import { unpacked } from "../../js/src/models/stream-frames.js";
 import { seedOffset } from "../../js/tests/stage.js";
@@ -37,7 +37,7 @@ async function read(format, stream, size = () => Infinity) {
   const speaker = { say: ({ kind, text }) => text && (heard[kind] += text) };
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
   const answer = JSON.parse(
-    JSON.stringify(await readAnswer(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)),
+    JSON.stringify(await readReply(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)),
   );
   heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
   return { answer, heard, again: (await rebuilt(request, answer)).events.join("") };

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Context } from "../src/context/change-tracker.js";
+import { ChangeTracker } from "../src/context/change-tracker.js";
 import { random } from "./stage.js";
 
 /** @param {object} object */
-const contextOf = (object) => Object.assign(new Context(), { objects: { object } });
+const contextOf = (object) => Object.assign(new ChangeTracker(), { objects: { object } });
 
 /**
  * Runs tools that change one object at the same time. It returns their records in the order of their ends.
- * @param {Context} context
+ * @param {ChangeTracker} context
  * @param {() => number} next
  * @param {string} prefix of their names
  */

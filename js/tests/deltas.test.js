@@ -150,7 +150,7 @@ function paced(pace) {
     return {
       outbox,
       say: (/** @type {string} */ delta) =>
-        outbox.say(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }),
+        outbox.streamText(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }),
     };
   };
   return { runs: [run(), run(), run()], appends, sent: async () => (await later(), appends.map(({ text }) => text)) };

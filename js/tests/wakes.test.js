@@ -4,7 +4,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { turn } from "../src/platform/timers.js";
-import { Past } from "../src/records/step-history.js";
+import { StepHistory } from "../src/records/step-history.js";
 import { checkReplay } from "../src/steps/slow-replays.js";
 import { blocksOf } from "./manual.js";
 import { startCluster, until } from "./stage.js";
@@ -205,7 +205,7 @@ describe("a long replay", () => {
       [{ record: { begin: "a#1" } }, { record: { step: "a#1" } }],
       [{ record: { step: "a#1" }, joined: true }],
     ].map((rows) => {
-      const past = new Past();
+      const past = new StepHistory();
       for (const row of [...rows, { record: { cancelled: "a#1" } }]) past.add({ ...row, epoch: 1, time: 0 });
       return [
         past.attemptsOf("a#1"),

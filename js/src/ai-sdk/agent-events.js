@@ -1,6 +1,6 @@
 // The UI message stream of the Vercel AI SDK as AG-UI events.
 import { resultEvent } from "../events.js";
-import { sums } from "../records/terminal-event.js";
+import { usageByModel } from "../records/terminal-event.js";
 import { iterate } from "../event-sources/iteration.js";
 import { outputMetadata } from "./event-metadata.js";
 import { Parts, metadataOf } from "./ui-message-parts.js";
@@ -123,7 +123,7 @@ class Translation {
       (/** @type {any} */ { toolCallId }) => !this.#parts.isWithdrawn(toolCallId),
     );
     const counted = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
-    const usage = sums(counted.filter(({ usage }) => typeof usage?.totalTokens === "number").map(usageOf));
+    const usage = usageByModel(counted.filter(({ usage }) => typeof usage?.totalTokens === "number").map(usageOf));
     yield {
       type: "RUN_FINISHED",
       ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),

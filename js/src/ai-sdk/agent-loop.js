@@ -1,4 +1,4 @@
-import { Context } from "../context/change-tracker.js";
+import { ChangeTracker } from "../context/change-tracker.js";
 import { needsOf, withNeeds } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
@@ -56,7 +56,7 @@ export class Loop {
    */
   tools;
   /** The objects in which tools can keep something for later ones. */
-  context = new Context();
+  context = new ChangeTracker();
   /** Whether the signal of a tool can abort while the loop goes on. */
   limitsTools = false;
   /** Whether the model must not be asked, because its answer would close a call that waits for an approval. */

@@ -7,7 +7,7 @@ import { onlyClosesOlder } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
 import { flagOf } from "../options/value-checks.js";
 import { rejectMistakes } from "../options/option-names.js";
-import { scopeOf, stepsMember } from "../steps/scope.js";
+import { scopeOf, stepsSymbol } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
 import {
   checkGivenCall,
@@ -59,9 +59,9 @@ export async function invoke(run, agent, given = {}) {
   rejectMistakes("invoke of the AI SDK", given);
   refuseUnrecorded(options);
   if (loop.scope.isStopped) await loop.scope.ready();
-  if (invoking.has(run[stepsMember]))
+  if (invoking.has(run[stepsSymbol]))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
-  invoking.add(run[stepsMember]);
+  invoking.add(run[stepsSymbol]);
   const letGo = loop.scope.keepRun();
   try {
     await loop.scope.ready();
@@ -69,11 +69,11 @@ export async function invoke(run, agent, given = {}) {
       if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
-    const history = () => (read ??= run[stepsMember].approved.historyOf(run));
+    const history = () => (read ??= run[stepsSymbol].approved.historyOf(run));
     const approved = await approvedCallsOf(run, history);
     const own = [options.messages, options.prompt].find(Array.isArray) ?? [];
     const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
-    for (const call of due) checkGivenCall(run[stepsMember].approved, call, own);
+    for (const call of due) checkGivenCall(run[stepsSymbol].approved, call, own);
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
       // An earlier `invoke` of this run can have taken some.
@@ -82,12 +82,12 @@ export async function invoke(run, agent, given = {}) {
       const decided = interrupts
         .filter(({ byRunId }) => byRunId === run.runId)
         .map(({ interrupt }) => interrupt.toolCallId);
-      options.messages = await promptOf(run[stepsMember].approved, approved, conversation, {
+      options.messages = await promptOf(run[stepsSymbol].approved, approved, conversation, {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
       });
       loop.isIdle =
-        onlyClosesOlder(conversation, run.runId, await run[stepsMember].decisions()) &&
+        onlyClosesOlder(conversation, run.runId, await run[stepsSymbol].decisions()) &&
         (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
@@ -102,12 +102,12 @@ export async function invoke(run, agent, given = {}) {
     }
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
     const allowsUntrusted = flagOf("allowUntrustedEdits", allowUntrustedEdits);
-    const edits = new EditedCalls(run[stepsMember].approved, history, allowsUntrusted);
+    const edits = new EditedCalls(run[stepsSymbol].approved, history, allowsUntrusted);
     loop.edits = edits.events;
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
-      expectCalls(run[stepsMember].approved, due, settings);
+      expectCalls(run[stepsSymbol].approved, due, settings);
       const edited = await edits.apply(settings, approved, due);
-      return withSteps(loop, steering, edited, noRepeat, notesOf(run[stepsMember], history, steering));
+      return withSteps(loop, steering, edited, noRepeat, notesOf(run[stepsSymbol], history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
     loop.scope.answerWith(result, () =>
@@ -115,7 +115,7 @@ export async function invoke(run, agent, given = {}) {
     );
     return result;
   } finally {
-    invoking.delete(run[stepsMember]);
+    invoking.delete(run[stepsSymbol]);
     loop.steps.close();
     letGo();
   }
@@ -128,7 +128,7 @@ export async function invoke(run, agent, given = {}) {
  */
 async function approvedCallsOf(run, readHistory) {
   const { runId } = run;
-  const steps = /** @type {Steps} */ (run[stepsMember]);
+  const steps = /** @type {Steps} */ (run[stepsSymbol]);
   const resume = await steps.decisions();
   // A ticket can be for one run.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));

@@ -1,7 +1,7 @@
 // What the user says during an answer reaches the next call of the model.
 import { turn } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
-import { stepsMember } from "../steps/scope.js";
+import { stepsSymbol } from "../steps/scope.js";
 import { toModelMessages } from "./model-messages.js";
 /** @import { Json, RecordContext, Steps } from "../types.js" */
 
@@ -76,7 +76,7 @@ export class Steering {
    */
   async #take(inputs) {
     /** @type {Steps} */
-    const steps = Reflect.get(this.#run, stepsMember);
+    const steps = Reflect.get(this.#run, stepsSymbol);
     const known = new Set([...(await steps.approved.historyOf(this.#run)).messages, ...this.taken].map(({ id }) => id));
     const { runId, retryOf } = this.#run; // the answer of a retry also has messages of the failed runs
     const isOwn = (/** @type {any} */ { id, role }) =>

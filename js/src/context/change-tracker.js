@@ -10,14 +10,14 @@ import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
  * @property {Change[]} [changes] absent if they cannot be stored
  * @property {string[]} [beside] the steps that still ran. Some of the changes can be theirs
  * @property {number} [version] counts the steps that have changed the context, in the order of their ends
- * @typedef {{ context: Context, tool: string }} Watch says that a step is a tool with a context, or is inside one
+ * @typedef {{ context: ChangeTracker, tool: string }} Watch says that a step is a tool with a context, or is inside one
  */
 
 /** Larger changes would not fit into the append of the record. */
 const maxChars = 300_000;
 
 /** Watches the context objects of one agent loop. */
-export class Context {
+export class ChangeTracker {
   /**
    * The steps that run, with each state that their changes must replace.
    * @type {Map<string, { repeat: boolean, states: Snapshot[] }>}

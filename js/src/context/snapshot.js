@@ -32,7 +32,7 @@ const isWhole = (value) => value instanceof Set || value instanceof Date || valu
  * @param {object} value
  * @returns {Array<[unknown, unknown]>}
  */
-function membersOf(value) {
+function entriesOf(value) {
   if (value instanceof Map) return [...value];
   const descriptors = Object.entries(Object.getOwnPropertyDescriptors(value));
   return descriptors
@@ -47,27 +47,27 @@ function membersOf(value) {
 function isResource(value) {
   if (isPlain(value)) return false;
   if (methodsOfResources.some((name) => name in value && typeof value[name] === "function")) return true;
-  return membersOf(value).some(([, member]) => typeof member === "function");
+  return entriesOf(value).some(([, child]) => typeof child === "function");
 }
 
 /**
  * Records the content of a value. Of a resource it records only the identity.
  * @param {unknown} value
  * @param {number} [always] how many levels are read even if they look like resources
- * @param {Map<unknown, Snapshot>} [known]
+ * @param {Map<unknown, Snapshot>} [visited]
  * @returns {Snapshot}
  */
-export function snapshot(value, always = 0, known = new Map()) {
+export function snapshot(value, always = 0, visited = new Map()) {
   if (!isComposite(value)) return { value };
   if (isWhole(value)) return { value, whole: fingerprint(value) };
   if (always <= 0 && isResource(value)) return { value };
-  const existing = known.get(value);
+  const existing = visited.get(value);
   if (existing) return existing;
   /** @type {Snapshot} */
   const taken = { value };
-  known.set(value, taken);
+  visited.set(value, taken);
   if (!isPlain(value)) taken.hidden = privateFields(value).map(fingerprint).join();
-  taken.entries = new Map(membersOf(value).map(([key, member]) => [key, snapshot(member, always - 1, known)]));
+  taken.entries = new Map(entriesOf(value).map(([key, child]) => [key, snapshot(child, always - 1, visited)]));
   return taken;
 }
 
@@ -80,7 +80,7 @@ const plainGetter = /^[^{]*\{[^(=]*this\.#[^(=]*$/;
  * @param {object} instance
  */
 function privateFields(instance) {
-  const shown = [];
+  const values = [];
   for (
     let type = Object.getPrototypeOf(instance);
     type && type !== Object.prototype;
@@ -88,13 +88,13 @@ function privateFields(instance) {
   ) {
     for (const { get } of Object.values(Object.getOwnPropertyDescriptors(type))) {
       try {
-        if (get && plainGetter.test(String(get))) shown.push(get.call(instance));
+        if (get && plainGetter.test(String(get))) values.push(get.call(instance));
       } catch {
-        shown.push(undefined); // for example, a proxy has no private fields
+        values.push(undefined); // for example, a proxy has no private fields
       }
     }
   }
-  return shown;
+  return values;
 }
 
 /** @param {any} value */
@@ -120,14 +120,14 @@ export function* changesBetween(before, after, path = [], skipped = new Set()) {
   if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
   if (before.hidden !== after.hidden) throw new NotData();
   const { entries: old } = before;
-  const { entries: members, value } = after;
-  if (!old || !members || skipped.has(value)) return;
+  const { entries, value } = after;
+  if (!old || !entries || skipped.has(value)) return;
   skipped.add(value);
   const changes = (function* () {
     for (const key of old.keys())
-      if (!members.has(key)) yield /** @type {Change} */ (["delete", checked([...path, key])]);
-    for (const [key, member] of members)
-      yield* changesBetween(old.get(key) ?? { value: Symbol() }, member, [...path, key], skipped);
+      if (!entries.has(key)) yield /** @type {Change} */ (["delete", checked([...path, key])]);
+    for (const [key, child] of entries)
+      yield* changesBetween(old.get(key) ?? { value: Symbol() }, child, [...path, key], skipped);
   })();
   let changed = false;
   for (const change of changes) {
@@ -150,19 +150,20 @@ function checked(path) {
  */
 export function apply(root, [how, path, encoded]) {
   const key = /** @type {string | number} */ (path.at(-1));
-  const place = (how === "fill" ? path : path.slice(0, -1)).reduce(memberOf, root);
-  if (!isComposite(place) || (how === "fill") !== isWhole(place)) throw new NotData();
-  if (how === "fill") return fill(place, decode(encoded));
-  if (place instanceof Map) {
-    if (how === "set") place.set(key, decode(encoded));
-    else place.delete(key);
+  const target = (how === "fill" ? path : path.slice(0, -1)).reduce(childAt, root);
+  if (!isComposite(target) || (how === "fill") !== isWhole(target)) throw new NotData();
+  if (how === "fill") return fill(target, decode(encoded));
+  if (target instanceof Map) {
+    if (how === "set") target.set(key, decode(encoded));
+    else target.delete(key);
     return;
   }
   const descriptor = {
     value: decode(encoded),
-    ...(!Object.hasOwn(place, key) && { writable: true, enumerable: true, configurable: true }),
+    ...(!Object.hasOwn(target, key) && { writable: true, enumerable: true, configurable: true }),
   };
-  const succeeded = how === "set" ? Reflect.defineProperty(place, key, descriptor) : Reflect.deleteProperty(place, key);
+  const succeeded =
+    how === "set" ? Reflect.defineProperty(target, key, descriptor) : Reflect.deleteProperty(target, key);
   if (!succeeded) throw new NotData();
 }
 
@@ -170,24 +171,24 @@ export function apply(root, [how, path, encoded]) {
  * @param {unknown} value
  * @param {string | number} key
  */
-function memberOf(value, key) {
+function childAt(value, key) {
   if (value instanceof Map) return value.get(key);
   return isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
 /**
  * Replaces the content of a Date, of bytes or of a Set.
- * @param {any} place
+ * @param {any} target
  * @param {any} content
  */
-function fill(place, content) {
-  if (place instanceof Date) {
-    place.setTime(content);
-  } else if (place instanceof Uint8Array) {
-    place.set(content);
+function fill(target, content) {
+  if (target instanceof Date) {
+    target.setTime(content);
+  } else if (target instanceof Uint8Array) {
+    target.set(content);
   } else {
-    place.clear();
-    for (const member of content) place.add(member);
+    target.clear();
+    for (const child of content) target.add(child);
   }
 }
 
@@ -203,13 +204,13 @@ function encode(value, outer = []) {
   if (typeof value === "number" || typeof value === "bigint") return [typeof value, String(value)];
   if (!isComposite(value) || outer.includes(value)) throw new NotData();
   const each = (/** @type {Iterable<unknown>} */ values) =>
-    Array.from(values, (member) => encode(member, [...outer, value]));
+    Array.from(values, (child) => encode(child, [...outer, value]));
   if (value instanceof Date) return ["date", encode(value.getTime())];
   if (value instanceof Set) return ["set", each(value)];
   if (value instanceof Uint8Array) return [value.constructor.name === "Buffer" ? "buffer" : "bytes", Array.from(value)];
   if (!isPlain(value)) throw new NotData();
   if (Array.isArray(value)) return ["array", each(value)];
-  return [value instanceof Map ? "map" : "object", membersOf(value).map(each)];
+  return [value instanceof Map ? "map" : "object", entriesOf(value).map(each)];
 }
 
 /**

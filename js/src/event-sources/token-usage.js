@@ -1,5 +1,5 @@
 // Adds up the token usage of an agent that returns events, in the format of AG-UI.
-import { sums } from "../records/terminal-event.js";
+import { usageByModel } from "../records/terminal-event.js";
 
 /**
  * Returns the `usage` of an event as a list. TanStack AI yields one object with its own names instead.
@@ -29,6 +29,7 @@ const isTanstack = (usage) => typeof usage?.promptTokens === "number";
  */
 export function withAllUsage(before, end) {
   const own = countsOf(end.usage);
-  if (Array.isArray(before?.usage) && Array.isArray(own)) return { ...end, usage: sums([...before.usage, ...own]) };
+  if (Array.isArray(before?.usage) && Array.isArray(own))
+    return { ...end, usage: usageByModel([...before.usage, ...own]) };
   return isTanstack(end.usage) ? { ...end, usage: own } : end;
 }

@@ -2,7 +2,7 @@
 import { checkCount, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { isSource } from "../event-sources/iteration.js";
-import { stepsMember } from "../steps/scope.js";
+import { stepsSymbol } from "../steps/scope.js";
 /** @import { Json, Summarize } from "../types.js" */
 
 /**
@@ -29,7 +29,7 @@ export function checkSummarize(options) {
 export function summarizing(agent, options, claimed) {
   if (!options) return agent;
   return async (run) => {
-    run.messages = await run[stepsMember].summarize(options, claimed);
+    run.messages = await run[stepsSymbol].summarize(options, claimed);
     const result = await agent(run);
     if (isSource(result))
       throw new TypeError(

@@ -7,7 +7,7 @@ import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /** The deltas that continue a text, with the field that has it. */
-const texts = new Map([
+const textFields = new Map([
   ["text_delta", "text"],
   ["thinking_delta", "thinking"],
   ["input_json_delta", "partial_json"],
@@ -46,7 +46,7 @@ export const anthropic = {
       usage,
     };
   },
-  isAnswer: ({ content }) => Array.isArray(content),
+  isReply: ({ content }) => Array.isArray(content),
   piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
   callsOf: ({ content }) =>
     objectsIn(content)
@@ -88,9 +88,9 @@ function inputsIn({ role, content }) {
 function blockOf({ content_block, deltas }) {
   const block = { ...content_block };
   for (const { type, ...delta } of objectsIn(deltas)) {
-    const member = texts.get(type);
-    const name = member === "partial_json" ? "json" : member;
-    if (member && name) block[name] = (block[name] ?? "") + delta[member];
+    const field = textFields.get(type);
+    const name = field === "partial_json" ? "json" : field;
+    if (field && name) block[name] = (block[name] ?? "") + delta[field];
     else if (delta.citation) block.citations = [...objectsIn(block.citations), delta.citation];
     else for (const [other, value] of Object.entries(delta)) if (value !== null) block[other] = value;
   }
@@ -125,12 +125,12 @@ class EventJoiner {
 
   /** @param {Json} event */
   add(event) {
-    const { type, ...members } = event;
-    const { index } = members;
+    const { type, ...fields } = event;
+    const { index } = fields;
     if (type === "content_block_delta") return this.#addDelta(index, event.delta);
     if (type === "content_block_start") {
       this.#deltas.set(index, []);
-      this.frames.push({ ...members, deltas: this.#deltas.get(index) });
+      this.frames.push({ ...fields, deltas: this.#deltas.get(index) });
       return piecesIn(event.content_block, index);
     }
     if (type && type !== "ping" && type !== "content_block_stop") this.frames.push(event);
@@ -145,9 +145,9 @@ class EventJoiner {
   #addDelta(index, delta) {
     const deltas = this.#deltas.get(index);
     const last = deltas?.at(-1);
-    const member = texts.get(delta.type);
+    const field = textFields.get(delta.type);
     if (!deltas) throw new Error(`the block ${index} has no start`);
-    if (member && last && last.type === delta.type) last[member] += delta[member];
+    if (field && last && last.type === delta.type) last[field] += delta[field];
     else deltas.push({ ...delta });
     return piecesIn(delta, index);
   }

@@ -1,7 +1,7 @@
 // With `background: true`, OpenAI first responds with "queued". The program then retrieves the response until it has
 // ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
 import { perObject } from "../platform/per-object-cache.js";
-import { earlierAnswers } from "./step-names.js";
+import { earlierReplies } from "./step-names.js";
 import { addressOf } from "./request.js";
 import { responses } from "./openai-responses.js";
 /** @import { Json, ModelRequest, Steps } from "../types.js" */
@@ -41,7 +41,7 @@ export function readRetrieval(steps, input, init) {
   const id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
   if (!url || !id || (init?.method ?? input.method ?? "GET").toUpperCase() !== "GET") return undefined;
   const retrieves = [
-    ...earlierAnswers(steps).map(({ background }) => background),
+    ...earlierReplies(steps).map(({ background }) => background),
     ...backgroundsOf(steps).values(),
   ].findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
   if (!retrieves) return undefined;

@@ -7,35 +7,35 @@ import { bodyOf } from "./reply-record.js";
 import { earlierCallsOf } from "./pending-tool-calls.js";
 import { extrasOf } from "./built-in-tools.js";
 import { objectsIn } from "./wire.js";
-import { earlierAnswers } from "./step-names.js";
+import { earlierReplies } from "./step-names.js";
 /** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
-/** @import { Answer } from "./reply-record.js" */
+/** @import { Reply } from "./reply-record.js" */
 
 /**
- * @typedef {{ at: number, messageId?: string, callId?: string }} Place the index of an extra, and its ids in the
+ * @typedef {{ at: number, messageId?: string, callId?: string }} ExtraIds the index of an extra, and its ids in the
  *   conversation
  */
 
 /** The most characters and events of extras that join the append of a record. */
-const roomChars = 100_000;
-const roomEvents = 300;
+const maxInlineChars = 100_000;
+const maxInlineEvents = 300;
 
 /**
  * The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation.
  */
 const openCallsOf = perObject(
-  (/** @type {Steps} */ steps) => new Map(earlierAnswers(steps).flatMap(({ openCalls = [] }) => openCalls)),
+  (/** @type {Steps} */ steps) => new Map(earlierReplies(steps).flatMap(({ openCalls = [] }) => openCalls)),
 );
 
 /**
- * Adds the extras of an answer to its attempt. It returns what the answer must store for `finishExtras`.
- * @param {{ steps: Steps, attempt: Attempt, speaker: import("./live-events.js").Speaker }} writer
+ * Adds the extras of a reply to its attempt. It returns what the reply must store for `finishExtras`.
+ * @param {{ steps: Steps, attempt: Attempt, liveEvents: import("./live-events.js").LiveEvents }} writer
  * @param {ModelRequest} request
  * @param {Json} body
  * @param {string[]} callIds of the reply's other calls
- * @returns {Pick<Answer, "late" | "openCalls">}
+ * @returns {Pick<Reply, "late" | "openCalls">}
  */
-export function emitExtras({ steps, attempt, speaker }, request, body, callIds) {
+export function emitExtras({ steps, attempt, liveEvents }, request, body, callIds) {
   const late = [];
   const openCalls = /** @type {Array<[unknown, string]>} */ ([]);
   const taken = new Set(callIds);
@@ -43,22 +43,22 @@ export function emitExtras({ steps, attempt, speaker }, request, body, callIds) 
   let count = 0;
   for (const [at, extra] of extrasOf(request, body).entries()) {
     const { activity, id, name } = extra;
-    const place = /** @type {Place} */ ({ at });
+    const ids = /** @type {ExtraIds} */ ({ at });
     if (name) {
       const isFree = typeof id === "string" && /^[!-~]{1,200}$/.test(id) && !taken.has(id) && !steps.hasCall(id);
-      place.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`;
-      taken.add(place.callId);
-      if (extra.result === undefined) openCalls.push([id, place.callId]);
+      ids.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`;
+      taken.add(ids.callId);
+      if (extra.result === undefined) openCalls.push([id, ids.callId]);
     } else if (!activity) {
-      place.callId = openCallsOf(steps).get(id) ?? String(id); // the result of an earlier call
+      ids.callId = openCallsOf(steps).get(id) ?? String(id); // the result of an earlier call
     }
-    if (activity) place.messageId = speaker.nextId();
-    else if (name) place.messageId = speaker.parentOfBuiltIn();
-    const events = eventsOf(extra, place);
+    if (activity) ids.messageId = liveEvents.nextId();
+    else if (name) ids.messageId = liveEvents.parentOfBuiltIn();
+    const events = eventsOf(extra, ids);
     chars += JSON.stringify(events).length;
     count += events.length;
     // The log can refuse a result without its call. So that goes into its own append, and cannot lose the reply.
-    if (chars > roomChars || count > roomEvents || !place.messageId) late.push(place);
+    if (chars > maxInlineChars || count > maxInlineEvents || !ids.messageId) late.push(ids);
     else attempt.emit(...events);
   }
   return {
@@ -68,17 +68,17 @@ export function emitExtras({ steps, attempt, speaker }, request, body, callIds) 
 }
 
 /**
- * Stores the extras that follow the record of an answer. Each host calls it before the library gets that answer.
+ * Stores the extras that follow the record of a reply. Each host calls it before the library gets that reply.
  * @param {Steps} steps
  * @param {ModelRequest} request
- * @param {Answer} answer
+ * @param {Reply} reply
  */
-export async function finishExtras(steps, request, answer) {
-  for (const [sentId, id] of answer.openCalls ?? []) openCallsOf(steps).set(sentId, id);
-  if (answer.late?.runId !== steps.runId) return;
-  const extras = extrasOf(request, bodyOf(request, answer));
-  for (const place of answer.late.places)
-    await steps.storeOnce(`${answer.messageId} ${place.at}`, eventsOf(extras[place.at], place));
+export async function finishExtras(steps, request, reply) {
+  for (const [sentId, id] of reply.openCalls ?? []) openCallsOf(steps).set(sentId, id);
+  if (reply.late?.runId !== steps.runId) return;
+  const extras = extrasOf(request, bodyOf(request, reply));
+  for (const ids of reply.late.places)
+    await steps.storeOnce(`${reply.messageId} ${ids.at}`, eventsOf(extras[ids.at], ids));
 }
 
 /**
@@ -102,7 +102,7 @@ export async function builtInResults(steps, { input, previous_response_id, conve
 
 /**
  * @param {import("./built-in-tools.js").Extra} extra
- * @param {Place} place
+ * @param {ExtraIds} ids
  */
 function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {
   if (activity) return [{ type: "ACTIVITY_SNAPSHOT", messageId, activityType: activity.type, content: activity }];

@@ -15,8 +15,8 @@ import { objectsIn } from "./wire.js";
  */
 
 /** The fields of an item of Responses that are no arguments. */
-const outcome = /^(status|outputs?|results?|error)$/;
-const bookkeeping = /^(id|type|call_id|fingerprint)$/;
+const outcomeFields = /^(status|outputs?|results?|error)$/;
+const bookkeepingFields = /^(id|type|call_id|fingerprint)$/;
 
 /**
  * Reports whether an item of Responses calls a built-in tool.
@@ -68,7 +68,7 @@ const readers = {
     objectsIn(output).flatMap((item) => {
       if (isBuiltInItem(item)) return builtInItem(item);
       if (/_output$/.test(item.type))
-        return { id: item.call_id, result: only(item, (name) => !bookkeeping.test(name)) };
+        return { id: item.call_id, result: pickFields(item, (name) => !bookkeepingFields.test(name)) };
       if (item.type !== "message")
         return /^(reasoning|function_call|custom_tool_call)$/.test(item.type) ? [] : unknown("openai", item.type);
       return objectsIn(item.content).flatMap((part) =>
@@ -103,14 +103,14 @@ const readers = {
 };
 
 /**
- * Returns the extras of an answer. Each result joins its call, and each source stands once.
+ * Returns the extras of a reply. Each result joins its call, and each source stands once.
  * @param {import("../types.js").ModelRequest} request
  * @param {Json} body
  */
-export function extrasOf({ format, body: asked }, body) {
+export function extrasOf({ format, body: requestBody }, body) {
   const extras = /** @type {Extra[]} */ ([]);
   const sources = new Set();
-  for (const extra of readers[format.name](body, asked)) {
+  for (const extra of readers[format.name](body, requestBody)) {
     const { activity, id, name, result, failed } = extra;
     const isOnlyResult = !activity && !name;
     const call = isOnlyResult && extras.find((one) => one.name && one.result === undefined && (!id || one.id === id));
@@ -145,14 +145,15 @@ function audioExtras(audio, request) {
  */
 function builtInItem(item) {
   const type = String(item.type);
-  const asks = type.endsWith("_request");
-  const given = asks ? {} : item;
-  const args = given.arguments ?? only(item, (name) => !bookkeeping.test(name) && !outcome.test(name));
+  const isApprovalRequest = type.endsWith("_request");
+  const given = isApprovalRequest ? {} : item;
+  const args =
+    given.arguments ?? pickFields(item, (name) => !bookkeepingFields.test(name) && !outcomeFields.test(name));
   const call = { id: item.call_id || item.id, name: String(given.name || type.replace(/_call$/, "")), args };
-  if (asks || item.call_id || type === "tool_search_call") return [call]; // the result is another item
+  if (isApprovalRequest || item.call_id || type === "tool_search_call") return [call]; // the result is another item
   const failed = item.status === "failed" || Boolean(item.error);
   if (type !== "image_generation_call" || !item.result)
-    return [{ ...call, result: only(item, (name) => outcome.test(name)), failed }];
+    return [{ ...call, result: pickFields(item, (name) => outcomeFields.test(name)), failed }];
   return [{ ...call, result: { status: "completed" } }, inline(`image/${item.output_format ?? "png"}`, item.result)];
 }
 
@@ -171,7 +172,7 @@ function extrasOfPart(part) {
   if (toolResponse) return { id: toolResponse.id, result: toolResponse.response ?? {} };
   if (inlineData) return inline(inlineData.mimeType, inlineData.data, type);
   if (fileData) return file(fileData.fileUri, fileData.mimeType, type);
-  const names = Object.keys(only(part, (name) => !name.startsWith("thought")));
+  const names = Object.keys(pickFields(part, (name) => !name.startsWith("thought")));
   return names.length === 0 || names.includes("text") || names.includes("functionCall")
     ? []
     : unknown("google", names[0]);
@@ -182,7 +183,7 @@ function extrasOfPart(part) {
  * @param {Json} object
  * @param {(name: string) => boolean} isWanted
  */
-const only = (object, isWanted) =>
+const pickFields = (object, isWanted) =>
   Object.fromEntries(Object.entries(object).filter(([name, value]) => value !== null && isWanted(name)));
 
 /** @type {(url: string, mediaType: string, type?: string) => Extra} */

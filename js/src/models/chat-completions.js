@@ -5,7 +5,7 @@ import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /** The fields of a delta that come in pieces. */
-const texts = new Set([
+const textFields = new Set([
   "content",
   "refusal",
   "reasoning",
@@ -20,7 +20,7 @@ const texts = new Set([
   "thinking",
 ]);
 /** The fields that some servers repeat in each chunk. */
-const labels = new Set(["role", "id", "type", "name", "format", "channel"]);
+const labelFields = new Set(["role", "id", "type", "name", "format", "channel"]);
 /** The types of the items of a list that continue the item before them. */
 const continued = new Set(["reasoning.text", "reasoning.summary", "text", "thinking"]);
 
@@ -57,7 +57,7 @@ export const chat = {
   },
 
   bodyOf: ([chunk]) => ({ ...chunk, choices: objectsIn(chunk.choices).map(({ delta }) => ({ message: delta })) }),
-  isAnswer: ({ choices }) => Array.isArray(choices),
+  isReply: ({ choices }) => Array.isArray(choices),
   piecesOf: ({ choices }) => piecesIn(choices[0]?.message),
   callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(callOf),
   usageOf: ({ model, usage, x_groq }) => {
@@ -146,12 +146,12 @@ class ChunkJoiner {
     return objectsIn(choices).flatMap(({ index = 0, delta, logprobs, finish_reason, ...rest }) => {
       const joined = this.#choices.get(index) ?? { choice: emptyObject(), delta: emptyObject(), calls: [] };
       this.#choices.set(index, joined);
-      const { tool_calls, ...said } = delta ?? {};
+      const { tool_calls, ...output } = delta ?? {};
       overlay(joined.choice, { index, ...rest, finish_reason: finish_reason || null });
       join(joined.choice, { logprobs });
-      join(joined.delta, said);
+      join(joined.delta, output);
       for (const part of objectsIn(tool_calls)) join(callFor(joined.calls, part), part);
-      return index === 0 ? piecesIn(said) : [];
+      return index === 0 ? piecesIn(output) : [];
     });
   }
 
@@ -169,7 +169,7 @@ class ChunkJoiner {
   }
 
   /**
-   * Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage that the
+   * Some servers send no finish_reason. A gateway can add `[DONE]` to half a reply, but not the usage that the
    * request asks for.
    * @type {import("./wire.js").Joiner["isComplete"]}
    */
@@ -215,9 +215,9 @@ function join(into, delta) {
       join(into[name], value);
     } else if (typeof value !== "string" || typeof before !== "string") {
       into[name] = value;
-    } else if (labels.has(name)) {
+    } else if (labelFields.has(name)) {
       into[name] = value || before;
-    } else if (texts.has(name) || value !== before) {
+    } else if (textFields.has(name) || value !== before) {
       into[name] = before + value; // an unknown field counts as a text unless it repeats
     }
   }

@@ -9,7 +9,7 @@ import { stepOptionsOf } from "../steps/argument-checks.js";
 import { warnOnce } from "../warnings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { bound, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
-import { mistake, tooLate } from "./failures.js";
+import { usageErrorResponse, runEndedResponse } from "./failures.js";
 import { ModelCall } from "./model-call.js";
 import { followQueues } from "./p-queue.js";
 import { addressOf, readRequest } from "./request.js";
@@ -41,14 +41,21 @@ export function createDurableFetch(options) {
 }
 
 /**
- * @type {(taker: "fetchFor" | "createDurableFetch", options?: import("../../models.js").DurableFetchOptions) =>
+ * @type {(functionName: "fetchFor" | "createDurableFetch", options?: import("../../models.js").DurableFetchOptions) =>
  *   import("../../models.js").Fetch}
  */
-function fetchWith(taker, options) {
-  const { fetch: own, retry, timeoutMs: limit, silent, storeInstructions } = checkOptions(taker, options);
-  if (own !== undefined && typeof own !== "function") throw optionError("fetch", "a function", own);
+function fetchWith(functionName, options) {
+  const {
+    fetch: customFetch,
+    retry,
+    timeoutMs: limit,
+    silent,
+    storeInstructions,
+  } = checkOptions(functionName, options);
+  if (customFetch !== undefined && typeof customFetch !== "function")
+    throw optionError("fetch", "a function", customFetch);
   if (/** @type {any} */ (retry)?.when !== undefined)
-    throw new TypeError(`runlog: the retry of ${taker} takes only attempts and delayMs`);
+    throw new TypeError(`runlog: the retry of ${functionName} takes only attempts and delayMs`);
   const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
   const flags = {
     silent: flagOf("silent", silent) ?? false,
@@ -58,9 +65,9 @@ function fetchWith(taker, options) {
   if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
 
   return async (input, given) => {
-    if (given && passed in given) return (own ?? originalFetch)(input, given);
+    if (given && passed in given) return (customFetch ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) =>
-      (own ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [passed]: true }));
+      (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [passed]: true }));
     if (!followsAwait && !isBound())
       warnOnce(
         "durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)",
@@ -68,7 +75,7 @@ function fetchWith(taker, options) {
     const caller = callerOf();
     if (caller === "ended")
       return readRequest(input, given).then(({ request, init }) =>
-        request ? turn().then(() => mistake(endedText)) : send(init),
+        request ? turn().then(() => usageErrorResponse(endedText)) : send(init),
       );
     if (caller && addressOf(input).format) fetchUseOf(caller.steps).hasRequest = true;
     if (caller?.scope.outer?.isModelCall) return send(given);
@@ -77,13 +84,13 @@ function fetchWith(taker, options) {
     const { steps, scope } = caller;
     const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer)
-      return mistake(
+      return usageErrorResponse(
         "the durable fetch cannot store this API of Bedrock, so a new host would get another reply. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream",
       );
     if (isUnread) fetchUseOf(steps).hasRequest = true;
     if (!request) return send(init);
-    if (steps.globalHooks && taker !== "fetchFor") followQueues(); // the agent can have imported one
-    if (steps.isClosed && !scope.isStopped) return tooLate(scope);
+    if (steps.globalHooks && functionName !== "fetchFor") followQueues(); // the agent can have imported one
+    if (steps.isClosed && !scope.isStopped) return runEndedResponse(scope);
     if (isPlainPoll(scope, request)) {
       const response = await send(init);
       if (!response.ok || isUnfinished(request, await response.clone().json())) return response;

@@ -11,11 +11,11 @@ import { pause } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { stepOptionsOf, workOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
-import { markMember } from "../steps/scope.js";
+import { markSymbol } from "../steps/scope.js";
 import { isOfSummary } from "../steps/summary.js";
 import { warnOnce } from "../warnings.js";
 import { callerOf, endedText, warnIfUnbound } from "./run-binding.js";
-import { earlierCallsOf, unansweredQuestionAbout } from "./pending-tool-calls.js";
+import { earlierCallsOf, undecidedInterruptAbout } from "./pending-tool-calls.js";
 import { failRun } from "./failures.js";
 import { durableNames, pairingOf } from "./result-pairing.js";
 /** @import { Scope } from "../types.js" */
@@ -37,11 +37,11 @@ import { durableNames, pairingOf } from "./result-pairing.js";
  *   else the name of its step
  */
 
-/** How long the tools of an answer have to begin, before the library gets another answer with an equal call. */
+/** How long the tools of a reply have to begin, before the library gets another reply with an equal call. */
 const headStartMs = 3000;
 
 /**
- * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips
+ * The calls of each scope, those of the newest reply first. Other scopes do not see them, because a new host skips
  * finished steps, and would find other calls.
  * @type {(scope: Scope) => { expected: Expected[], begun: Set<string> }}
  */
@@ -56,14 +56,14 @@ const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
 export async function expectCalls(scope, made) {
   const calls = callsOf(scope);
   const reply = { at: 0, calls: made };
-  const own = made.map((call) => ({ ...call, reply }));
+  const newCalls = made.map((call) => ({ ...call, reply }));
   const isAhead = (/** @type {Expected} */ other) =>
     durableNames.has(other.name) &&
     performance.now() < other.reply.at + headStartMs &&
-    own.some(({ name, args }) => name === other.name && canonicalJson(args) === canonicalJson(other.args));
+    newCalls.some(({ name, args }) => name === other.name && canonicalJson(args) === canonicalJson(other.args));
   while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
   reply.at = performance.now();
-  calls.expected.unshift(...own);
+  calls.expected.unshift(...newCalls);
 }
 
 /**
@@ -94,7 +94,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
     warnIfUnbound(caller);
     if (!caller)
-      return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
+      return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markSymbol]: null });
     const runner = caller.scope.forUsers();
     const id = context.map(idIn).find((found) => typeof found === "string");
     const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonicalJson(args))).slice(0, 8)}` };
@@ -111,7 +111,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     const settings = choice.isRefused ? { ...options, repeat: false } : options; // it has begun, and must not run again
     return runner
       .tool(choice.callId, work, settings)
-      .finally(() => pairingOf(caller.steps).unanswered.delete(choice.callId));
+      .finally(() => pairingOf(caller.steps).callsWithoutResult.delete(choice.callId));
   };
 };
 
@@ -148,7 +148,8 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
   const named = calls.expected.filter((call) => call.name === name);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
   const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
-  if (isElsewhere && pairingOf(steps).isAnswered(id) && !isRecorded(scope, `tool:${id}`)) return { step: ownStep };
+  if (isElsewhere && pairingOf(steps).hasResultFromRequest(id) && !isRecorded(scope, `tool:${id}`))
+    return { step: ownStep };
   if (isElsewhere && !calls.begun.has(id) && !isInTool(scope))
     withId.push({ id, name, args, isSilent: false, reply: { at: 0, calls: [] } });
   const candidates = named.filter((call) => withId.length === 0 || withId.includes(call));
@@ -183,13 +184,13 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
  * @param {Expected[]} best
  */
 function showsCall(given, [{ name, args, reply }, ...others]) {
-  const rivals = bestFor(
+  const competing = bestFor(
     given,
     reply.calls.filter((call) => call.name === name),
   );
   return (
     others.every((call) => call.reply === reply) &&
-    rivals.every((call) => canonicalJson(call.args) === canonicalJson(args))
+    competing.every((call) => canonicalJson(call.args) === canonicalJson(args))
   );
 }
 
@@ -226,7 +227,7 @@ async function takeEarlierById(caller, sentId, { ownStep }) {
       `This run has called the tool of ${call.id} already. To try again, use the option retry.`,
     );
   if (call) return takeEarlier(caller, call, ownStep);
-  const state = !isInTool(caller.scope) && (await unansweredQuestionAbout(caller.steps, id));
+  const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.steps, id));
   if (state) throw notApproved(id, state);
 }
 
@@ -262,10 +263,10 @@ async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
  * @param {string} ownStep an older version (commit 55acc7f4) ran the tool as this step, which must keep its key
  * @param {boolean} [isTied] with a different call
  */
-function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "approved" }, ownStep, isTied) {
+function takeEarlier({ steps, scope }, { id, hasBegun, payloads, interruptState = "approved" }, ownStep, isTied) {
   const isNew = !hasBegun && !steps.toolPlaces.has(id);
   if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
-  if (!hasBegun && question !== "approved") throw notApproved(id, question);
+  if (!hasBegun && interruptState !== "approved") throw notApproved(id, interruptState);
   if (isNew && isTied) return undefined;
   if (isNew && !payloads.every(approves))
     warnOnce(
@@ -294,15 +295,17 @@ const notApproved = (id, state) =>
 function likeliest(calls, given) {
   const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args));
   const groups = [
-    fitting.filter(({ question }) => question === "approved"),
-    fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
+    fitting.filter(({ interruptState }) => interruptState === "approved"),
+    fitting.filter(({ interruptState, isDue, hasBegun }) => !interruptState && (isDue || hasBegun)),
     fitting.filter(
-      ({ question, args }) =>
-        question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0),
+      ({ interruptState, args }) =>
+        interruptState &&
+        interruptState !== "closed" &&
+        (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0),
     ),
   ];
   const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
-  if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
+  if (best.length === 0 && calls.some(({ interruptState }) => interruptState === "approved")) {
     warnOnce(
       "a tool has other arguments than its approved call, so that call gets no result. To give it the result, pass { toolCallId } after the arguments",
     );

@@ -25,8 +25,8 @@ export const abortedCode = "model_aborted";
 /** A provider that asks for a longer delay gets the next attempt after this time. */
 const longestDelayMs = 86_400_000;
 
-/** The types and codes of errors inside an answer that another attempt would only repeat. */
-const lasting =
+/** The types and codes of errors inside a reply that another attempt would only repeat. */
+const permanentErrors =
   /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
 
 /** Fails an attempt. Its properties are in the record, so each host gives the library the same response. */
@@ -55,7 +55,7 @@ const isTransient = (status) => status === 408 || status === 409 || status === 4
  * Returns the error for a response with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
  * @param {Response} response
  */
-export async function refusalOf(response) {
+export async function errorOfResponse(response) {
   const { status, headers } = response;
   const body = await response.text().catch(() => "");
   const error = [tryParseJson(body)].flat()[0]?.error;
@@ -114,7 +114,7 @@ export function throwErrorIn(frame) {
  */
 function statusOf(error) {
   if (/^[45]\d\d$/.test(error.code)) return Number(error.code);
-  return lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
+  return permanentErrors.test(`${error.type} ${error.code}`) ? 400 : 502;
 }
 
 /**
@@ -124,7 +124,7 @@ function statusOf(error) {
  * @param {number} [status]
  * @param {boolean} [transient]
  */
-export const unanswered = (message, status = 502, transient = true) =>
+export const noReplyError = (message, status = 502, transient = true) =>
   new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
 
 /**
@@ -133,12 +133,12 @@ export const unanswered = (message, status = 502, transient = true) =>
  * @template T
  * @param {() => T} read
  */
-export function understood(read) {
+export function readOrFail(read) {
   try {
     return read();
   } catch (error) {
     throw error instanceof TypeError
-      ? unanswered(`runlog cannot read this reply: ${error.message}`, 502, false)
+      ? noReplyError(`runlog cannot read this reply: ${error.message}`, 502, false)
       : error;
   }
 }
@@ -154,7 +154,7 @@ export const requestIdHeaders = ({ requestId }) =>
  * Returns the response that the library gets for a failure.
  * @param {Failure} failure
  */
-export function refusalFor(failure) {
+export function responseFor(failure) {
   const { message, status = 502, retryAfterMs } = failure;
   const headers = new Headers({
     ...requestIdHeaders(failure),
@@ -169,8 +169,8 @@ export function refusalFor(failure) {
  * Returns the response to a request that is not sent. A library would take an exception for a broken connection.
  * @param {string} text
  */
-export const mistake = (text) =>
-  refusalFor({
+export const usageErrorResponse = (text) =>
+  responseFor({
     status: 400,
     message: JSON.stringify({
       message: `runlog: ${text}`,
@@ -183,7 +183,8 @@ export const mistake = (text) =>
  * for minutes, and other runs would wait for its slot.
  * @param {Scope} scope
  */
-export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(endedText));
+export const runEndedResponse = (scope) =>
+  scope.refusals.refuse(undefined, true).catch(() => usageErrorResponse(endedText));
 
 /**
  * Ends the agent with an error, and returns that. A library would catch an exception.

@@ -18,8 +18,8 @@ function forAgents(items) {
     const { type, id, role, content, call_id: callId, summary, ...rest } = item;
     const status = "completed";
     if (role === "assistant")
-      return { type: "message", id, role, status, ...rest, content: [content].flat().map(answerPartOf) };
-    if (role === "user") return { role, content: typeof content === "string" ? content : content.map(questionPartOf) };
+      return { type: "message", id, role, status, ...rest, content: [content].flat().map(assistantPartOf) };
+    if (role === "user") return { role, content: typeof content === "string" ? content : content.map(userPartOf) };
     if (role) return { role: "system", content };
     if (type === "function_call") return { type, id, callId, ...rest };
     if (type === "function_call_output")
@@ -36,14 +36,14 @@ function forAgents(items) {
 }
 
 /** @param {Json | string} part */
-function answerPartOf(part) {
+function assistantPartOf(part) {
   if (typeof part === "string") return { type: "output_text", text: part };
   const { type, text, refusal, ...providerData } = part;
   return { type, ...(type === "refusal" ? { refusal } : { text }), providerData };
 }
 
 /** @param {Json} part */
-function questionPartOf({ image_url, file_data, file_url, file_id, ...part }) {
+function userPartOf({ image_url, file_data, file_url, file_id, ...part }) {
   if (part.type === "input_image") return { ...part, image: image_url ?? { id: file_id } };
   return part.type === "input_file"
     ? { ...part, file: file_data ?? (file_url ? { url: file_url } : { id: file_id }) }

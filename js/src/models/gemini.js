@@ -24,7 +24,7 @@ export const gemini = {
   eventsOf: (stream) => stream.map(dataEvent),
   streamOf: ([response]) => chunksOf(response),
   bodyOf: ([response]) => response,
-  isAnswer: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
+  isReply: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
   piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
   // The records of an older version (commit e089cd4c) can have calls in pieces. These are not in the conversation.
   callsOf: ({ candidates }) =>

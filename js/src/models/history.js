@@ -4,10 +4,10 @@ import { filesOf, readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { digest } from "../platform/digest.js";
-import { scopeOf, stepsMember } from "../steps/scope.js";
-import { conversationOf, settleCalls } from "./pending-tool-calls.js";
+import { scopeOf, stepsSymbol } from "../steps/scope.js";
+import { conversationOf, storeDenials } from "./pending-tool-calls.js";
 import { frameworks } from "./framework-histories.js";
-import { wasAsked } from "./step-names.js";
+import { wasRequested } from "./step-names.js";
 import { responses } from "./openai-responses.js";
 import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./signed-thinking.js";
 /** @import { PromptQuery } from "../cluster/prompt.js" */
@@ -21,7 +21,7 @@ const mostChars = 10_000_000;
  * The fields of a request for the messages and the instructions.
  * @type {Record<string, string[]>}
  */
-const members = {
+const requestFields = {
   openai: ["messages"],
   responses: ["input"],
   anthropic: ["messages", "system"],
@@ -34,7 +34,7 @@ export async function historyFor(run, api, options) {
     return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
   const scope = scopeOf(run);
   const { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
-  if (!Object.hasOwn(members, api))
+  if (!Object.hasOwn(requestFields, api))
     throw optionError(
       "the second argument of historyFor",
       '"openai", "responses", "anthropic", "gemini", "openai-agents" or "mastra"',
@@ -46,11 +46,11 @@ export async function historyFor(run, api, options) {
     throw optionError("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
-  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]);
-  const end = await settleCalls(steps, scope);
+  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
+  const end = await storeDenials(steps, scope);
   const conversation = await steps.keep(() => conversationOf(steps));
   const query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
-  const prompt = await steps.keep(() => asBegun(steps, query, conversation));
+  const prompt = await steps.keep(() => promptAsBegun(steps, query, conversation));
   if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
     throw optionError("maxChars", "large enough for the newest message", maxChars);
   }
@@ -59,7 +59,7 @@ export async function historyFor(run, api, options) {
       expectThinking(steps, prompt.messages, conversation);
     else prompt.messages = withoutThinking(prompt.messages);
   }
-  const [list, instructions] = members[api];
+  const [list, instructions] = requestFields[api];
   return /** @type {any} */ ({ [list]: prompt.messages, ...(prompt.system && { [instructions]: prompt.system }) });
 }
 
@@ -70,13 +70,13 @@ export async function historyFor(run, api, options) {
  * @param {PromptQuery} query
  * @param {Json[]} conversation
  */
-async function asBegun(steps, query, conversation) {
+async function promptAsBegun(steps, query, conversation) {
   const prompt = await withoutRejected(steps, query, conversation);
   const canDiffer =
     query.format === "responses" && steps.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
-  if (!canDiffer || (await wasAsked(steps, responses, { input: prompt.messages }))) return prompt;
+  if (!canDiffer || (await wasRequested(steps, responses, { input: prompt.messages }))) return prompt;
   const older = await withoutRejected(steps, { ...query, allFiles: false }, conversation);
-  return (await wasAsked(steps, responses, { input: older.messages })) ? older : prompt;
+  return (await wasRequested(steps, responses, { input: older.messages })) ? older : prompt;
 }
 
 /**
@@ -88,13 +88,15 @@ async function asBegun(steps, query, conversation) {
 async function withoutRejected(steps, query, conversation) {
   const [prompt] = await Promise.all([steps.prompt(query, conversation), readAhead(steps, conversation)]);
   if (prompt.messages.flatMap(filesOf).length === 0) return prompt;
-  const shown = conversation.map((message) => (prompt.pictures.includes(message.id) ? asAttachment(message) : message));
-  const rejected = await steps.rejected(shown, query.model);
-  if (rejected.size === 0) return prompt;
-  const places = shown.flatMap(({ id, content }) =>
-    [content].flat().flatMap((part, at) => (rejected.has(part) ? [placeOf(id, at)] : [])),
+  const asInPrompt = conversation.map((message) =>
+    prompt.pictures.includes(message.id) ? asAttachment(message) : message,
   );
-  return steps.prompt({ ...query, leftOut: (await Promise.all(places)).join() }, conversation);
+  const rejected = await steps.rejected(asInPrompt, query.model);
+  if (rejected.size === 0) return prompt;
+  const partIds = asInPrompt.flatMap(({ id, content }) =>
+    [content].flat().flatMap((part, at) => (rejected.has(part) ? [partIdOf(id, at)] : [])),
+  );
+  return steps.prompt({ ...query, leftOut: (await Promise.all(partIds)).join() }, conversation);
 }
 
 /**
@@ -113,4 +115,4 @@ const asAttachment = ({ id, content }) => ({
  * @param {string | undefined} id
  * @param {number} at
  */
-const placeOf = async (id, at) => `${(await digest(id ?? "")).slice(0, 8)}.${at}`;
+const partIdOf = async (id, at) => `${(await digest(id ?? "")).slice(0, 8)}.${at}`;

@@ -2,8 +2,8 @@
 import { callEvents } from "../events.js";
 /** @import { Attempt, Piece } from "../types.js" */
 
-/** Writes one answer of a model into the conversation. */
-export class Speaker {
+/** Writes one reply of a model into the conversation. */
+export class LiveEvents {
   #attempt;
   /**
    * The ids of the messages with Anthropic's thinking, by signature.
@@ -30,8 +30,8 @@ export class Speaker {
    * Streams a piece. Signatures and redacted thinking go where the export for Anthropic looks for them.
    * @param {Piece} piece
    */
-  say({ kind, block, text, signature, redacted }) {
-    if (kind === "TOOL") return this.#keepPlace(block ?? {});
+  stream({ kind, block, text, signature, redacted }) {
+    if (kind === "TOOL") return this.#reserveMessage(block ?? {});
     const delta = typeof text === "string" ? text : "";
     if (!delta && !signature && !redacted) return;
     if (this.#last?.kind !== kind || this.#last.block !== block) this.#last = { id: this.nextId(), kind, block };
@@ -80,7 +80,7 @@ export class Speaker {
    * text begins another message.
    * @param {unknown} block
    */
-  #keepPlace(block) {
+  #reserveMessage(block) {
     if (this.#tools.has(block)) return;
     this.#tools.add(block);
     this.#last = { id: this.#parent(), kind: "TEXT", block: "ended" };
@@ -92,7 +92,7 @@ export class Speaker {
     return this.#last?.kind === "TEXT" ? this.#last.id : this.nextId();
   }
 
-  /** Returns the id for a further message of the answer. */
+  /** Returns the id for a further message of the reply. */
   nextId() {
     return `${this.#attempt.id}-${++this.#messages}`;
   }

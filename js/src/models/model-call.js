@@ -7,7 +7,7 @@ import { abortWith, sharedSignal, sharedController } from "../platform/abort-sig
 import { withTexts } from "../records/shared-texts.js";
 import { isJob } from "../runtime/async-context.js";
 import { StepFailed, textOf } from "../steps/errors.js";
-import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./reply-record.js";
+import { bodyOf, callsIn, isEventStream, keptHeaders, readReply, rebuilt } from "./reply-record.js";
 import { anthropic } from "./anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background-responses.js";
 import { earlierCallsOf } from "./pending-tool-calls.js";
@@ -17,21 +17,21 @@ import {
   abortedCode,
   brokeOffCode,
   errorEventFor,
-  refusalFor,
-  refusalOf,
+  responseFor,
+  errorOfResponse,
   requestIdHeaders,
-  tooLate,
-  unanswered,
+  runEndedResponse,
+  noReplyError,
 } from "./failures.js";
 import { digestsOf, namesIn } from "./step-names.js";
 import { pairingOf, positionOf } from "./result-pairing.js";
 import { withoutKeys } from "./request.js";
 import { resultsIn } from "./tool-results.js";
-import { Speaker } from "./live-events.js";
+import { LiveEvents } from "./live-events.js";
 import { continueThread, expectStale, setupIn, signedIn } from "./signed-thinking.js";
 import { closeCalls, expectCalls, isInTool } from "./durable-tool.js";
 /** @import { Attempt, Cause, ModelRequest } from "../types.js" */
-/** @import { Answer } from "./reply-record.js" */
+/** @import { Reply } from "./reply-record.js" */
 
 /**
  * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }}
@@ -67,7 +67,7 @@ export class ModelCall {
    * The headers of that stream. They are from the first attempt that has got a response.
    * @type {Record<string, string> | undefined}
    */
-  #head;
+  #streamHeaders;
   #isCancelled = false;
   #name = "";
   /**
@@ -83,10 +83,10 @@ export class ModelCall {
   /** How long the last attempt of an earlier host has run. */
   #tookMs = 0;
   /**
-   * The answer that this host has got. Its stored form can refer to events.
-   * @type {Answer | undefined}
+   * The reply that this host has got. Its stored form can refer to events.
+   * @type {Reply | undefined}
    */
-  #own;
+  #liveReply;
 
   /**
    * @param {import("./run-binding.js").Caller} caller
@@ -110,7 +110,7 @@ export class ModelCall {
       this.#respond = respond;
       this.#step()
         .then(
-          (answer) => this.#deliver(this.#own ?? answer),
+          (reply) => this.#deliver(this.#liveReply ?? reply),
           (error) => this.#fail(error),
         )
         .catch((error) => (this.#stream ? this.#stream.error(error) : reject(error)))
@@ -118,7 +118,7 @@ export class ModelCall {
     });
   }
 
-  /** @returns {Promise<Answer>} */
+  /** @returns {Promise<Reply>} */
   async #step() {
     const scope = this.#scope;
     const { format, body, streams } = this.#request;
@@ -128,7 +128,7 @@ export class ModelCall {
       scope,
       results.map(({ id }) => id),
     );
-    const [own, position, setup] = await Promise.all([
+    const [digests, position, setup] = await Promise.all([
       digestsOf(this.#request),
       positionOf(results),
       format === anthropic ? setupIn(scope, body) : undefined,
@@ -142,17 +142,17 @@ export class ModelCall {
       when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient,
     };
     await this.#storeResults(results);
-    const letGo = scope.keepRun();
-    return namesIn(scope).start(own, (name) => {
+    const stopKeepingRun = scope.keepRun();
+    return namesIn(scope).start(digests, (name) => {
       this.#name = name;
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
-      letGo();
+      stopKeepingRun();
       return new Promise((resolve, reject) => {
         const onAbandoned = () => {
           if (this.#isJob) reject(new Error("runlog: the step or the agent around this request has ended"));
         };
         scope
-          .step(name, (attempt) => this.#ask(attempt), {
+          .step(name, (attempt) => this.#attempt(attempt), {
             retry,
             streams,
             recall: withTexts,
@@ -181,7 +181,7 @@ export class ModelCall {
    * Makes one attempt: it sends the request, and returns the reply in the form that is stored.
    * @param {Attempt} attempt
    */
-  async #ask(attempt) {
+  async #attempt(attempt) {
     const request = this.#request;
     const { timeoutMs } = this.#settings;
     const stop = new AbortController();
@@ -189,7 +189,7 @@ export class ModelCall {
     const timer =
       timeoutMs &&
       setTimeout(
-        () => stop.abort(unanswered(`the model has not responded within ${timeoutMs} ms`, 504)),
+        () => stop.abort(noReplyError(`the model has not responded within ${timeoutMs} ms`, 504)),
         Math.min(timeoutMs, longestTimerMs),
       );
     // If a call has its result already, the log drops the second one.
@@ -205,15 +205,20 @@ export class ModelCall {
         await attempt.storeInstructions({ model: request.model, ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
-      if (!response.ok) throw await refusalOf(response);
+      if (!response.ok) throw await errorOfResponse(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
-      const answer = await (request.retrieves
+      const reply = await (request.retrieves
         ? this.#retrieve(attempt, response, request.retrieves)
         : this.#read(attempt, response));
-      this.#own = JSON.parse(
-        JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, ...attempt.mark }),
+      this.#liveReply = JSON.parse(
+        JSON.stringify({
+          ...reply,
+          headers: this.#streamHeaders ?? reply.headers,
+          signedWith: this.#setup,
+          ...attempt.mark,
+        }),
       );
-      return attempt.fitted(/** @type {Answer} */ (this.#own));
+      return attempt.fitted(/** @type {Reply} */ (this.#liveReply));
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);
     } finally {
@@ -223,7 +228,7 @@ export class ModelCall {
   }
 
   /**
-   * Puts an answer into the conversation.
+   * Puts a reply into the conversation.
    * @param {Attempt} attempt
    * @param {Response} response
    */
@@ -231,34 +236,34 @@ export class ModelCall {
     const request = this.#request;
     const steps = this.#steps;
     const { model } = request;
-    const speaker = this.#isSilent ? undefined : new Speaker(attempt);
-    const answer = await readAnswer(
+    const liveEvents = this.#isSilent ? undefined : new LiveEvents(attempt);
+    const reply = await readReply(
       request,
       response,
       attempt.step,
-      speaker,
-      speaker && pairingOf(steps).unanswered,
+      liveEvents,
+      liveEvents && pairingOf(steps).callsWithoutResult,
       () => earlierCallsOf(steps),
     );
-    if (this.#stream && !answer.frames) throw new Error("the reply is no stream, unlike that of an earlier attempt");
-    const body = bodyOf(request, answer);
-    const calls = callsIn(request, answer);
-    if (isUnfinished(request, answer.body)) {
+    if (this.#stream && !reply.frames) throw new Error("the reply is no stream, unlike that of an earlier attempt");
+    const body = bodyOf(request, reply);
+    const calls = callsIn(request, reply);
+    if (isUnfinished(request, reply.body)) {
       const background = { id: body.id, model, isSilent: this.#isSilent };
       backgroundsOf(steps).set(body.id, background);
-      return { ...answer, background };
+      return { ...reply, background };
     }
-    if (!speaker) return answer;
+    if (!liveEvents) return reply;
     const extras = emitExtras(
-      { steps, attempt, speaker },
+      { steps, attempt, liveEvents },
       request,
       body,
       calls.map(({ id }) => id),
     );
-    speaker.call(calls);
-    if (request.format === anthropic) speaker.sign(await signedIn(this.#scope, request.body, body));
+    liveEvents.call(calls);
+    if (request.format === anthropic) liveEvents.sign(await signedIn(this.#scope, request.body, body));
     return {
-      ...answer,
+      ...reply,
       ...extras,
       model,
       messageId: attempt.id,
@@ -276,7 +281,7 @@ export class ModelCall {
     const goesOn =
       !isEventStream(this.#request, response) && isUnfinished(this.#request, await response.clone().json());
     if (goesOn || background.hasEnded)
-      return readAnswer(this.#request, response, { key: attempt.step.key, usage: () => {} });
+      return readReply(this.#request, response, { key: attempt.step.key, usage: () => {} });
     background.hasEnded = true;
     try {
       return { ...(await this.#read(attempt, response)), background };
@@ -301,39 +306,39 @@ export class ModelCall {
       link ? [link.message || textOf(link)] : [],
     );
     const failure =
-      error instanceof ModelError ? error : unanswered(`no whole reply from the model: ${reasons.join(": ")}`);
+      error instanceof ModelError ? error : noReplyError(`no whole reply from the model: ${reasons.join(": ")}`);
     failure.message = withoutKeys(failure.message, this.#request);
-    if (!this.#head) return failure;
+    if (!this.#streamHeaders) return failure;
     // The library reads a stream already, so the error must go into that stream.
-    return Object.assign(failure, { code: brokeOffCode, requestId: Object.values(this.#head)[0] });
+    return Object.assign(failure, { code: brokeOffCode, requestId: Object.values(this.#streamHeaders)[0] });
   }
 
-  /** @param {Answer} answer */
-  async #deliver(answer) {
-    const isNews = answer.background ? answer.background.hasEnded : !this.#request.retrieves;
-    const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({
+  /** @param {Reply} reply */
+  async #deliver(reply) {
+    const isNewReply = reply.background ? reply.background.hasEnded : !this.#request.retrieves;
+    const calls = (isNewReply ? callsIn(this.#request, reply) : []).map((call) => ({
       ...call,
       args: tryParseJson(call.args),
       isSilent: this.#isSilent,
     }));
-    if (isNews)
-      pairingOf(this.#steps).expect(this.#request, answer, { askedAt: this.#position, isReplayed: !this.#own });
-    const body = await this.#prepare(answer, calls).finally(this.#scope.keepRun());
+    if (isNewReply)
+      pairingOf(this.#steps).expect(this.#request, reply, { askedAt: this.#position, isReplayed: !this.#liveReply });
+    const body = await this.#prepare(reply, calls).finally(this.#scope.keepRun());
     if (this.#setup)
-      continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
-    if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
-    if ("events" in body) return this.#write(body.events, answer.headers);
-    this.#respond(new Response(body.json, { headers: { ...answer.headers, "content-type": "application/json" } }));
+      continueThread(this.#scope, this.#request.body, bodyOf(this.#request, reply), reply.signedWith ?? this.#setup);
+    if (reply.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, reply));
+    if ("events" in body) return this.#write(body.events, reply.headers);
+    this.#respond(new Response(body.json, { headers: { ...reply.headers, "content-type": "application/json" } }));
   }
 
   /**
    * Returns the body when the library may get it.
-   * @param {Answer} answer
+   * @param {Reply} reply
    * @param {import("./durable-tool.js").Call[]} calls
    */
-  async #prepare(answer, calls) {
-    await finishExtras(this.#steps, this.#request, answer);
-    const body = await rebuilt(this.#request, answer);
+  async #prepare(reply, calls) {
+    await finishExtras(this.#steps, this.#request, reply);
+    const body = await rebuilt(this.#request, reply);
     await expectCalls(this.#scope, calls);
     return body;
   }
@@ -345,31 +350,31 @@ export class ModelCall {
   async #fail(error) {
     if (!(error instanceof StepFailed)) {
       if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended))
-        return this.#respond(await tooLate(this.#scope));
+        return this.#respond(await runEndedResponse(this.#scope));
       throw error;
     }
     const cause = /** @type {Cause} */ (error.cause);
     const failure =
       cause.name === "ModelError"
         ? cause
-        : Object.assign(unanswered(error.message, 500), this.#request.streams && { code: brokeOffCode });
+        : Object.assign(noReplyError(error.message, 500), this.#request.streams && { code: brokeOffCode });
     if (failure.code === abortedCode) return this.#abortAsBefore(failure.status === 200);
     if (failure.code === brokeOffCode)
       return this.#write([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));
-    this.#respond(refusalFor(failure));
+    this.#respond(responseFor(failure));
   }
 
   /**
    * Repeats a request that the library has aborted on an earlier host. It waits for the library's own abort, unless the
    * library has retried after it. An SDK takes any other abort for its timeout, and would retry where the earlier host
    * has not.
-   * @param {boolean} hadHead
+   * @param {boolean} hadHeaders
    */
-  async #abortAsBefore(hadHead) {
+  async #abortAsBefore(hadHeaders) {
     const scope = this.#scope;
     const { signal } = this.#unwanted;
-    if (hadHead) this.#open();
-    if (hadHead || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
+    if (hadHeaders) this.#open();
+    if (hadHeaders || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
       const unfollow = abortWith(scope.signal, this.#unwanted);
       await pause(this.#tookMs + abortGraceMs, signal).finally(unfollow);
     }
@@ -384,7 +389,7 @@ export class ModelCall {
    */
   #open(headers = {}) {
     if (this.#stream) return;
-    this.#head = headers;
+    this.#streamHeaders = headers;
     const body = new ReadableStream({
       start: (controller) => {
         this.#stream = controller;

@@ -1,4 +1,4 @@
-// OpenAI's Responses API. The last event of a stream has the whole answer.
+// OpenAI's Responses API. The last event of a stream has the whole reply.
 import { isBuiltInItem } from "./built-in-tools.js";
 import { objectsIn, outputOf, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
@@ -65,7 +65,7 @@ export const responses = {
   },
 
   bodyOf: ([last]) => last?.response ?? {},
-  isAnswer: ({ output }) => Array.isArray(output),
+  isReply: ({ output }) => Array.isArray(output),
   piecesOf: ({ output }) => objectsIn(output).flatMap(piecesIn),
   callsOf: ({ output }) => objectsIn(output).filter(isCall).map(callOf),
   usageOf: ({ model, usage }) => [
@@ -130,7 +130,7 @@ class EventJoiner {
    * The types of the items that readers have got, by their indexes.
    * @type {Map<unknown, string>}
    */
-  #shown = new Map();
+  #streamedTypes = new Map();
   isOver = false;
 
   /** @param {Json} event */
@@ -140,13 +140,13 @@ class EventJoiner {
     const at = event.output_index ?? event.item_id ?? item?.id; // llama.cpp sends no index
     if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
     if (isDone) this.#items.push(event);
-    if (item && !this.#shown.has(at) && (isDone || isBuiltInItem(item))) {
-      this.#shown.set(at, item.type);
+    if (item && !this.#streamedTypes.has(at) && (isDone || isBuiltInItem(item))) {
+      this.#streamedTypes.set(at, item.type);
       return piecesIn(item, at);
     }
     const [, what] = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/.exec(type) ?? [];
     if (!what) return [];
-    this.#shown.set(at, what.startsWith("reasoning") ? "reasoning" : "message");
+    this.#streamedTypes.set(at, what.startsWith("reasoning") ? "reasoning" : "message");
     return [pieceOf(what.startsWith("reasoning"), event.delta, at, event.summary_index)];
   }
 
@@ -162,7 +162,7 @@ class EventJoiner {
     this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
     this.isOver = true;
     return objectsIn(output)
-      .filter(({ type }) => ![...this.#shown.values()].includes(type))
+      .filter(({ type }) => ![...this.#streamedTypes.values()].includes(type))
       .flatMap(piecesIn);
   }
 
@@ -177,28 +177,28 @@ class EventJoiner {
  * @param {number} output_index
  */
 function* itemEvents(item, output_index) {
-  const place = { item_id: item.id, output_index };
-  const [member, name] = inputs.get(item.type) ?? [];
-  const hasInput = typeof item[member] === "string";
+  const position = { item_id: item.id, output_index };
+  const [field, name] = inputs.get(item.type) ?? [];
+  const hasInput = typeof item[field] === "string";
   const lists = ["summary", "content"].filter(
     (list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]),
   );
   const empty = {
     ...(item.status && { status: "in_progress" }),
-    ...(hasInput && { [member]: "" }),
+    ...(hasInput && { [field]: "" }),
     ...Object.fromEntries(lists.map((list) => [list, []])),
   };
   yield { type: "response.output_item.added", output_index, item: { ...item, ...empty } };
   for (const list of lists) {
     for (const [at, part] of objectsIn(item[list]).entries())
       yield* partEvents(list === "summary" ? "reasoning_summary_part" : "content_part", part, {
-        ...place,
+        ...position,
         [`${list}_index`]: at,
       });
   }
   if (hasInput) {
-    yield { type: `response.${name}.delta`, ...place, delta: item[member] };
-    yield { type: `response.${name}.done`, ...place, name: item.name, [member]: item[member] };
+    yield { type: `response.${name}.delta`, ...position, delta: item[field] };
+    yield { type: `response.${name}.done`, ...position, name: item.name, [field]: item[field] };
   }
   yield { type: "response.output_item.done", output_index, item };
 }
@@ -206,21 +206,21 @@ function* itemEvents(item, output_index) {
 /**
  * @param {string} kind
  * @param {Json} part
- * @param {Json} place
+ * @param {Json} position
  */
-function* partEvents(kind, part, place) {
-  const [member, name] = parts.get(part.type) ?? [];
+function* partEvents(kind, part, position) {
+  const [field, name] = parts.get(part.type) ?? [];
   const { annotations, logprobs } = part;
   yield {
     type: `response.${kind}.added`,
-    ...place,
-    part: name ? { ...part, [member]: "", annotations: annotations && [], logprobs: logprobs && [] } : part,
+    ...position,
+    part: name ? { ...part, [field]: "", annotations: annotations && [], logprobs: logprobs && [] } : part,
   };
   if (name) {
-    yield { type: `response.${name}.delta`, ...place, delta: part[member], logprobs };
+    yield { type: `response.${name}.delta`, ...position, delta: part[field], logprobs };
     for (const [annotation_index, annotation] of objectsIn(annotations).entries())
-      yield { type: "response.output_text.annotation.added", ...place, annotation_index, annotation };
-    yield { type: `response.${name}.done`, ...place, [member]: part[member], logprobs };
+      yield { type: "response.output_text.annotation.added", ...position, annotation_index, annotation };
+    yield { type: `response.${name}.done`, ...position, [field]: part[field], logprobs };
   }
-  yield { type: `response.${kind}.done`, ...place, part };
+  yield { type: `response.${kind}.done`, ...position, part };
 }

@@ -17,7 +17,7 @@ import { objectsIn } from "./wire.js";
  * @property {string} id in the conversation
  * @property {string} name
  * @property {unknown} args
- * @property {(typeof states)[number]} [question] the state of the interrupt about it
+ * @property {(typeof states)[number]} [interruptState] the state of the interrupt about it
  * @property {unknown[]} payloads of the resolved decisions that this run has for it
  * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its
  *   result
@@ -69,26 +69,26 @@ async function readCalls(steps) {
   const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
   if (open.length === 0) return [];
   const { interrupts, resume } = await steps.history();
-  const answers = objectsIn(resume);
-  const asked = await statesOf(interrupts, answers, made.flat());
+  const decisions = objectsIn(resume);
+  const interruptStates = await statesOf(interrupts, decisions, made.flat());
   for (const { begin = "" } of steps.past.records) {
     for (const { id } of open)
       if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`))
         steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
   }
-  for (const one of asked) {
+  for (const one of interruptStates) {
     if (one.call && one.state === "denied" && wasMisread(steps, one.call.id, one.payload)) one.state = "approved";
   }
   return open.map((call) => ({
     id: call.id,
     name: call.function?.name,
     args: tryParseJson(call.function?.arguments),
-    question: states.find((state) => asked.some((one) => one.call === call && one.state === state)),
-    payloads: asked
+    interruptState: states.find((state) => interruptStates.some((one) => one.call === call && one.state === state)),
+    payloads: interruptStates
       .filter((one) => one.call === call && ["approved", "denied"].includes(one.state))
       .map(({ payload }) => payload),
     hasBegun: begun.has(call.id),
-    isDue: answers.length > 0 || made[0].includes(call),
+    isDue: decisions.length > 0 || made[0].includes(call),
     hasDenial: isDenial.get(call.id) ?? false,
   }));
 }
@@ -111,31 +111,31 @@ function wasMisread({ past }, id, payload) {
  * @param {Steps} steps
  * @param {string} id
  */
-export async function unansweredQuestionAbout(steps, id) {
+export async function undecidedInterruptAbout(steps, id) {
   const reading = steps.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
   void steps.track(reading);
   const { interrupts, resume } = await steps.keep(() => reading);
   const state = (await statesOf(interrupts, objectsIn(resume), [{ id }])).findLast(({ call }) => call)?.state;
-  return ["pending", "expired", "closed"].find((unanswered) => unanswered === state);
+  return ["pending", "expired", "closed"].find((undecided) => undecided === state);
 }
 
 /**
  * Returns the call, the state and this run's payload for each interrupt of the branch.
  * @param {import("../conversation/interrupt-options.js").InterruptEntry[]} interrupts
- * @param {Json[]} answers of this run
+ * @param {Json[]} decisions of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
  */
-function statesOf(interrupts, answers, calls) {
-  const newest = new Map(interrupts.map((asked) => [asked.interruptId, asked]));
+function statesOf(interrupts, decisions, calls) {
+  const newest = new Map(interrupts.map((entry) => [entry.interruptId, entry]));
   return Promise.all(
-    interrupts.map(async (asked) => {
-      const { toolCallId } = asked.interrupt;
+    interrupts.map(async (entry) => {
+      const { toolCallId } = entry.interrupt;
       const id = (await shortIdOf(toolCallId)) ?? toolCallId;
-      const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
+      const decision = decisions.find(({ interruptId }) => newest.get(interruptId) === entry);
       return {
         call: calls.find((call) => call.id === id || asSent(call.id) === id),
-        state: stateOf(asked.status, answer),
-        payload: answer?.payload,
+        state: stateOf(entry.status, decision),
+        payload: decision?.payload,
       };
     }),
   );
@@ -143,12 +143,12 @@ function statesOf(interrupts, answers, calls) {
 
 /**
  * @param {string} status of an interrupt
- * @param {Json} [answer] of this run
+ * @param {Json} [decision] of this run
  */
-function stateOf(status, answer) {
-  if (!answer) return status === "pending" || status === "expired" ? status : "closed";
-  if (answer.status !== "resolved") return "cancelled";
-  return denies(answer.payload) ? "denied" : "approved";
+function stateOf(status, decision) {
+  if (!decision) return status === "pending" || status === "expired" ? status : "closed";
+  if (decision.status !== "resolved") return "cancelled";
+  return denies(decision.payload) ? "denied" : "approved";
 }
 
 /**
@@ -159,11 +159,11 @@ function stateOf(status, answer) {
  * @param {Scope} scope
  * @returns {Promise<Position | undefined>}
  */
-export async function settleCalls(steps, scope) {
+export async function storeDenials(steps, scope) {
   const calls = await earlierCallsOf(steps);
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
   const denied = calls.filter(
-    ({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun,
+    ({ interruptState, hasBegun }) => (interruptState === "denied" || interruptState === "cancelled") && !hasBegun,
   );
   for (const call of denied) {
     // An older host did not take the decision for a denial.

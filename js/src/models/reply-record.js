@@ -1,6 +1,6 @@
-// The answer of a model: how it is read, what is stored of it, and how it is rebuilt.
+// The reply of a model: how it is read, what is stored of it, and how it is rebuilt.
 //
-// The stored value must stay stable. It has `format`, the request's id in `headers`, and either the answer's `body` or
+// The stored value must stay stable. It has `format`, the request's id in `headers`, and either the reply's `body` or
 // the joined `frames` of a stream:
 //
 //   - `chat`: one chunk with all choices
@@ -17,10 +17,10 @@
 //   - `openCalls`: the built-in tools without a result, each with the provider's id and that of the conversation
 //   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it
 //     adds `hasEnded`
-//   - `callIds`: the conversation's call ids, if those of the answer differ
+//   - `callIds`: the conversation's call ids, if those of the reply differ
 //   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same results has
 //     none for these calls
-//   - `model`, `messageId`: how the node finds the answer for a prompt, together with `format`. It then reads `body` or
+//   - `model`, `messageId`: how the node finds the reply for a prompt, together with `format`. It then reads `body` or
 //     `frames`
 //   - `attachments`: the digests of the prompt's last 32 attachments. A prompt without any has `textOnly` instead
 //   - `promptFor`: the models for which this call shows whether the attachments work. The first is the model that was
@@ -44,17 +44,17 @@
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { canonicalJson, isObject } from "../json.js";
 import { isUnfinished } from "./background-responses.js";
-import { throwErrorIn, unanswered, understood } from "./failures.js";
+import { throwErrorIn, noReplyError, readOrFail } from "./failures.js";
 import { objectsIn, sum } from "./wire.js";
-import { Sent, packed, unpacked } from "./stream-frames.js";
+import { StreamFrames, packed, unpacked } from "./stream-frames.js";
 import { done, framesOf } from "./sse.js";
 /** @import { Attempt, Json, ModelRequest } from "../types.js" */
 
 /**
- * @typedef {Object} Answer
+ * @typedef {Object} Reply
  * @property {string} format
  * @property {Record<string, string>} headers
- * @property {Json} [body] of an answer without a stream
+ * @property {Json} [body] of a reply without a stream
  * @property {Json[]} [frames] of a stream, joined
  * @property {string} [sent] the stream as it came, packed. Without it, the stream is rebuilt from `frames`
  * @property {string[]} [echoed] the fields that have repeated the request, and are null
@@ -62,12 +62,13 @@ import { done, framesOf } from "./sse.js";
  * @property {true} [textOnly] the prompt had no attachment
  * @property {string[]} [attachments]
  * @property {string} [model] as the request has named it
- * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
+ * @property {string} [messageId] the ids of its messages begin with this. A silent reply has none
  * @property {string} [askedAt]
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
  *   provider, and that in the conversation
- * @property {{ runId: string, places: import("./built-in-tool-events.js").Place[] }} [late] the extras that follow the
+ * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the extras that follow
+ *   the
  *   record
  * @property {import("./background-responses.js").Background} [background]
  */
@@ -88,43 +89,43 @@ export const isEventStream = ({ streams }, { headers }) =>
     : /event-stream/i.test(headers.get("content-type") ?? "");
 
 /**
- * Reads a response with the status 200. It throws unless that is a whole answer.
+ * Reads a response with the status 200. It throws unless that is a whole reply.
  * @param {ModelRequest} request
  * @param {Response} response
  * @param {Pick<Attempt["step"], "key" | "usage">} step
- * @param {Pick<import("./live-events.js").Speaker, "say">} [speaker]
+ * @param {Pick<import("./live-events.js").LiveEvents, "stream">} [liveEvents]
  * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
  * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt
  *   lacks them
- * @returns {Promise<Answer>}
+ * @returns {Promise<Reply>}
  */
-export async function readAnswer(request, response, step, speaker, taken = new Set(), earlierCalls = async () => []) {
+export async function readReply(request, response, step, liveEvents, taken = new Set(), earlierCalls = async () => []) {
   const { format } = request;
-  /** @type {Answer} */
-  const answer = { format: format.name, headers: keptHeaders(response) };
+  /** @type {Reply} */
+  const reply = { format: format.name, headers: keptHeaders(response) };
   const whole = isEventStream(request, response) ? undefined : await response.json();
-  const sent = new Sent(format.deltas);
+  const sent = new StreamFrames(format.deltas);
   if (isObject(whole)) {
     if (!isUnfinished(request, whole)) countTokens(step, request, whole);
     if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
-    if (!format.isAnswer(whole) && whole.usage)
-      throw unanswered(`runlog cannot read this reply in the format ${format.name}`, 502, false);
-    if (!format.isAnswer(whole)) throw new Error("the body is not the reply of a model");
-    answer.body = whole;
-    if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
+    if (!format.isReply(whole) && whole.usage)
+      throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, false);
+    if (!format.isReply(whole)) throw new Error("the body is not the reply of a model");
+    reply.body = whole;
+    if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) liveEvents?.stream(piece);
   } else {
-    answer.frames = await joined(
+    reply.frames = await joined(
       request,
       Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)),
       sent,
       step,
-      speaker,
+      liveEvents,
     );
   }
   const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
   const hasNewIds =
-    idsIn(answer.body ?? answer.frames).length > 0 && replaceRepeatedIds(request, answer, newId, await earlierCalls());
-  const body = bodyOf(request, answer);
+    idsIn(reply.body ?? reply.frames).length > 0 && replaceRepeatedIds(request, reply, newId, await earlierCalls());
+  const body = bodyOf(request, reply);
 
   const ids = format.callsOf(body).map(({ id }) => id);
   const short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
@@ -133,15 +134,15 @@ export async function readAnswer(request, response, step, speaker, taken = new S
     return isUsable ? id : newId(at);
   });
   for (const id of callIds) taken.add(id);
-  if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
+  if (callIds.some((id, at) => id !== ids[at])) reply.callIds = callIds;
 
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
-  if (echoed.length > 0) answer.echoed = echoed;
+  if (echoed.length > 0) reply.echoed = echoed;
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
   const canBeRebuilt = (/** @type {Json[]} */ frames) =>
     canonicalJson(sent.frames) === canonicalJson(streamOf(request, frames));
-  if (!answer.frames || hasNewIds || canBeRebuilt(answer.frames)) return answer;
-  return { ...answer, sent: await packed(sent.frames, answer.frames) };
+  if (!reply.frames || hasNewIds || canBeRebuilt(reply.frames)) return reply;
+  return { ...reply, sent: await packed(sent.frames, reply.frames) };
 }
 
 /**
@@ -156,22 +157,22 @@ function setEchoes(responses, names, values) {
 }
 
 /**
- * Gives a call another id if the prompt or the answer has it already. A history must have unique ids, so the prompts
+ * Gives a call another id if the prompt or the reply has it already. A history must have unique ids, so the prompts
  * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own
- * ids. It reports whether it has changed the answer.
+ * ids. It reports whether it has changed the reply.
  * @param {ModelRequest} request
- * @param {Answer} answer
+ * @param {Reply} reply
  * @param {(at: number) => string} newId
  * @param {Array<{ id: string }>} earlier
  */
-function replaceRepeatedIds({ body }, answer, newId, earlier) {
+function replaceRepeatedIds({ body }, reply, newId, earlier) {
   if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return false;
   const used = new Set([
     ...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]),
     ...earlier.map(({ id }) => asSent(id)),
   ]);
   let hasChanged = false;
-  for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
+  for (const [at, [call, name]] of idsIn(reply.body ?? reply.frames).entries()) {
     if (call[name] && used.has(call[name])) {
       call[name] = newId(at);
       hasChanged = true;
@@ -200,11 +201,11 @@ function idsIn(value) {
  * Reads a stream, and returns its joined frames. It throws if the stream ends before the reply.
  * @param {ModelRequest} request
  * @param {Iterable<Json> | AsyncIterable<Json | typeof done>} frames
- * @param {Sent} sent
- * @param {Parameters<typeof readAnswer>[2]} step
- * @param {Parameters<typeof readAnswer>[3]} speaker
+ * @param {StreamFrames} sent
+ * @param {Parameters<typeof readReply>[2]} step
+ * @param {Parameters<typeof readReply>[3]} liveEvents
  */
-async function joined(request, frames, sent, step, speaker) {
+async function joined(request, frames, sent, step, liveEvents) {
   const joiner = request.format.joiner();
   let isDone = false;
   try {
@@ -213,22 +214,22 @@ async function joined(request, frames, sent, step, speaker) {
       if (frame === done) break;
       throwErrorIn(frame);
       sent.add(frame);
-      for (const piece of understood(() => joiner.add(frame))) speaker?.say(piece);
+      for (const piece of readOrFail(() => joiner.add(frame))) liveEvents?.stream(piece);
       if (joiner.isOver) break;
     }
   } finally {
-    countTokens(step, request, request.format.bodyOf(joiner.frames)); // half an answer has a price, too
+    countTokens(step, request, request.format.bodyOf(joiner.frames)); // half a reply has a price, too
   }
   if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the reply");
   return joiner.frames;
 }
 
 /**
- * @param {Parameters<typeof readAnswer>[2]} step
+ * @param {Parameters<typeof readReply>[2]} step
  * @param {ModelRequest} request
  * @param {Json} body
  */
-function countTokens(step, { format, model: asked }, body) {
+function countTokens(step, { format, model: requestedModel }, body) {
   for (const { model, ...counts } of format.usageOf(body)) {
     const valid = Object.fromEntries(
       Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0),
@@ -236,7 +237,7 @@ function countTokens(step, { format, model: asked }, body) {
     const totalTokens = Number(valid.totalTokens) || sum(valid.inputTokens, valid.outputTokens);
     step.usage({
       provider: format.provider,
-      model: [model, asked].find((name) => typeof name === "string" && name !== ""),
+      model: [model, requestedModel].find((name) => typeof name === "string" && name !== ""),
       ...valid,
       totalTokens,
     });
@@ -245,18 +246,18 @@ function countTokens(step, { format, model: asked }, body) {
 
 /**
  * @param {Pick<ModelRequest, "format">} request
- * @param {Answer} answer
+ * @param {Reply} reply
  */
 export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);
 
 /**
- * Returns the calls of an answer, with their ids in the conversation and those of the provider.
+ * Returns the calls of a reply, with their ids in the conversation and those of the provider.
  * @param {Pick<ModelRequest, "format">} request
- * @param {Answer} answer
+ * @param {Reply} reply
  */
-export const callsIn = (request, answer) =>
-  request.format.callsOf(bodyOf(request, answer)).map(({ id, name, args }, at) => ({
-    id: answer.callIds?.[at] ?? String(id),
+export const callsIn = (request, reply) =>
+  request.format.callsOf(bodyOf(request, reply)).map(({ id, name, args }, at) => ({
+    id: reply.callIds?.[at] ?? String(id),
     sentId: id,
     name: String(name || "unnamed"),
     args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}",
@@ -265,7 +266,7 @@ export const callsIn = (request, answer) =>
 /**
  * Returns the body that the library gets.
  * @param {ModelRequest} request
- * @param {Answer} stored
+ * @param {Reply} stored
  * @returns {Promise<{ json: string } | { events: string[] }>}
  */
 export async function rebuilt(request, stored) {

@@ -10,15 +10,15 @@ import { escaped } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 import { callsIn } from "./reply-record.js";
 import { conversationOf, earlierCallsOf } from "./pending-tool-calls.js";
-import { earlierAnswers } from "./step-names.js";
+import { earlierReplies } from "./step-names.js";
 import { formatNamed } from "./request.js";
 import { contentOf, keyOf } from "./tool-results.js";
 /** @import { ModelRequest, Scope, Steps } from "../types.js" */
-/** @import { Answer } from "./reply-record.js" */
+/** @import { Reply } from "./reply-record.js" */
 /** @import { SentResult } from "./tool-results.js" */
 
 /**
- * @typedef {Object} Known a call whose result a request can have
+ * @typedef {Object} PairableCall a call whose result a request can have
  * @property {string} id in the conversation
  * @property {string} [sentId]
  * @property {string} name
@@ -35,7 +35,7 @@ import { contentOf, keyOf } from "./tool-results.js";
  */
 
 /** Part of each text that a node puts into a history instead of a result. */
-const madeUp = "It may have taken effect all the same: check before making it again.";
+const placeholderResultText = "It may have taken effect all the same: check before making it again.";
 
 /**
  * The names of all durable tools.
@@ -52,21 +52,21 @@ export const positionOf = async (results) =>
 
 /**
  * Returns the better calls, or all if none is better.
- * @param {Known[]} calls
- * @param {(call: Known) => boolean} isBetter
+ * @param {PairableCall[]} calls
+ * @param {(call: PairableCall) => boolean} isBetter
  */
 const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isBetter) : calls);
 
 /**
  * Returns the key with which the result from a request is stored.
- * @param {Known} [call]
+ * @param {PairableCall} [call]
  */
 const resultKey = (call) => `result ${call?.reply} ${call?.id}`;
 
 /** The calls of one run. */
-class Pairing {
+class ResultPairing {
   #steps;
-  /** @type {Map<string, Known>} */
+  /** @type {Map<string, PairableCall>} */
   #calls = new Map();
   /** The ids of the calls that earlier hosts have left without a result. */
   #leftOpen;
@@ -76,23 +76,23 @@ class Pairing {
   constructor(steps) {
     this.#steps = steps;
     /** The ids of the calls without a result. The log would take another call with such an id for the same one. */
-    this.unanswered = steps.unansweredCalls ?? new Set(); // the run can be from an older copy of this package
-    this.#leftOpen = new Set(this.unanswered);
+    this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // the run can be from an older copy of this package
+    this.#leftOpen = new Set(this.callsWithoutResult);
     steps.resultKeyOf = (id) => resultKey(this.#newest(id));
   }
 
   /**
    * Records the calls of a reply that the library gets.
    * @param {ModelRequest} request
-   * @param {Answer} answer
+   * @param {Reply} reply
    * @param {{ askedAt?: string, isReplayed: boolean }} origin
    */
-  expect(request, answer, { askedAt, isReplayed }) {
-    for (const call of this.#callsIn(request, answer, isReplayed)) {
+  expect(request, reply, { askedAt, isReplayed }) {
+    for (const call of this.#callsIn(request, reply, isReplayed)) {
       const known = this.#add(call);
       Object.assign(known, { askedAt, isDelivered: true });
       if (call.reply === undefined) continue;
-      this.unanswered.add(call.id);
+      this.callsWithoutResult.add(call.id);
       if (known === call) this.#steps.toolPlaces.delete(call.id); // a call with a result can have had its id
     }
   }
@@ -101,7 +101,7 @@ class Pairing {
    * Reports whether a request has given a call its result.
    * @param {string} id
    */
-  isAnswered(id) {
+  hasResultFromRequest(id) {
     return !this.#steps.toolPlaces.has(id) && this.#newest(id)?.hasResult === true;
   }
 
@@ -126,13 +126,13 @@ class Pairing {
 
   /**
    * @param {Pick<ModelRequest, "format">} request
-   * @param {Answer} answer
+   * @param {Reply} record
    * @param {boolean} isReplayed
-   * @returns {Known[]}
+   * @returns {PairableCall[]}
    */
-  #callsIn(request, answer, isReplayed) {
-    const { messageId: reply, askedAt } = answer;
-    return callsIn(request, answer).map(({ id, sentId, name, args }) => ({
+  #callsIn(request, record, isReplayed) {
+    const { messageId: reply, askedAt } = record;
+    return callsIn(request, record).map(({ id, sentId, name, args }) => ({
       id,
       sentId,
       name,
@@ -145,7 +145,7 @@ class Pairing {
 
   /**
    * Returns the call as it was first added.
-   * @param {Known} call
+   * @param {PairableCall} call
    */
   #add(call) {
     const identity = canonicalJson([call.reply, call.id, call.key]);
@@ -162,9 +162,9 @@ class Pairing {
   /** Adds the calls from the steps that this host has skipped. During a replay, some still lie ahead. */
   #addSkipped() {
     this.#hasSkipped = true;
-    const calls = earlierAnswers(this.#steps)
+    const calls = earlierReplies(this.#steps)
       .filter(({ background }) => !background || background.hasEnded)
-      .flatMap((answer) => this.#callsIn({ format: formatNamed(answer.format) }, answer, true));
+      .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));
     const newest = new Map(calls.filter(({ reply }) => reply !== undefined).map((call) => [call.id, call]));
     for (const call of calls) {
       // Only then can its id come again.
@@ -188,10 +188,10 @@ class Pairing {
    * @param {string | undefined} loggedId
    * @param {Sender} sender
    */
-  #callOf({ id, call: shown, isNewest }, loggedId, { position, isSilent }) {
-    const key = shown && keyOf(shown);
+  #callOf({ id, call: sentCall, isNewest }, loggedId, { position, isSilent }) {
+    const key = sentCall && keyOf(sentCall);
     const all = [...this.#calls.values()];
-    const hasId = (/** @type {Known} */ call) =>
+    const hasId = (/** @type {PairableCall} */ call) =>
       id !== undefined && (call.earlier ? [call.id, asSent(call.id)].includes(String(loggedId)) : call.sentId === id);
     if (!isNewest) {
       const [call, other] = all.filter((one) => hasId(one) && (key === undefined || key === one.key));
@@ -209,7 +209,7 @@ class Pairing {
 
   /**
    * Stores the result from a request, unless the call gets it in another way. It reports whether the request gives it.
-   * @param {Known} call
+   * @param {PairableCall} call
    * @param {SentResult} sent
    */
   async #pair(call, { id: sentId, result }) {
@@ -217,8 +217,8 @@ class Pairing {
     const content = contentOf(result);
     if (earlier && (await this.#isFromHistory([id, sentId], content))) return false;
     call.isPaired = true;
-    if (call.reply === undefined || this.#hasOpenQuestion(call) || this.#hasStep(call)) return false;
-    const isDenied = earlier?.question === "denied" || earlier?.question === "cancelled";
+    if (call.reply === undefined || this.#hasOpenInterrupt(call) || this.#hasStep(call)) return false;
+    const isDenied = earlier?.interruptState === "denied" || earlier?.interruptState === "cancelled";
     let metadata;
     if (isDenied) metadata = { denied: true };
     else if (result.failed) metadata = { failed: true };
@@ -245,20 +245,20 @@ class Pairing {
     const known = (await conversationOf(this.#steps)).filter(
       ({ toolCallId }) => toolCallId && ids.includes(toolCallId),
     );
-    return String(content).includes(madeUp) || known.some((message) => message.content === content);
+    return String(content).includes(placeholderResultText) || known.some((message) => message.content === content);
   }
 
-  /** @param {Known} call */
-  #hasOpenQuestion({ id, sentId, earlier }) {
+  /** @param {PairableCall} call */
+  #hasOpenInterrupt({ id, sentId, earlier }) {
     return (
-      ["pending", "expired", "closed"].includes(earlier?.question ?? "") ||
+      ["pending", "expired", "closed"].includes(earlier?.interruptState ?? "") ||
       [id, sentId ?? id].some((one) => this.#steps.asksAbout(one))
     );
   }
 
   /**
    * Reports whether the step of a tool gives the result, on any host.
-   * @param {Known} call
+   * @param {PairableCall} call
    */
   #hasStep({ id, earlier, hasResult }) {
     const { toolPlaces, executions, past } = this.#steps;
@@ -269,4 +269,4 @@ class Pairing {
 }
 
 /** Returns the pairing of a run. */
-export const pairingOf = perObject((/** @type {Steps} */ steps) => new Pairing(steps));
+export const pairingOf = perObject((/** @type {Steps} */ steps) => new ResultPairing(steps));

@@ -2,9 +2,9 @@
 // next job in the context of the job that has just ended. If runs share the queue, a reply would go into the
 // conversation of another user. So the program can name the run, with `fetchFor` and `bindToRun`.
 import { optionError } from "../options/value-checks.js";
-import { currentMarks, fixedTo, isBound, scopeAt } from "../runtime/async-context.js";
+import { currentMarks, withContext, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agents.js";
-import { markMember } from "../steps/scope.js";
+import { markSymbol } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Scope, Steps } from "../types.js" */
 
@@ -27,15 +27,15 @@ const named = new WeakSet();
  * @param {any} owner
  */
 export function marksOf(what, owner) {
-  if (owner?.[markMember] === undefined)
+  if (owner?.[markSymbol] === undefined)
     throw optionError(what, "the run that the agent gets, or the step that its function gets", typeof owner);
-  return owner[markMember] ? [owner[markMember]] : [];
+  return owner[markSymbol] ? [owner[markSymbol]] : [];
 }
 
 /** @type {<F extends (...args: any[]) => any>(marks: import("../runtime/async-context.js").Mark[], fn: F) => F} */
 export function bound(marks, fn) {
   for (const { run } of marks.slice(-1)) named.add(run);
-  return fixedTo({ marks, job: "bound" }, fn);
+  return withContext({ marks, job: "bound" }, fn);
 }
 
 /** @type {<F extends (...args: any[]) => any>(fn: F, owner?: unknown) => F} */

@@ -62,7 +62,7 @@ function continued(
 }
 
 /**
- * The digests of the conversations that Anthropic keeps, by the id of their last answer.
+ * The digests of the conversations that Anthropic keeps, by the id of their last reply.
  * @type {(scope: object) => Map<string, { all: Promise<string>, setup: string }>}
  */
 const threadsIn = perObject(() => new Map());
@@ -95,10 +95,10 @@ export const setupIn = (scope, request) =>
   threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
 
 /**
- * Returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
+ * Returns the metadata for the thinking of a reply, by signature. It has the digests of what that is signed with.
  * @param {object} scope
  * @param {Json} request
- * @param {Json} answer
+ * @param {Json} reply
  */
 export async function signedIn(scope, request, { content }) {
   const messages = [{ role: "assistant", content }];
@@ -128,8 +128,8 @@ async function* thinkingIn(messages, all) {
  * Records a reply that a later request may continue without repeating its messages. The SDK's tool runner does that.
  * @param {object} scope
  * @param {Json} request
- * @param {Json} answer
- * @param {string} setup of the answer
+ * @param {Json} reply
+ * @param {string} setup of the reply
  */
 export function continueThread(scope, request, { id, content }, setup) {
   if (!request.thread) return;
@@ -188,9 +188,9 @@ export function expectThinking(steps, exported, conversation) {
 }
 
 /**
- * Records a stored answer that an earlier host has got with another system prompt or other tools.
+ * Records a stored reply that an earlier host has got with another system prompt or other tools.
  * @param {object} steps
- * @param {Json} answer
+ * @param {Json} reply
  */
 export function expectStale(steps, { content }) {
   for (const { signature, data } of objectsIn(content).filter(isThinking))

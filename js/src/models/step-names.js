@@ -1,9 +1,9 @@
-// The names of the steps of model calls. A new host must find each answer again, although a clock or a deploy can
+// The names of the steps of model calls. A new host must find each reply again, although a clock or a deploy can
 // change a request, and although parallel calls come in no fixed order.
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
-import { isModelCall, spareAmong } from "../records/model-calls.js";
+import { isModelCall, droppableAmong } from "../records/model-calls.js";
 import { unwrapped } from "../records/shared-texts.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failures.js";
@@ -29,38 +29,39 @@ import { formsOf } from "./request-digests.js";
  * 3. the request without its times
  * 4. the whole request
  */
-const byQuestion = 1;
+const byUserMessage = 1;
 const byWords = 2;
 const byAllButTimes = 3;
 const exactly = 4;
 
 /** How long the first changed request of a scope waits, in case a parallel request fits the stored reply better. */
-const patienceMs = 500;
+const firstWaitMs = 500;
 /** The same for later ones. */
-const momentMs = 5;
+const laterWaitMs = 5;
 
 /** @param {unknown[]} parts */
-const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
+const shortDigest = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
 /**
  * Like `short`, with one more string that is escaped already.
  * @param {unknown[]} parts
  * @param {string} form
  */
-const shortWith = async (parts, form) => (await digest(`${JSON.stringify(parts).slice(0, -1)},"${form}"]`)).slice(0, 8);
+const shortDigestWith = async (parts, form) =>
+  (await digest(`${JSON.stringify(parts).slice(0, -1)},"${form}"]`)).slice(0, 8);
 
 /**
  * Returns the first digest.
  * @param {Pick<ModelRequest, "format" | "body" | "streams">} request
  */
-function questionOf({ format, body, streams }) {
+function userMessageDigestOf({ format, body, streams }) {
   const inputs = format.inputsOf(body).filter((input) => !("calls" in input));
-  const asked = inputs.findLastIndex((input) => "asks" in input);
-  return short(
+  const userAt = inputs.findLastIndex((input) => "asks" in input);
+  return shortDigest(
     format.name,
     streams,
-    inputs[asked],
-    inputs.length - 1 - asked,
+    inputs[userAt],
+    inputs.length - 1 - userAt,
     body.previous_response_id ?? body.thread?.previous_message_id,
   );
 }
@@ -71,10 +72,10 @@ function questionOf({ format, body, streams }) {
  * @param {ModelRequest["format"]} format
  * @param {ModelRequest["body"]} body
  */
-export async function wasAsked({ past }, format, body) {
-  const questions = await Promise.all([true, false].map((streams) => questionOf({ format, body, streams })));
+export async function wasRequested({ past }, format, body) {
+  const digests = await Promise.all([true, false].map((streams) => userMessageDigestOf({ format, body, streams })));
   return past.records.some(({ begin, step }) =>
-    questions.some((question) => `/${step ?? begin}`.includes(`/model:${question}:`)),
+    digests.some((userMessage) => `/${step ?? begin}`.includes(`/model:${userMessage}:`)),
   );
 }
 
@@ -84,11 +85,11 @@ export async function wasAsked({ past }, format, body) {
  */
 export function digestsOf({ format, url, body, text, streams }) {
   const { shape, timeless, whole } = formsOf(text);
-  const exact = shortWith([url.host], whole);
+  const exact = shortDigestWith([url.host], whole);
   return Promise.all([
-    questionOf({ format, body, streams }),
-    shortWith([url.pathname, body.model], shape),
-    timeless.length === whole.length ? exact : shortWith([url.host], timeless),
+    userMessageDigestOf({ format, body, streams }),
+    shortDigestWith([url.pathname, body.model], shape),
+    timeless.length === whole.length ? exact : shortDigestWith([url.host], timeless),
     exact,
   ]);
 }
@@ -115,31 +116,31 @@ function fit(a, b) {
 }
 
 /**
- * Returns the answers that earlier hosts have stored, also inside steps that this host skips.
- * @type {(steps: import("../types.js").Steps) => import("./reply-record.js").Answer[]}
+ * Returns the replies that earlier hosts have stored, also inside steps that this host skips.
+ * @type {(steps: import("../types.js").Steps) => import("./reply-record.js").Reply[]}
  */
-export const earlierAnswers = ({ past }) =>
+export const earlierReplies = ({ past }) =>
   past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
 
 /** Returns the names of a scope that is ready. */
-export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));
+export const namesIn = perObject((/** @type {Scope} */ scope) => new StepNames(scope));
 
 /** Decides which recorded call of a scope a request is. If it cannot tell, the run diverges. */
-class Names {
+class StepNames {
   #scope;
   /** @type {Recorded[]} */
   #recorded;
   /** The steps among them whose replies nothing has used. */
-  #spare;
+  #droppable;
   /**
-   * The changed requests that have got a stored answer, each with the request that the answer was for.
+   * The changed requests that have got a stored reply, each with the request that the reply was for.
    * @type {Array<{ taker: Digests, owner: Digests }>}
    */
-  #lent = [];
+  #reassigned = [];
   /** @type {Set<Digests>} */
   #undecided = new Set();
   /** @type {Promise<void> | undefined} */
-  #patience;
+  #firstWait;
   #hasChanged = false;
 
   /** @param {Scope} scope */
@@ -149,76 +150,76 @@ class Names {
     const calls = new Map();
     /** @type {Set<string>} */
     const steps = new Set();
-    for (const [place, { begin, step, retried }] of scope.past.records.entries()) {
+    for (const [index, { begin, step, retried }] of scope.past.records.entries()) {
       const numbered = step ?? begin;
       if (!numbered?.startsWith(scope.prefix) || numbered.includes("/", scope.prefix.length)) continue;
       steps.add(numbered);
       if (!isModelCall(numbered)) continue;
       const [name, number] = numbered.slice(scope.prefix.length).split("#");
-      const [, question, shape, timeless, whole = timeless] = name.split(":");
+      const [, userMessage, shape, timeless, whole = timeless] = name.split(":");
       const call = calls.get(numbered) ?? {
         name,
         step: numbered,
-        digests: [question, shape, timeless, whole],
+        digests: [userMessage, shape, timeless, whole],
         number: Number(number),
-        began: place,
+        began: index,
         ended: Infinity,
       };
-      calls.set(numbered, step === undefined ? call : { ...call, ended: place, retried });
+      calls.set(numbered, step === undefined ? call : { ...call, ended: index, retried });
     }
     this.#recorded = [...calls.values()];
-    this.#spare = spareAmong(scope.outer ? steps : []);
+    this.#droppable = droppableAmong(scope.outer ? steps : []);
   }
 
   /**
    * Calls a function with the name of the step for a request. The function must call that step at once.
    * @template T
-   * @param {Digests} own
+   * @param {Digests} request
    * @param {(name: string) => Promise<T>} step
    */
-  async start(own, step) {
-    const { best } = this.#candidates(own);
-    if (best === exactly) return step(nameOf(own));
+  async start(request, step) {
+    const { best } = this.#candidates(request);
+    if (best === exactly) return step(nameOf(request));
     if (best > 0) {
-      this.#undecided.add(own);
+      this.#undecided.add(request);
       if (this.#hasChanged) {
-        await pause(momentMs);
+        await pause(laterWaitMs);
       } else {
-        this.#patience ??= pause(patienceMs).then(() => {
-          this.#patience = undefined;
+        this.#firstWait ??= pause(firstWaitMs).then(() => {
+          this.#firstWait = undefined;
         });
-        await this.#patience;
+        await this.#firstWait;
       }
       // Those that fit better choose first.
-      for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs);
-      this.#undecided.delete(own);
+      for (let turn = byAllButTimes; turn > this.#candidates(request).best; turn--) await pause(laterWaitMs);
+      this.#undecided.delete(request);
     }
-    return step(this.#closestTo(own));
+    return step(this.#closestTo(request));
   }
 
   /**
    * Returns the name of the recorded call that a changed request stands for, or else the request's own name.
-   * @param {Digests} own
+   * @param {Digests} request
    */
-  #closestTo(own) {
+  #closestTo(request) {
     const {
       best,
       calls: [first, ...others],
-    } = this.#candidates(own);
-    this.#checkLent(own, best);
-    if (!first) return nameOf(own);
-    // A call without an outcome is sent again, so it gives nobody a wrong answer.
+    } = this.#candidates(request);
+    this.#checkReassigned(request, best);
+    if (!first) return nameOf(request);
+    // A call without an outcome is sent again, so it gives nobody a wrong reply.
     const wasParallel = others.some(
       ({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity,
     );
     const isParallel =
       first.ended < Infinity &&
-      [...this.#undecided].some((other) => fit(other, own) >= best && fit(other, own) < exactly);
+      [...this.#undecided].some((other) => fit(other, request) >= best && fit(other, request) < exactly);
     if (wasParallel || isParallel) {
-      if (this.#spare.has(first.step)) return nameOf(own);
-      throw this.#diverge(own);
+      if (this.#droppable.has(first.step)) return nameOf(request);
+      throw this.#diverge(request);
     }
-    if (first.ended < Infinity) this.#lent.push({ taker: own, owner: first.digests });
+    if (first.ended < Infinity) this.#reassigned.push({ taker: request, owner: first.digests });
     this.#hasChanged = true;
     return first.name;
   }
@@ -227,16 +228,16 @@ class Names {
    * Throws if a changed request has got a stored reply, and this request fits that reply as well or better. Only their
    * order could tell the two apart, and timers can reverse that. The requests of a loop differ only in their times, so
    * for these it only warns.
-   * @param {Digests} own
+   * @param {Digests} request
    * @param {number} best how well it fits a call that is left
    */
-  #checkLent(own, best) {
-    for (const { taker, owner } of this.#lent) {
+  #checkReassigned(request, best) {
+    for (const { taker, owner } of this.#reassigned) {
       const right = fit(taker, owner);
-      const likeness = fit(own, taker);
-      const isRival = best <= right && likeness >= right;
-      if (fit(own, owner) > right || (isRival && likeness < byAllButTimes)) throw this.#diverge(own);
-      if (isRival && likeness === byAllButTimes) {
+      const likeness = fit(request, taker);
+      const competes = best <= right && likeness >= right;
+      if (fit(request, owner) > right || (competes && likeness < byAllButTimes)) throw this.#diverge(request);
+      if (competes && likeness === byAllButTimes) {
         warnOnce(
           "several requests to a model differ only in their times, so a new host has given them the stored replies in their order. If that order can change, put each into a step with its own name",
         );
@@ -246,37 +247,37 @@ class Names {
 
   /**
    * Returns the calls that fit a request best, among those that this host has not made yet.
-   * @param {Digests} own
+   * @param {Digests} request
    */
-  #candidates(own) {
+  #candidates(request) {
     const open = this.#recorded.filter(
       (call) =>
-        call.digests[0] === own[0] &&
+        call.digests[0] === request[0] &&
         call.number > this.#scope.countOf(call.name) &&
-        fit(own, call.digests) >= this.#leastFit(call),
+        fit(request, call.digests) >= this.#leastFit(call),
     );
-    const best = open.reduce((most, { digests }) => Math.max(most, fit(own, digests)), 0);
-    return { best, calls: open.filter(({ digests }) => fit(own, digests) === best) };
+    const best = open.reduce((most, { digests }) => Math.max(most, fit(request, digests)), 0);
+    return { best, calls: open.filter(({ digests }) => fit(request, digests) === best) };
   }
 
   /**
-   * Returns how well a request must fit a call to get its answer.
+   * Returns how well a request must fit a call to get its reply.
    * @param {Recorded} call
    */
   #leastFit({ step, retried }) {
     // A dropped call can be about another dropped reply. The run can be from an older copy of this package.
     if (this.#scope.order.replies?.isDropped(step)) return byAllButTimes;
     // In the retry of a failed step, a prompt with other words is the fix, so it must not get the old reply.
-    return retried && this.#spare.has(step) ? byWords : byQuestion;
+    return retried && this.#droppable.has(step) ? byWords : byUserMessage;
   }
 
-  /** @param {Digests} own */
-  #diverge(own) {
+  /** @param {Digests} request */
+  #diverge(request) {
     return failRun(
       this.#scope,
       "steps_diverged",
       "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
-        `This host cannot tell which reply belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`,
+        `This host cannot tell which reply belongs to ${this.#scope.prefix}${nameOf(request)}. Put each call or branch into a step with its own name.`,
     );
   }
 }

@@ -18,18 +18,18 @@ import { fromBase64, toBase64 } from "../value-codec.js";
 /** Servers repeat these beside each delta. */
 const labels = /\.(role|id|type|index|format|channel|closed|thought)$/;
 
-/** The only field of a reference. It has the path of an equal value in the joined answer. */
+/** The only field of a reference. It has the path of an equal value in the joined reply. */
 const reference = "runlog.same";
 
 /** The compression takes care of shorter values. */
 const shortChars = 300;
 
-/** A stream that adds more to its record, before or after the compression, is rebuilt from the joined answer. */
+/** A stream that adds more to its record, before or after the compression, is rebuilt from the joined reply. */
 const mostChars = 4_000_000;
 const mostBytes = 300_000;
 
 /** Collects the frames of one stream. */
-export class Sent {
+export class StreamFrames {
   /** @type {Json[]} */
   frames = [];
   #form;

@@ -90,7 +90,7 @@ function fileIn(part) {
 
 /**
  * @param {string} type
- * @param {{ mimeType?: unknown, data?: unknown, url?: unknown, id?: unknown, provider?: string }} place
+ * @param {{ mimeType?: unknown, data?: unknown, url?: unknown, id?: unknown, provider?: string }} file
  * @returns {Json | undefined}
  */
 function fileOf(type, { mimeType, data, url, id, provider = "openai" }) {

@@ -19,7 +19,7 @@ import { isObject } from "../json.js";
  * @typedef {Object} Joiner joins the frames of one stream
  * @property {(frame: Json) => Piece[]} add
  * @property {Json[]} frames what is stored of the frames so far
- * @property {(request: Json, isDone: boolean) => boolean} isComplete whether the answer has its end. `isDone`: the
+ * @property {(request: Json, isDone: boolean) => boolean} isComplete whether the reply has its end. `isDone`: the
  *   stream has ended with `[DONE]`
  * @property {boolean} [isOver] whether nothing can follow
  *
@@ -29,14 +29,14 @@ import { isObject } from "../json.js";
  * @property {RegExp} path
  * @property {(request: Json) => boolean} accepts
  * @property {(request: Json) => Input[]} inputsOf
- * @property {string[]} [echoes] the fields of a request that the answer repeats
+ * @property {string[]} [echoes] the fields of a request that the reply repeats
  * @property {() => Joiner} joiner
  * @property {import("./stream-frames.js").DeltaForm} deltas
  * @property {(frames: Json[], request: Json) => Iterable<Json>} streamOf rebuilds a stream from joined frames, for a
  *   record without `sent`
  * @property {(stream: Json[]) => string[]} eventsOf
- * @property {(frames: Json[]) => Json} bodyOf returns as much of the answer without a stream as the next functions read
- * @property {(body: Json) => boolean} isAnswer
+ * @property {(frames: Json[]) => Json} bodyOf returns as much of the reply without a stream as the next functions read
+ * @property {(body: Json) => boolean} isReply
  * @property {(body: Json) => Piece[]} piecesOf
  * @property {(body: Json) => Call[]} callsOf
  * @property {(body: Json) => import("../../index.js").Usage[]} usageOf one entry for each pass of a model
@@ -69,7 +69,7 @@ export const sum = (...counts) =>
     : undefined;
 
 /**
- * Returns the tokens of an answer. Some servers count reasoning only in the total.
+ * Returns the tokens of a reply. Some servers count reasoning only in the total.
  * @param {number | undefined} input
  * @param {number | undefined} output
  * @param {number | undefined} total

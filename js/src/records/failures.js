@@ -22,7 +22,7 @@ import { publicText } from "../steps/public-error.js";
  * The step that an error stands for.
  * @type {WeakMap<object, string>}
  */
-const steps = new WeakMap();
+const blamedSteps = new WeakMap();
 /**
  * The `refusal` of the cause that an error stands for.
  * @type {WeakMap<object, string>}
@@ -33,11 +33,11 @@ const refusals = new WeakMap();
 const maxBlamed = 100;
 /** The most errors that are searched inside one exception. */
 const maxWrapped = 10_000;
-const maxMembers = 32;
-const maxMemberChars = 2000;
+const maxProperties = 32;
+const maxPropertyChars = 2000;
 /** The properties of an error that never go into `members`. */
-const ownMembers = ["name", "message", "stack", "cause", "code", "status"];
-const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
+const reservedProperties = ["name", "message", "stack", "cause", "code", "status"];
+const builtInErrors = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
 
 /**
  * Returns the fields of the record of a step whose function has thrown. If that is the failure of an inner step,
@@ -47,16 +47,16 @@ const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, E
  */
 export function stepFailureOf(error) {
   const wrappers = new Set();
-  let first = error;
-  while (first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first)) {
-    wrappers.add(first);
-    first = first.cause;
+  let innermost = error;
+  while (innermost instanceof StepFailed && innermost.cause !== undefined && !wrappers.has(innermost)) {
+    wrappers.add(innermost);
+    innermost = innermost.cause;
   }
   const { code, runId } = [...wrappers].find((wrapper) => wrapper.code ?? wrapper.runId) ?? {};
   return {
     error: textOf(error),
     stack: stackOf(error),
-    cause: { ...causeOf(first), public: publicIn(error) },
+    cause: { ...causeOf(innermost), public: publicIn(error) },
     code,
     runId,
     by: blamedFor(error),
@@ -69,10 +69,15 @@ export function stepFailureOf(error) {
  */
 export function agentFailureOf(error) {
   const failed = wrappedIn(error).find((link) => link instanceof StepFailed);
-  const shown = { public: publicIn(error) };
-  const cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
+  const publicPart = { public: publicIn(error) };
+  const cause = failed && { ...stepFailureOf(failed).cause, ...publicPart }; // a caller gets `cause` if there is one
   return {
-    failure: /** @type {Cause & { cause?: Cause }} */ ({ ...causeOf(error), ...shown, stack: stackOf(error), cause }),
+    failure: /** @type {Cause & { cause?: Cause }} */ ({
+      ...causeOf(error),
+      ...publicPart,
+      stack: stackOf(error),
+      cause,
+    }),
     by: blamedFor(error),
   };
 }
@@ -128,13 +133,13 @@ export function errorOf(record, { name, call }) {
  * @param {Cause} cause
  * @param {string} [stack]
  */
-export function standInFor({ name = "Error", message, code, status, members, refusal, public: shown }, stack) {
-  const ErrorClass = builtIn.find((type) => type.name === name) ?? Error;
+export function standInFor({ name = "Error", message, code, status, members, refusal, public: publicPart }, stack) {
+  const ErrorClass = builtInErrors.find((type) => type.name === name) ?? Error;
   const error = new ErrorClass(message);
   Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
   error.stack = stack ?? String(error);
   if (refusal) refusals.set(error, refusal);
-  if (shown) Object.defineProperty(error, publicText, { value: shown });
+  if (publicPart) Object.defineProperty(error, publicText, { value: publicPart });
   Object.assign(error, members);
   if (code !== undefined) Object.assign(error, { code });
   if (status !== undefined) Object.assign(error, { status });
@@ -158,7 +163,7 @@ export function causeIn(text) {
  * @param {string} name of the step
  */
 export function blame(error, name) {
-  if (typeof error === "object" && error !== null) steps.set(error, name);
+  if (typeof error === "object" && error !== null) blamedSteps.set(error, name);
   return error;
 }
 
@@ -167,7 +172,7 @@ export function blame(error, name) {
  * @param {unknown} error
  */
 function blamedFor(error) {
-  const names = new Set(wrappedIn(error).flatMap((link) => steps.get(link) ?? []));
+  const names = new Set(wrappedIn(error).flatMap((link) => blamedSteps.get(link) ?? []));
   return names.size > 0 ? [...names].slice(0, maxBlamed) : undefined;
 }
 
@@ -179,7 +184,7 @@ function wrappedIn(error) {
   const links = new Set([error]);
   try {
     for (const link of links) {
-      if (steps.has(link)) continue;
+      if (blamedSteps.has(link)) continue;
       const wrapped = [
         link?.cause,
         link?.error,
@@ -202,14 +207,16 @@ function causeOf(error) {
   try {
     const { name, message, code, status } = error ?? {};
     const properties = typeof error === "object" && error !== null ? Object.entries(error) : [];
-    const members = properties.filter(([key, value]) => !ownMembers.includes(key) && isShort(key) && isShort(value));
+    const members = properties.filter(
+      ([key, value]) => !reservedProperties.includes(key) && isShort(key) && isShort(value),
+    );
     return {
       name: cut(typeof name === "string" ? name : "Error"),
       message: cut(typeof message === "string" ? message : textOf(error)),
       code: storableCode(code),
       status: Number.isSafeInteger(status) ? status : undefined,
       refusal: hasCode(error, "too_large") ? cut(error.message) : refusals.get(error),
-      members: members.length > 0 ? Object.fromEntries(members.slice(0, maxMembers)) : undefined,
+      members: members.length > 0 ? Object.fromEntries(members.slice(0, maxProperties)) : undefined,
     };
   } catch {
     return { name: "Error", message: "unknown error" };
@@ -224,4 +231,4 @@ function storableCode(code) {
 
 /** @param {unknown} value */
 const isShort = (value) =>
-  typeof value === "string" ? value.length <= maxMemberChars : typeof value === "boolean" || Number.isFinite(value);
+  typeof value === "string" ? value.length <= maxPropertyChars : typeof value === "boolean" || Number.isFinite(value);

@@ -5,9 +5,9 @@ import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
 import { pause } from "../platform/timers.js";
-import { Earlier } from "./unfinished-steps.js";
-import { sums } from "./terminal-event.js";
-import { Past, takeEvents } from "./step-history.js";
+import { UnfinishedSteps } from "./unfinished-steps.js";
+import { usageByModel } from "./terminal-event.js";
+import { StepHistory, attachEvents } from "./step-history.js";
 import { retriedRecords } from "./retried-steps.js";
 /** @import { Finished, HeldRun, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
@@ -33,7 +33,7 @@ export class Journal {
    */
   #referring = new Map();
   /** The number of leases that are no takeovers: those up to the last finished step, and the releases since then. */
-  #excused = 1;
+  #leasesWithoutTakeover = 1;
   /** Whether the records were read, with all that a host needs to know about earlier runs. */
   #complete = false;
   #knowsInput;
@@ -45,13 +45,13 @@ export class Journal {
   /** How many serverless invocations have cut the run off since its last finished step. */
   cutOffs = 0;
   /** Whether the cluster has step records. */
-  known = false;
+  clusterHasRecords = false;
   /** Whether the run has a step record. */
   hasRecords = false;
   /** When the first page of records came, as `performance.now` gives it. The duration of a replay counts from here. */
-  answeredAt = 0;
-  past = new Past();
-  earlier = new Earlier([]);
+  firstPageAt = 0;
+  past = new StepHistory();
+  earlier = new UnfinishedSteps([]);
   /**
    * The ids of the calls that this run has made, or a run that it retries.
    * @type {Set<string>}
@@ -61,7 +61,7 @@ export class Journal {
    * Those without a result. The durable fetch and its tools keep this current.
    * The ids of the calls without a result. The durable fetch and its tools keep this current.
    */
-  unanswered = new Set();
+  callsWithoutResult = new Set();
   /**
    * The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these.
    * @type {Map<string, Json>}
@@ -76,41 +76,41 @@ export class Journal {
    * The digests of the instructions that this run has stored.
    * @type {Set<string>}
    */
-  told = new Set();
+  storedInstructions = new Set();
   /**
    * The keys of the events that were stored once, outside steps.
    * @type {Set<string>}
    */
-  shown = new Set();
+  storedOnce = new Set();
 
   /**
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
-   * @param {boolean} answers whether the run resumes an interrupt, as far as the caller knows its input
+   * @param {boolean} resumes whether the run resumes an interrupt, as far as the caller knows its input
    * @param {boolean} [again] this host has stored records since it got the run
    */
-  constructor(nodes, heldRun, answers, again) {
+  constructor(nodes, heldRun, resumes, again) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
     /** Whether the run resumes an interrupt. */
-    this.answers = answers;
+    this.resumes = resumes;
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
-    if (!again && heldRun.claim?.blank) this.known = this.#complete = true;
+    if (!again && heldRun.claim?.blank) this.clusterHasRecords = this.#complete = true;
   }
 
   /** Whether the run resumes an interrupt, or has an input that this host does not know. */
-  get mayAnswer() {
-    return this.answers || !this.#knowsInput;
+  get mayResume() {
+    return this.resumes || !this.#knowsInput;
   }
 
   /** The number of takeovers in a row without a finished step. */
   get takeovers() {
-    return this.#heldRun.leases - this.#excused;
+    return this.#heldRun.leases - this.#leasesWithoutTakeover;
   }
 
   /** @param {Usage[] | undefined} usage */
   addUsage(usage) {
-    if (Array.isArray(usage)) this.usage = sums([...this.usage, ...usage]);
+    if (Array.isArray(usage)) this.usage = usageByModel([...this.usage, ...usage]);
   }
 
   /** Reads the records, unless the cluster is too old to have any. */
@@ -129,7 +129,7 @@ export class Journal {
   async read() {
     for (let tries = 1; !this.#complete; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
-      this.#complete ||= await this.#isFirstAnswer();
+      this.#complete ||= await this.#isFirstResume();
       if (this.#complete) break;
       this.#nodes.next(); // that node has an older version, and does not know the steps of earlier runs
       await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
@@ -150,7 +150,7 @@ export class Journal {
   /**
    * Reports whether the run directly follows the run whose interrupts it resumes. Then no earlier run has resumed them.
    */
-  async #isFirstAnswer() {
+  async #isFirstResume() {
     const { runId, threadId, signal } = this.#heldRun;
     /** @type {Thread} */
     const { runs, interrupts } = await this.#nodes.json(
@@ -158,7 +158,7 @@ export class Journal {
       { signal, patienceMs: Infinity },
     );
     return (
-      runs[0]?.runId === runId && interrupts.every((asked) => asked.byRunId !== runId || asked.runId === runs[1]?.runId)
+      runs[0]?.runId === runId && interrupts.every((entry) => entry.byRunId !== runId || entry.runId === runs[1]?.runId)
     );
   }
 
@@ -174,21 +174,21 @@ export class Journal {
       /** @type {any} */
       const page = await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity });
       pages.push(page);
-      if (pages.length === 1) this.answeredAt = performance.now();
+      if (pages.length === 1) this.firstPageAt = performance.now();
       const hasMore = page.next < page.tail;
       if (!hasMore) break;
       start = `from=${page.next}`;
     }
     if (this.#complete) return; // another read was faster
     const [{ earlier, ...first }] = pages;
-    if (!this.known) {
-      this.#takeRetried(first);
-      for (const { records } of pages) for (const row of records) this.#take(Array.isArray(row) ? row : rowOf(row));
+    if (!this.clusterHasRecords) {
+      this.#addRetried(first);
+      for (const { records } of pages) for (const row of records) this.#addRow(Array.isArray(row) ? row : rowOf(row));
     }
-    this.earlier = new Earlier(earlier ?? []);
-    this.known = true;
+    this.earlier = new UnfinishedSteps(earlier ?? []);
+    this.clusterHasRecords = true;
     // The node finds the decisions in RUN_STARTED.
-    this.#complete = tail > 0 && (earlier !== undefined || !this.answers);
+    this.#complete = tail > 0 && (earlier !== undefined || !this.resumes);
   }
 
   /**
@@ -196,11 +196,11 @@ export class Journal {
    * @param {{ retried?: import("./retried-steps.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }}
    *   page
    */
-  #takeRetried({ retried, retriedCalls, retriedResults }) {
+  #addRetried({ retried, retriedCalls, retriedResults }) {
     for (const stored of retriedRecords(retried ?? [])) if (this.past.add(stored)) this.hasRecords = true;
     for (const id of retriedCalls ?? []) this.calls.add(id);
     this.#retriedResults = new Set(retriedResults);
-    for (const id of this.calls) if (!this.#retriedResults.has(id)) this.unanswered.add(id);
+    for (const id of this.calls) if (!this.#retriedResults.has(id)) this.callsWithoutResult.add(id);
   }
 
   /**
@@ -208,7 +208,7 @@ export class Journal {
    * a fifth item has the time between the two.
    * @param {any[]} row
    */
-  #take(row) {
+  #addRow(row) {
     const offset = row[0];
     const epoch = row[1];
     const record = row[3] ?? {};
@@ -217,17 +217,17 @@ export class Journal {
     // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
     if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
     this.addUsage(record.usage);
-    if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
-    if (record.shown) this.shown.add(record.shown);
+    if (record.told && typeof record.instructions === "string") this.storedInstructions.add(record.digest);
+    if (record.shown) this.storedOnce.add(record.shown);
     if (record.cutOff === true) this.cutOffs++;
-    if (record.released === true) this.#excused++;
+    if (record.released === true) this.#leasesWithoutTakeover++;
     else if (!this.past.add({ record, epoch, time, joined })) return;
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
     const referredEvents = record.result ? 1 : (record.emitted ?? 0);
     for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
     if (record.interrupted) return;
-    this.#excused = epoch % epochsPerCycle;
+    this.#leasesWithoutTakeover = epoch % epochsPerCycle;
     this.cutOffs = 0;
   }
 
@@ -244,7 +244,7 @@ export class Journal {
       from = next ?? (events.at(-1)?.offset ?? from - 1) + 1; // an older node leaves nothing out
       for (const { offset, event } of events) {
         const record = this.#referring.get(offset);
-        if (record) takeEvents(record, [event]);
+        if (record) attachEvents(record, [event]);
         this.#trackEvent(event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
@@ -264,13 +264,13 @@ export class Journal {
   #trackEvent(event) {
     const { type, toolCallId } = event;
     if (type === "RUN_STARTED") {
-      this.answers = event.input?.resume?.length > 0;
+      this.resumes = event.input?.resume?.length > 0;
       this.#knowsInput = true;
     } else if (type === "TOOL_CALL_START") {
       this.calls.add(toolCallId);
-      this.unanswered.add(toolCallId);
+      this.callsWithoutResult.add(toolCallId);
     } else if (type === "TOOL_CALL_RESULT") {
-      this.unanswered.delete(toolCallId);
+      this.callsWithoutResult.delete(toolCallId);
       if (!this.calls.has(toolCallId)) this.results.set(toolCallId, event);
     }
   }

@@ -12,14 +12,14 @@ export const isModelCall = (name) => /(^|\/)model(:[0-9a-f]{8}){3,4}#\d+$/.test(
  * began after it, because then nothing has acted on its reply. Such calls keep their order until this host sends a new
  * request.
  */
-export class Replies {
+export class RecordedModelCalls {
   #prefix;
   #recorded;
   /**
    * The calls that this host has not made, and may drop.
    * @type {Set<string>}
    */
-  #spare = new Set();
+  #droppable = new Set();
   /**
    * The calls that no host needs to make.
    * @type {Set<string>}
@@ -27,7 +27,7 @@ export class Replies {
   #dropped;
   /** Whether the log lacks a change of `dropped`. */
   #isUnstored = false;
-  #hasAsked = false;
+  #hasCalledModel = false;
   /** Whether this host has sent a request that the last host has not. */
   hasNewRequest = false;
 
@@ -41,7 +41,7 @@ export class Replies {
     this.#recorded = recorded;
     const dropped = records.findLast(({ record }) => record.dropped)?.record.dropped ?? [];
     this.#dropped = new Set(dropped.map((name) => prefix + name));
-    if (prefix) this.#spare = spareAmong(recorded.keys());
+    if (prefix) this.#droppable = droppableAmong(recorded.keys());
   }
 
   /**
@@ -50,7 +50,7 @@ export class Replies {
    */
   call(name) {
     const isRecorded = this.#recorded.has(name);
-    if (isModelCall(name)) this.#ask(name, isRecorded);
+    if (isModelCall(name)) this.#recordModelCall(name, isRecorded);
     if (isRecorded || !this.#isUnstored) return undefined;
     this.#isUnstored = false;
     return [...this.#dropped].map((dropped) => dropped.slice(this.#prefix.length));
@@ -66,22 +66,22 @@ export class Replies {
    * @param {string} name
    */
   actsOnReply(name) {
-    return this.#hasAsked && this.#prefix !== "" && !isModelCall(name);
+    return this.#hasCalledModel && this.#prefix !== "" && !isModelCall(name);
   }
 
   /**
    * @param {string} name
    * @param {boolean} isRecorded
    */
-  #ask(name, isRecorded) {
+  #recordModelCall(name, isRecorded) {
     const isBack = this.#dropped.delete(name); // as after a rollback
-    this.#hasAsked = true;
-    this.#spare.delete(name);
+    this.#hasCalledModel = true;
+    this.#droppable.delete(name);
     if (isRecorded && !isBack) return;
     this.hasNewRequest = true;
-    this.#isUnstored ||= isBack || this.#spare.size > 0;
-    for (const spare of this.#spare) this.#dropped.add(spare);
-    this.#spare.clear();
+    this.#isUnstored ||= isBack || this.#droppable.size > 0;
+    for (const step of this.#droppable) this.#dropped.add(step);
+    this.#droppable.clear();
   }
 }
 
@@ -89,7 +89,7 @@ export class Replies {
  * Returns the model calls after which no other step began.
  * @param {Iterable<string>} steps of one scope, in the order in which they began
  */
-export function spareAmong(steps) {
+export function droppableAmong(steps) {
   const all = [...steps];
   return new Set(all.slice(all.findLastIndex((name) => !isModelCall(name)) + 1));
 }

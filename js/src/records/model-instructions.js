@@ -1,7 +1,7 @@
 // Extracts what a request sends to a model beside the conversation, for the option `storeInstructions`. The providers
 // and the frameworks have similar requests, so one reader serves all.
 
-/** @typedef {{ instructions: string, tools: string[], settings: Record<string, unknown> }} Told */
+/** @typedef {{ instructions: string, tools: string[], settings: Record<string, unknown> }} Instructions */
 
 /** With these limits, a record fits into one append. */
 const instructionChars = 100_000;
@@ -27,9 +27,9 @@ const secretName = /auth|secret|password|credential|header|cookie|mcp|(?:key|tok
 /**
  * Returns the instructions of a request, the names of its tools, and its settings.
  * @param {Record<string, any>} request
- * @returns {Told}
+ * @returns {Instructions}
  */
-export function toldIn(request) {
+export function instructionsIn(request) {
   const { instructions, system, systemInstruction, systemPrompts, messages, input, prompt, tools, functions } = request;
   const inConversation = [messages, input, prompt]
     .flatMap(listOf)

@@ -2,9 +2,9 @@
 // parallel branches and races behave as before. Each result is handed over in its own turn of the event loop.
 import { RunlogError } from "../errors.js";
 import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
-import { EarlyCalls, withoutNumber } from "./same-name-order.js";
+import { SameNameOrder, withoutNumber } from "./same-name-order.js";
 import { OptionalResults } from "./optional-results.js";
-import { Replies, isModelCall } from "./model-calls.js";
+import { RecordedModelCalls, isModelCall } from "./model-calls.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope
@@ -32,12 +32,12 @@ const manyEntries = 32;
 /**
  * Hands the results of one scope to its code, in the recorded order. New steps wait until the stored results are used.
  */
-export class Order {
+export class ReplayOrder {
   #entries;
   /** The index of the first entry that the replay has not passed. */
   #at = 0;
   #recorded;
-  #path;
+  #halt;
   #scope;
   #mayOmit;
   #test;
@@ -56,7 +56,7 @@ export class Order {
    * Resolves when the newest result was handed over.
    * @type {Promise<void> | undefined}
    */
-  #line;
+  #lastHandOver;
   #replaying;
   /**
    * Ends the replay. It is set when the first step waits.
@@ -69,7 +69,7 @@ export class Order {
    * The time limit for the next call.
    * @type {ReturnType<typeof setTimeout> | undefined}
    */
-  #limit;
+  #callTimer;
   /** @type {(() => void) | undefined} */
   #quickTurn;
   /** @type {OptionalResults | undefined} */
@@ -79,20 +79,20 @@ export class Order {
    * @param {Stored[]} records
    * @param {Object} facts
    * @param {import("../steps/scope.js").Scope} facts.scope
-   * @param {AbortController} facts.path aborts when the host stops, or cannot follow the earlier hosts
+   * @param {AbortController} facts.halt aborts when the host stops, or cannot follow the earlier hosts
    * @param {number} facts.entered when this host entered the scope, as `performance.now` gives it
    * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
    * @param {import("../lease/held-run.js").Test} [facts.test]
    * @param {() => void} [facts.onReplayed] is called when this host has caught up with the earlier ones
    * @param {(step: string) => void} [facts.onReordered]
    */
-  constructor(records, { scope, path, entered, mayOmit, test, onReplayed, onReordered }) {
+  constructor(records, { scope, halt, entered, mayOmit, test, onReplayed, onReordered }) {
     this.#scope = scope;
     [this.#entries, this.#recorded] = entriesOf(records, scope.prefix);
-    this.replies = new Replies(scope.prefix, records, this.#recorded);
-    this.earlyCalls = new EarlyCalls(this.#recorded, onReordered);
+    this.replies = new RecordedModelCalls(scope.prefix, records, this.#recorded);
+    this.earlyCalls = new SameNameOrder(this.#recorded, onReordered);
     this.#replaying = this.#entries.length > 0;
-    this.#path = path;
+    this.#halt = halt;
     this.#entered = entered;
     this.#mayOmit = mayOmit;
     this.#test = test;
@@ -114,7 +114,7 @@ export class Order {
     this.earlyCalls.call(name, isEarly);
     if (step) {
       step.called = true;
-      if (streams) this.#excuseCallsDuring(step);
+      if (streams) this.#makeCallsOptionalDuring(step);
       this.#advance();
       return {}; // it has its first `begin`
     }
@@ -148,7 +148,7 @@ export class Order {
 
   /** Resolves when the results so far were handed over. */
   get handedOver() {
-    return this.#line;
+    return this.#lastHandOver;
   }
 
   /**
@@ -185,8 +185,8 @@ export class Order {
 
   /** Resolves when it is the turn of a result that was just stored. */
   live() {
-    const before = this.#line ?? Promise.resolve();
-    this.#line = new Promise((resolve) => {
+    const before = this.#lastHandOver ?? Promise.resolve();
+    this.#lastHandOver = new Promise((resolve) => {
       const handOver = () => {
         this.#seen++;
         this.#open--;
@@ -194,7 +194,7 @@ export class Order {
       };
       void before.then(() => afterTurn(handOver));
     });
-    return this.#line;
+    return this.#lastHandOver;
   }
 
   /**
@@ -215,7 +215,7 @@ export class Order {
    * until the next streaming step with the same name.
    * @param {Recorded} streaming
    */
-  #excuseCallsDuring(streaming) {
+  #makeCallsOptionalDuring(streaming) {
     const names = new Set();
     let ended = false;
     for (let at = streaming.at + 1; at < this.#entries.length; at++) {
@@ -240,20 +240,20 @@ export class Order {
    */
   #wait(what, reached) {
     this.#waiting.set(what, reached);
-    this.#line ??= this.#begin();
+    this.#lastHandOver ??= this.#begin();
     this.#advance();
   }
 
   /** @returns {Promise<void>} the end of the replay */
   #begin() {
-    const signals = [this.#path.signal, this.#scope.signal];
+    const signals = [this.#halt.signal, this.#scope.signal];
     const advance = () => queueMicrotask(() => this.#advance());
     for (const signal of signals) signal.addEventListener("abort", advance);
     return new Promise((resolve) => {
       this.#end = () => {
         for (const signal of signals) signal.removeEventListener("abort", advance);
         this.#replaying = false;
-        clearTimeout(this.#limit);
+        clearTimeout(this.#callTimer);
         if (!this.#scope.isStopped) this.#onReplayed?.();
         for (const reached of this.#waiting.values()) reached();
         this.#waiting.clear();
@@ -276,9 +276,9 @@ export class Order {
         this.#quickTurn ??= quickTurns(this.#handOver);
         return this.#quickTurn();
       }
-      if (!step.called && !this.#isOptional(step)) return this.#expect(step);
-      if (this.#limit) clearTimeout(this.#limit);
-      this.#limit = undefined;
+      if (!step.called && !this.#isOptional(step)) return this.#setCallTimer(step);
+      if (this.#callTimer) clearTimeout(this.#callTimer);
+      this.#callTimer = undefined;
     }
     this.#end();
   }
@@ -300,10 +300,10 @@ export class Order {
    * Sets a time limit for a call, but only while somebody waits. Otherwise the agent is busy with its own code.
    * @param {Recorded} step
    */
-  #expect({ name, ms }) {
-    if (this.#limit || this.#waiting.size === 0) return;
+  #setCallTimer({ name, ms }) {
+    if (this.#callTimer || this.#waiting.size === 0) return;
     const giveUp = () =>
-      this.#path.abort(
+      this.#halt.abort(
         new RunlogError(
           "steps_diverged",
           `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`,
@@ -312,7 +312,7 @@ export class Order {
     const limitMs = this.#test
       ? Math.min(ms, this.#test.earlierMs) + testGraceMs
       : Math.min(ms + graceMs, longestTimerMs);
-    this.#limit = setTimeout(giveUp, limitMs);
+    this.#callTimer = setTimeout(giveUp, limitMs);
   }
 
   get #advice() {
@@ -342,7 +342,7 @@ function entriesOf(records, prefix) {
    */
   const starts = new Map();
   /** A model call that was once dropped has lost its position. A later host can have made it at any time. */
-  const unplaced = new Set(
+  const onceDropped = new Set(
     prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : [],
   );
   for (const { record, epoch, time } of records) {
@@ -353,7 +353,7 @@ function entriesOf(records, prefix) {
       const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
       step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 };
       steps.set(name, step);
-      const seen = unplaced.has(name) ? records.length : Math.min(record.seen ?? results, results);
+      const seen = onceDropped.has(name) ? records.length : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });
     }

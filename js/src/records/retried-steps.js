@@ -1,5 +1,5 @@
 // The records of the failed runs that a retry continues. The node has removed the failures that run again.
-import { takeEvents } from "./step-history.js";
+import { attachEvents } from "./step-history.js";
 
 /** @typedef {{ event: any, events?: any[], optional?: boolean }} Retried */
 
@@ -15,7 +15,7 @@ export function retriedRecords(retried) {
       retried: true,
       notes: event.notes?.filter((/** @type {import("./terminal-event.js").Note} */ { usage }) => !usage),
     };
-    takeEvents(record, events ?? []);
+    attachEvents(record, events ?? []);
     return { record, epoch: -1, time: 0, optional };
   });
 }

@@ -9,7 +9,7 @@ export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
  * Detects a changed order. A call is early if it comes before a result that it followed on an earlier host. Such a call
  * can be from another branch of the code.
  */
-export class EarlyCalls {
+export class SameNameOrder {
   #recorded;
   #onReordered;
   /**

@@ -13,7 +13,7 @@ const wrapper = "runlog.shared";
 export const longText = 16_000;
 
 /** What all events of an append except the largest may have together. */
-const room = 1 << 20;
+const maxOtherBytes = 1 << 20;
 
 /** More than a record has beside its value. */
 const recordBytes = 8000;
@@ -29,7 +29,7 @@ export function needsSharing(value, events) {
   const bytesOf = (/** @type {string | undefined} */ json) => new TextEncoder().encode(json).length;
   const sizes = [bytesOf(JSON.stringify(value)) + recordBytes, ...events.map(bytesOf)];
   const withoutLargest = sizes.sort((a, b) => b - a).slice(1);
-  return withoutLargest.reduce((sum, size) => sum + size) > room;
+  return withoutLargest.reduce((sum, size) => sum + size) > maxOtherBytes;
 }
 
 /**

@@ -11,7 +11,7 @@ import { typesKey } from "../value-codec.js";
  * @property {import("../value-codec.js").Types} [types] of the value
  * @property {"text" | "json"} [result] of a tool: how the result beside the record is encoded
  * @property {number} [emitted] how many events directly before the record the value refers to
- * @property {any[]} [events] these events. `takeEvents` adds them
+ * @property {any[]} [events] these events. `attachEvents` adds them
  * @property {string} [error]
  * @property {string} [stack] of the error
  * @property {import("./failures.js").Cause} [cause] of the error
@@ -30,7 +30,7 @@ import { typesKey } from "../value-codec.js";
  *   with its epoch and time. `optional`: the step began after a failure that a retry tries again. The agent need not
  *   call it, and its outcome has no position in the order. `joined`: the outcome also stands for the `begin` directly
  *   before it, and has its time
- * @typedef {Object} Known what the records say about one step
+ * @typedef {Object} StepState what the records say about one step
  * @property {number} attempts
  * @property {number} failures the number of its `retry` records
  * @property {boolean} isCutOff its last attempt has no end
@@ -41,8 +41,8 @@ import { typesKey } from "../value-codec.js";
  */
 
 /** What earlier hosts have recorded about the steps of a run. */
-export class Past {
-  /** @type {Map<string, Known>} */
+export class StepHistory {
+  /** @type {Map<string, StepState>} */
   #steps = new Map();
   /**
    * The steps that the agent has cancelled.
@@ -127,11 +127,11 @@ export class Past {
   }
 
   /**
-   * All records about steps, also those that have no place in the order.
+   * All records about steps, also those that have no position in the order.
    * @returns {Array<{ begin?: string, step?: string, value?: unknown, retried?: boolean }>}
    */
   get records() {
-    return this.#all.flatMap(apart).map(({ record }) => record);
+    return this.#all.flatMap(splitJoined).map(({ record }) => record);
   }
 
   /** @param {string} name */
@@ -185,7 +185,7 @@ export class Past {
     const records = this.#scopes.get(prefix) ?? [];
     return this.#cancelled.size === 0
       ? records
-      : records.flatMap(apart).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
+      : records.flatMap(splitJoined).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
   }
 
   /**
@@ -195,27 +195,27 @@ export class Past {
    * @param {EarlierStep} earlier
    */
   continuing(name, earlier) {
-    const past = new Past();
+    const history = new StepHistory();
     for (const { event, events = [] } of earlier.records) {
       const record = { ...event };
       for (const kind of ["begin", "step", "cancelled", "retry"])
         if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
-      takeEvents(record, events);
-      past.add({ record, epoch: 0, time: 0 });
+      attachEvents(record, events);
+      history.add({ record, epoch: 0, time: 0 });
     }
     const isPart = (/** @type {string} */ other) => other === name || other.startsWith(`${name}/`);
-    for (const stored of this.#all) if (isPart(nameIn(stored.record))) past.add(stored);
-    return past;
+    for (const stored of this.#all) if (isPart(nameIn(stored.record))) history.add(stored);
+    return history;
   }
 
   /**
    * Returns this history with newer records of this run.
-   * @param {Past} newer
+   * @param {StepHistory} newer
    */
   renewed(newer) {
-    const past = new Past();
-    for (const stored of [...this.#all.filter(({ epoch }) => epoch === 0), ...newer.#all]) past.add(stored);
-    return past;
+    const history = new StepHistory();
+    for (const stored of [...this.#all.filter(({ epoch }) => epoch === 0), ...newer.#all]) history.add(stored);
+    return history;
   }
 }
 
@@ -224,7 +224,8 @@ export class Past {
  * @param {Stored} stored
  * @returns {Stored[]}
  */
-const apart = (stored) => (stored.joined ? [{ ...stored, record: { begin: stored.record.step } }, stored] : [stored]);
+const splitJoined = (stored) =>
+  stored.joined ? [{ ...stored, record: { begin: stored.record.step } }, stored] : [stored];
 
 /** @param {any} record */
 const nameIn = (record) => record.cancelled ?? record.retry ?? record.step ?? record.begin;
@@ -237,7 +238,7 @@ const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
  * @param {Finished} record
  * @param {any[]} events
  */
-export function takeEvents(record, events) {
+export function attachEvents(record, events) {
   for (const event of events) {
     if (!record.result) {
       record.events ??= [];

@@ -38,8 +38,8 @@ export function finishedEvent({ runId, threadId }, notes, usage) {
  * @param {Usage[]} [usage]
  */
 export function errorEvent(error, usage = []) {
-  const shown = error instanceof RunlogError ? error : publicIn(error);
-  const { message, code } = shown ?? { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
+  const publicError = error instanceof RunlogError ? error : publicIn(error);
+  const { message, code } = publicError ?? { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
   return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
 }
 
@@ -47,13 +47,14 @@ export function errorEvent(error, usage = []) {
  * Returns the sums of the models that have reported tokens.
  * @param {Usage[]} calls
  */
-export const counted = (calls) => sums(calls).filter((model) => Object.values(model).some(Number.isFinite));
+export const reportedUsage = (calls) =>
+  usageByModel(calls).filter((model) => Object.values(model).some(Number.isFinite));
 
 /**
  * Adds the tokens up for each provider and model.
  * @param {Usage[]} calls
  */
-export function sums(calls) {
+export function usageByModel(calls) {
   /** @type {Map<string, Record<string, any>>} */
   const models = new Map();
   for (const { provider, model, ...tokens } of calls) {

@@ -15,7 +15,7 @@
  */
 
 /** Gives each earlier step to the step of this run that continues it. */
-export class Earlier {
+export class UnfinishedSteps {
   /** @type {EarlierStep[]} */
   #tools;
   #others;
@@ -63,8 +63,8 @@ export class Earlier {
  * @param {Json[]} messages
  */
 export function hasOpenCalls(messages) {
-  const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
-  return messages.some(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => !answered.has(id)));
+  const withResult = new Set(messages.map(({ toolCallId }) => toolCallId));
+  return messages.some(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => !withResult.has(id)));
 }
 
 /**

@@ -4,12 +4,12 @@
 /** @import { Steps } from "../types.js" */
 
 /**
- * @typedef {Object} Remains what an async context knows of a run, also after its end
+ * @typedef {Object} RunHandle what an async context knows of a run, also after its end
  * @property {string} runId
  * @property {{ deref(): Steps | undefined }} steps
  * @property {boolean} [returnsEvents] its agent has returned events, and has not thrown or been stopped
  * @property {boolean} [isContained] its unhandled errors do not end the process
- * @typedef {{ run: Remains }} Mark stands for a scope in `Steps.scopes`
+ * @typedef {{ run: RunHandle }} Mark stands for a scope in `Steps.scopes`
  * @typedef {{ marks: Mark[], job?: "queued" | "bound" }} Current has one mark for each run, the innermost last
  */
 
@@ -58,9 +58,9 @@ export function followAgent() {
 /**
  * Returns a weak handle of a run. Older versions of Cloudflare Workers have no WeakRef, so there it is a strong one.
  * @param {Steps} steps
- * @returns {Remains}
+ * @returns {RunHandle}
  */
-export const remainsOf = (steps) => ({
+export const runHandleOf = (steps) => ({
   runId: steps.runId,
   steps: runtime.WeakRef ? new WeakRef(steps) : { deref: () => steps },
 });
@@ -100,7 +100,7 @@ export const enter = (mark, work) => {
  * @param {Current} current
  * @param {F} fn
  */
-export const fixedTo = (current, fn) =>
+export const withContext = (current, fn) =>
   /** @type {F} */ (
     /** @this {unknown} */ function (...args) {
       return storage.run(current, () => fn.apply(this, args));

@@ -76,11 +76,11 @@ export class SharedNames {
  * @param {Note[]} notes
  * @param {Set<string>} made
  */
-export async function checkQuestions(nodes, heldRun, notes, made) {
-  const doubtful = notes.flatMap(({ interrupt }) =>
+export async function warnOfUnknownCalls(nodes, heldRun, notes, made) {
+  const aboutOtherCalls = notes.flatMap(({ interrupt }) =>
     interrupt?.toolCallId && !made.has(String(interrupt.toolCallId)) ? [interrupt] : [],
   );
-  if (doubtful.length === 0) return;
+  if (aboutOtherCalls.length === 0) return;
   const path = runPath(heldRun.runId, "/transcript?scope=branch&consistency=linearizable");
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
   // A warning is not worth a failure.
@@ -88,10 +88,10 @@ export async function checkQuestions(nodes, heldRun, notes, made) {
   if (!branch) return;
   const isInBranch = (/** @type {unknown} */ callId) =>
     branch.messages.some(({ toolCalls }) => toolCalls?.some(({ id }) => id === callId));
-  const question = doubtful.find(({ toolCallId }) => !isInBranch(toolCallId));
-  if (!question) return;
+  const unknown = aboutOtherCalls.find(({ toolCallId }) => !isInBranch(toolCallId));
+  if (!unknown) return;
   warnOnce(
-    `the interrupt ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the interrupt opens again. Call step.toolCall before you ask.`,
+    `the interrupt ${unknown.id} names the tool call ${unknown.toolCallId}, which was not made. The tool can have its effect twice if the interrupt opens again. Call step.toolCall before you ask.`,
     "an unknown call",
   );
 }

@@ -13,7 +13,8 @@
  * @property {string} [combinator] the method of Promise that waits
  * @property {boolean} [listens] it is a function of the agent
  * @property {boolean} [onlyCatches] it has no function for the value
- * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link the promise of an inbox, or
+ * @typedef {{ audience: InboxConsumers, consumers: Consumer[], promise: Promise<unknown> }} Link the promise of an
+ *   inbox, or
  *   one
  *   that stems from it, with its consumers
  */
@@ -28,7 +29,7 @@ const { then: plainThen } = Promise.prototype;
  * The settlers that a step has called. All entries of a race get the same ones.
  * @type {WeakSet<Function>}
  */
-const spent = new WeakSet();
+const calledSettlers = new WeakSet();
 /** @type {WeakMap<object, Link>} */
 const links = new WeakMap();
 /**
@@ -43,7 +44,7 @@ let isOwnRead = false;
 export class Races {
   /** The number of steps that have ended. The steps that are called between two ends are called together. */
   round = 0;
-  /** @type {Set<Audience>} */
+  /** @type {Set<InboxConsumers>} */
   #audiences = new Set();
 
   get hasInbox() {
@@ -59,18 +60,18 @@ export class Races {
     const { round } = this;
     for (const audience of this.#audiences) audience.called(task);
     const isInboxWithoutSignal = task.awaited?.inbox && !task.awaited.signal;
-    const own = isInboxWithoutSignal ? new Audience(this, promise) : undefined;
-    if (own) {
-      task.audience = own;
-      this.#audiences.add(own);
+    const consumers = isInboxWithoutSignal ? new InboxConsumers(this, promise) : undefined;
+    if (consumers) {
+      task.audience = consumers;
+      this.#audiences.add(consumers);
     } else {
-      followed(promise, task);
+      withTrackedThen(promise, task);
     }
     return () => {
       // An aborted inbox has won no race, and the agent has gone on before its end.
       const isAborted = task.awaited?.signal?.aborted;
       if (!isAborted) this.round++;
-      if (own) this.#audiences.delete(own.close());
+      if (consumers) this.#audiences.delete(consumers.close());
       for (const audience of this.#audiences) audience.ended(task, isAborted ? undefined : round);
     };
   }
@@ -80,7 +81,7 @@ export class Races {
  * All that waits for one inbox. For promises of steps, and those from their `then`, it knows who has won.
  * It cannot see who waits for an async function. There it guesses, from what the agent does after a sibling has ended.
  */
-export class Audience {
+export class InboxConsumers {
   #races;
   #root;
   /** The round in which somebody has last begun to wait. */
@@ -112,7 +113,7 @@ export class Audience {
   /** Reports whether the agent still waits for the messages. If so, the inbox must be the next step that ends. */
   wants() {
     this.hasChanged = false;
-    return this.hasWon || this.#isHeard(this.#root);
+    return this.hasWon || this.#isAwaited(this.#root);
   }
 
   /** Says that somebody begins to wait. */
@@ -135,8 +136,8 @@ export class Audience {
     guess.later.add(task);
     guess.replaced ||= task.awaited?.inbox;
     if (guess.loops) return;
-    if (!guess.waits.has(stemOf(task))) {
-      if (isRival(task)) guess.waits.add(stemOf(task));
+    if (!guess.waits.has(nameWithoutDigits(task))) {
+      if (competesWithInbox(task)) guess.waits.add(nameWithoutDigits(task));
       return;
     }
     guess.loops = true;
@@ -148,7 +149,8 @@ export class Audience {
    * @param {number} [round] of its call
    */
   ended(task, round) {
-    if (round === this.#round && isRival(task)) this.#guess ??= { waits: new Set([stemOf(task)]), later: new Set() };
+    if (round === this.#round && competesWithInbox(task))
+      this.#guess ??= { waits: new Set([nameWithoutDigits(task)]), later: new Set() };
     const guess = this.#guess;
     guess?.later.delete(task);
     if (guess?.later.size !== 0 || guess.idle) return;
@@ -174,19 +176,19 @@ export class Audience {
    * @param {Link} link
    * @returns {boolean}
    */
-  #isHeard(link) {
+  #isAwaited(link) {
     const waiting = link.consumers.filter(({ onlyCatches, next }) => !onlyCatches || next?.consumers.length);
-    return waiting.length === 0 || waiting.some((consumer) => this.#hears(consumer, link));
+    return waiting.length === 0 || waiting.some((consumer) => this.#stillWaits(consumer, link));
   }
 
   /**
    * @param {Consumer} consumer
    * @param {Link} link
    */
-  #hears(consumer, link) {
+  #stillWaits(consumer, link) {
     const { next, settlers = [], combinator, listens } = consumer;
-    if (next?.consumers.length) return this.#isHeard(next);
-    if (isSpent(consumer)) return false;
+    if (next?.consumers.length) return this.#isAwaited(next);
+    if (isSettled(consumer)) return false;
     if (listens || combinator === "all" || combinator === "allSettled") return true;
     if (combinator && link === this.#root) {
       this.hasWon = wins(settlers[0], link.promise);
@@ -220,7 +222,7 @@ function wins(resolve, promise) {
  * @param {Promise<T>} promise
  * @param {Task} [origin] the step from which it stems
  */
-function followed(promise, origin) {
+function withTrackedThen(promise, origin) {
   promise.then = /** @type {any} */ (then.bind(promise, origin)); // a bound function adds no line to the stack
   return promise;
 }
@@ -228,7 +230,7 @@ function followed(promise, origin) {
 /**
  * Records all that waits for a promise. `await` calls no `then`, but it reads the constructor.
  * @param {Promise<unknown>} promise
- * @param {Audience} audience
+ * @param {InboxConsumers} audience
  */
 function linked(promise, audience) {
   /** @type {Link} */
@@ -238,7 +240,7 @@ function linked(promise, audience) {
     if (!isOwnRead) join(link, {});
     return Promise;
   };
-  Object.defineProperty(followed(promise), "constructor", { get, configurable: true });
+  Object.defineProperty(withTrackedThen(promise), "constructor", { get, configurable: true });
   return link;
 }
 
@@ -247,7 +249,7 @@ function linked(promise, audience) {
  * @param {Consumer} consumer
  */
 function join(link, consumer) {
-  link.consumers = [...link.consumers.filter((other) => !isSpent(other)), consumer];
+  link.consumers = [...link.consumers.filter((other) => !isSettled(other)), consumer];
   link.audience.joined();
 }
 
@@ -265,14 +267,14 @@ function then(origin, onValue, onError) {
   if (settlers)
     plainThen.call(
       this,
-      () => spent.add(onValue),
-      () => spent.add(onError),
+      () => calledSettlers.add(onValue),
+      () => calledSettlers.add(onError),
     );
   const next = plainThen.call(this, onValue, onError);
   isOwnRead = false;
   const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
   if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
-  if (!link) return followed(next, origin);
+  if (!link) return withTrackedThen(next, origin);
   // The runtime has just read the constructor.
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop();
   join(link, {
@@ -304,13 +306,13 @@ const isSettler = (fn) =>
   typeof fn === "function" && fn.name === "" && Function.prototype.toString.call(fn).includes("[native code]");
 
 /** @param {Consumer} consumer */
-const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)) ?? false;
+const isSettled = ({ settlers }) => settlers?.some((settler) => calledSettlers.has(settler)) ?? false;
 
 /**
  * Reports whether a step was in a race, or is a wait that agents race against an inbox.
  * @param {Task} task
  */
-function isRival(task) {
+function competesWithInbox(task) {
   if (raced.has(task)) return true;
   const { call, until } = task.awaited ?? {};
   return call ? !call.defer : until !== undefined;
@@ -320,4 +322,4 @@ function isRival(task) {
  * Returns what the names of a step in a loop have in common.
  * @param {Task} task
  */
-const stemOf = ({ name }) => name.replace(/\d+/g, "");
+const nameWithoutDigits = ({ name }) => name.replace(/\d+/g, "");

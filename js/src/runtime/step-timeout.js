@@ -5,7 +5,7 @@ import { childController } from "../platform/abort-signals.js";
 import { StepFailed } from "../steps/errors.js";
 
 /** Limits one attempt of a step. */
-export class Timeout {
+export class StepTimeout {
   #task;
   #controller;
   /** @type {ReturnType<typeof setTimeout> | undefined} */

@@ -18,14 +18,14 @@ let installed = false;
  *
  * It wraps `process.emit`, because a listener would do too much and too little: it would turn off the default for all
  * errors, and the program's own listeners would still take a release for a crash.
- * @param {import("./async-context.js").Remains} run
+ * @param {import("./async-context.js").RunHandle} run
  */
-export function containStrays(run) {
+export function containUnhandledErrors(run) {
   run.isContained = true;
   if (installed) return;
   installed = true;
   runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => {
-    if (isOwn(event.reason)) event.preventDefault();
+    if (isPackageError(event.reason)) event.preventDefault();
   });
   const { process } = runtime;
   if (runtime.Bun) {
@@ -35,12 +35,14 @@ export function containStrays(run) {
   const emit = process?.emit;
   if (typeof emit !== "function") return;
   Reflect.set(process, "emit", function (/** @type {unknown} */ name, /** @type {any[]} */ ...details) {
-    const tell = () => emit.call(process, name, ...details);
+    const callListeners = () => emit.call(process, name, ...details);
     const [error, origin] = details;
-    if (name === "unhandledRejection") return onRejection(error, origin, tell);
-    if (name === "rejectionHandled") return hidden.has(error) || tell();
-    if (name !== "uncaughtException") return tell();
-    return origin === "unhandledRejection" ? isOwn(error) || tell() : onException(error, tell);
+    if (name === "unhandledRejection") return onRejection(error, origin, callListeners);
+    if (name === "rejectionHandled") return hidden.has(error) || callListeners();
+    if (name !== "uncaughtException") return callListeners();
+    return origin === "unhandledRejection"
+      ? isPackageError(error) || callListeners()
+      : onException(error, callListeners);
   });
 }
 
@@ -51,7 +53,7 @@ const containedMark = () => currentMarks().findLast(({ run }) => run.isContained
  * it.
  * @param {unknown} error
  */
-function isOwn(error) {
+function isPackageError(error) {
   const mark = containedMark();
   const scope = scopeAt(mark);
   return (
@@ -66,11 +68,11 @@ function isOwn(error) {
  * the promise.
  * @param {unknown} error
  * @param {object} promise
- * @param {() => boolean} tell calls the listeners of the program, and reports whether it has any
+ * @param {() => boolean} callListeners calls the listeners of the program, and reports whether it has any
  */
-function onRejection(error, promise, tell) {
-  if (!isOwn(error)) {
-    if (tell()) return true;
+function onRejection(error, promise, callListeners) {
+  if (!isPackageError(error)) {
+    if (callListeners()) return true;
     const mark = containedMark();
     if (!mark) return false;
     console.error(
@@ -87,19 +89,19 @@ function onRejection(error, promise, tell) {
  * @param {unknown} error
  */
 function onRejectionInBun(error) {
-  if (!isOwn(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
+  if (!isPackageError(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
 }
 
 /**
  * Handles an exception from a callback. It fails the step or the agent from which the callback stems.
  * @param {unknown} error
- * @param {() => boolean} tell
+ * @param {() => boolean} callListeners
  */
-function onException(error, tell) {
+function onException(error, callListeners) {
   const mark = containedMark();
   const scope = scopeAt(mark);
   if (scope?.isStopped && error === scope.stopReason) return true;
-  if (tell()) return true;
+  if (callListeners()) return true;
   if (!mark) return false;
   console.error(`runlog: a callback has thrown in the async context of ${scope ?? `run ${mark.run.runId}`}:`, error);
   scope?.crash(

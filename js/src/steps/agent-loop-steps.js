@@ -14,7 +14,7 @@ import { StepFailed, textOf } from "./errors.js";
  */
 export class LoopSteps {
   /** The prefix of the error in the step that gives up. */
-  #mark;
+  #errorPrefix;
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
   /**
@@ -27,12 +27,12 @@ export class LoopSteps {
    * The last model call. The step that gives up repeats its error.
    * @type {Attempt | undefined}
    */
-  #asked;
+  #lastModelAttempt;
   /**
    * The error with which the loop ended on an earlier host.
    * @type {{ error: Error, isReplayed: boolean } | undefined}
    */
-  #earlier;
+  #earlierFailure;
   /**
    * The ids by which the framework knows the approved calls. From the first model call on, an id means a new call.
    * @type {Set<string>}
@@ -46,7 +46,7 @@ export class LoopSteps {
    */
   constructor(scope, framework, { toolTimeoutMs, storeInstructions }) {
     this.scope = scope;
-    this.#mark = `${framework} has given up: `;
+    this.#errorPrefix = `${framework} has given up: `;
     this.toolTimeoutMs = timeoutOf("toolTimeoutMs", toolTimeoutMs);
     this.storesInstructions = flagOf("storeInstructions", storeInstructions);
     /** Aborts when the loop must end. */
@@ -71,8 +71,8 @@ export class LoopSteps {
   async run(loop) {
     try {
       const result = await loop();
-      if (this.#hasTimedOut) this.#endAsBefore();
-      if (this.#earlier) throw this.#earlier.error;
+      if (this.#hasTimedOut) this.#endIfGaveUpEarlier();
+      if (this.#earlierFailure) throw this.#earlierFailure.error;
       return result;
     } catch (error) {
       throw await this.#giveUp(error);
@@ -93,33 +93,33 @@ export class LoopSteps {
    */
   async model(work, options) {
     this.approvedIds.clear();
-    if (this.#earlier) throw this.#earlier.error;
+    if (this.#earlierFailure) throw this.#earlierFailure.error;
     const name = this.scope.nextName("model");
     const gaveUp = this.#storedError();
     const trackedWork = (/** @type {Attempt} */ attempt) => {
-      this.#asked = attempt;
+      this.#lastModelAttempt = attempt;
       return work(attempt);
     };
     const outcome = this.#track(this.scope.step("model", trackedWork, options));
     if (!gaveUp) return outcome;
     await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
-    this.#earlier = { error: blame(gaveUp, name), isReplayed: true };
+    this.#earlierFailure = { error: blame(gaveUp, name), isReplayed: true };
     throw gaveUp;
   }
 
   /** @type {Scope["step"]} */
   step(name, work, options) {
-    if (this.#isNew(name)) this.#endAsBefore();
+    if (this.#isNew(name)) this.#endIfGaveUpEarlier();
     const outcome = this.#track(this.scope.step(name, work, options));
-    this.#keep(options?.callId, () => outcome);
+    this.#keepIfApproved(options?.callId, () => outcome);
     return outcome;
   }
 
   /** @type {Scope["tool"]} */
   tool(callId, work, options) {
-    if (this.#isNew(`tool:${callId}`)) this.#endAsBefore();
+    if (this.#isNew(`tool:${callId}`)) this.#endIfGaveUpEarlier();
     const outcome = this.#track(this.scope.tool(callId, work, options));
-    this.#keep(callId, async () => ({ output: await outcome }));
+    this.#keepIfApproved(callId, async () => ({ output: await outcome }));
     return outcome;
   }
 
@@ -136,7 +136,7 @@ export class LoopSteps {
    * @param {string | undefined} callId
    * @param {() => Promise<any>} outcome
    */
-  #keep(callId, outcome) {
+  #keepIfApproved(callId, outcome) {
     if (callId !== undefined && this.approvedIds.has(callId)) this.scope.executions.keep(callId, outcome);
   }
 
@@ -165,10 +165,10 @@ export class LoopSteps {
   }
 
   /** Ends the loop if it gave up on an earlier host before its next model call. */
-  #endAsBefore() {
-    const error = this.#earlier?.error ?? this.#storedError();
+  #endIfGaveUpEarlier() {
+    const error = this.#earlierFailure?.error ?? this.#storedError();
     if (!error) return;
-    this.#earlier ??= { error, isReplayed: false };
+    this.#earlierFailure ??= { error, isReplayed: false };
     this.controller.abort(error);
     throw error;
   }
@@ -177,7 +177,9 @@ export class LoopSteps {
   #storedError() {
     const { error, cause, stack, value } = this.scope.past.recordOf(this.scope.nextName("model")) ?? {};
     // Older versions have stored the text as a value, and then as an error without a cause.
-    const text = error?.startsWith(this.#mark) ? error.slice(this.#mark.length) : /** @type {any} */ (value)?.gaveUp;
+    const text = error?.startsWith(this.#errorPrefix)
+      ? error.slice(this.#errorPrefix.length)
+      : /** @type {any} */ (value)?.gaveUp;
     return typeof text === "string" ? standInFor(cause ?? causeIn(text), stack) : undefined;
   }
 
@@ -190,16 +192,16 @@ export class LoopSteps {
     this.controller.abort(error);
     scope.throwIfStopped();
     await Promise.all(this.#running);
-    if (this.#earlier?.isReplayed) return this.#earlier.error;
+    if (this.#earlierFailure?.isReplayed) return this.#earlierFailure.error;
     if (scope.order.isBehind && !this.#storedError()) return error; // an older version has gone on without that step
     const name = scope.nextName("model");
-    const failure = new StepFailed(this.#mark + textOf(error), { cause: error });
+    const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });
     await scope
       .step("model", (attempt) => {
-        attempt.mark = this.#asked?.mark;
+        attempt.mark = this.#lastModelAttempt?.mark;
         return Promise.reject(failure);
       })
       .catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
-    return blame(this.#earlier?.error ?? error, name);
+    return blame(this.#earlierFailure?.error ?? error, name);
   }
 }

@@ -13,10 +13,10 @@ import { escaped } from "./scope.js";
  * Returns the names that the step of a call can have.
  * @param {string} id
  */
-const stepsOf = (id) => [`tool:${id}`, `execute:${id}`];
+const stepNamesOf = (id) => [`tool:${id}`, `execute:${id}`];
 
 /** Has the outcomes of the tools that this run has called for the calls of earlier runs. */
-export class Executions {
+export class ApprovedCallLock {
   #steps;
   /**
    * By the ids of the calls.
@@ -53,7 +53,9 @@ export class Executions {
    * @param {string} id
    */
   reuse(scope, id) {
-    return stepsOf(id).some((name) => scope.past.attemptsOf(scope.nextName(name)) > 0) ? undefined : this.#find(id)?.();
+    return stepNamesOf(id).some((name) => scope.past.attemptsOf(scope.nextName(name)) > 0)
+      ? undefined
+      : this.#find(id)?.();
   }
 
   /** @param {string} id */
@@ -68,7 +70,7 @@ export class Executions {
    */
   #recorded(id) {
     const { past } = this.#steps;
-    const [tool, execute] = stepsOf(id).map((name) => `${escaped(name)}#1`);
+    const [tool, execute] = stepNamesOf(id).map((name) => `${escaped(name)}#1`);
     const seen = new Set();
     for (const { step: name = "" } of past.records) {
       const prefix = name.slice(0, name.lastIndexOf("/") + 1);

@@ -34,7 +34,7 @@ export const inputIn = (args) => tryParseJson(args || "{}") ?? args;
 export class ApprovedCalls {
   #nodes;
   #heldRun;
-  #path;
+  #halt;
   /**
    * By their ids.
    * @type {Map<string, ApprovedCall>}
@@ -49,12 +49,12 @@ export class ApprovedCalls {
   /**
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
-   * @param {AbortController} path aborting it fails the run
+   * @param {AbortController} halt aborting it fails the run
    */
-  constructor(nodes, heldRun, path) {
+  constructor(nodes, heldRun, halt) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
-    this.#path = path;
+    this.#halt = halt;
   }
 
   /**
@@ -168,14 +168,14 @@ export class ApprovedCalls {
    * @param {(id: string) => boolean} isTaken whether a tool or a new interrupt has taken a call
    */
   async check(isTaken) {
-    const left = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isTaken(id));
-    if (left.length === 0) return;
+    const remaining = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isTaken(id));
+    if (remaining.length === 0) return;
     /** @type {History} */
     const { messages } = await this.#nodes.json(
       runPath(this.#heldRun.runId, "/transcript?scope=branch&consistency=linearizable"),
       this.#init,
     );
-    for (const { id, name, interrupt, isClosed } of left) {
+    for (const { id, name, interrupt, isClosed } of remaining) {
       if (isClosed) throw outdatedApproval(interrupt.id);
       if (messages.some(({ toolCallId }) => toolCallId === id)) continue;
       const advice = `Give invoke that tool, and neither messages nor prompt. Then approve the interrupt ${interrupt.id} again, or cancel it.`;
@@ -188,7 +188,7 @@ export class ApprovedCalls {
    * @param {unknown} error
    */
   #fail(error) {
-    this.#path.abort(error);
+    this.#halt.abort(error);
     return error;
   }
 

@@ -140,14 +140,14 @@ function childOf(method, input, { agent, limit, metadata }) {
 
 /**
  * Rejects unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
- * @param {import("../options/option-names.js").OptionsOwner} taker
+ * @param {import("../options/option-names.js").OptionsOwner} owner
  * @param {string} what
  * @param {unknown} value
  */
-function optionsOf(taker, what, value) {
+function optionsOf(owner, what, value) {
   if (value instanceof Date) throw optionError(what, "an object with options", value);
   const options = objectOf(what, value);
-  rejectUnknown(taker, options);
+  rejectUnknown(owner, options);
   return options;
 }
 

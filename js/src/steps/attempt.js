@@ -2,11 +2,11 @@
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
 import { serializeEvent } from "../lease/event-batches.js";
 import { digest } from "../platform/digest.js";
-import { sums } from "../records/terminal-event.js";
+import { usageByModel } from "../records/terminal-event.js";
 import { needsSharing, withReferences } from "../records/shared-texts.js";
-import { toldIn } from "../records/model-instructions.js";
+import { instructionsIn } from "../records/model-instructions.js";
 import { usageOf } from "./argument-checks.js";
-import { markMember } from "./scope.js";
+import { markSymbol } from "./scope.js";
 import { isOfSummary } from "./summary.js";
 /** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
 
@@ -17,10 +17,10 @@ export class Attempt {
   #messages = new Map();
   /** @type {string[]} */
   #events = [];
-  #over = false;
+  #isClosed = false;
   #calls;
   #name;
-  #told;
+  #storedInstructions;
   /**
    * The error with which the log has refused a live event.
    * @type {unknown}
@@ -46,13 +46,14 @@ export class Attempt {
   /**
    * @param {Outbox} outbox
    * @param {Scope} scope of the steps inside this one
-   * @param {{ id: string, name: string, calls: Set<string>, told: Set<string>, key: string, attempt: number, signal:
-   *   AbortSignal }} facts `calls` gets the ids of the calls that the step makes. `told` has the digests of the
-   *   instructions that the run has stored
+   * @param {{ id: string, name: string, calls: Set<string>, storedInstructions: Set<string>, key: string, attempt:
+   *   number, signal:
+   *   AbortSignal }} facts `calls` gets the ids of the calls that the step makes. `storedInstructions` has the digests
+   *   of the instructions that the run has stored
    */
-  constructor(outbox, scope, { id, name, calls, told, key, attempt, signal }) {
+  constructor(outbox, scope, { id, name, calls, storedInstructions, key, attempt, signal }) {
     this.#name = name;
-    this.#told = told;
+    this.#storedInstructions = storedInstructions;
     this.#calls = calls;
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
@@ -65,7 +66,7 @@ export class Attempt {
       key,
       attempt,
       signal,
-      [markMember]: scope.mark,
+      [markSymbol]: scope.mark,
       text: (delta) => {
         if (delta !== "") this.say("TEXT", id, delta);
       },
@@ -92,7 +93,7 @@ export class Attempt {
    */
   say(kind, messageId, delta, metadata) {
     if (typeof delta !== "string") throw new TypeError(`the text of a step must be a string, not ${typeof delta}`);
-    if (this.#over || isOfSummary(this.#name)) return;
+    if (this.#isClosed || isOfSummary(this.#name)) return;
     if (!this.#messages.has(messageId)) {
       const message = { kind, stored: false };
       this.#messages.set(messageId, message);
@@ -102,10 +103,10 @@ export class Attempt {
         role: kind === "TEXT" ? "assistant" : "reasoning",
         metadata,
       };
-      this.#outbox.stream({ event: serializeEvent(start), speaker: this, onStored: () => (message.stored = true) });
+      this.#outbox.stream({ event: serializeEvent(start), source: this, onStored: () => (message.stored = true) });
     }
     if (delta !== "")
-      this.#outbox.say(this, {
+      this.#outbox.streamText(this, {
         type: kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT",
         messageId,
         delta,
@@ -119,7 +120,7 @@ export class Attempt {
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
     // A refusal must not fail the step.
-    if (!this.#over) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
+    if (!this.#isClosed) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
   }
 
   /**
@@ -128,12 +129,14 @@ export class Attempt {
    * @param {Json} request
    */
   async storeInstructions(request) {
-    const told = toldIn(request);
-    const sum = await digest(JSON.stringify(told));
-    if (this.#over) return;
-    const event = serializeEvent(stepRecord({ told: this.#name, digest: sum, ...(!this.#told.has(sum) && told) }));
-    this.#told.add(sum);
-    this.#outbox.stream({ event, speaker: {} }); // a refusal must not fail the step
+    const instructions = instructionsIn(request);
+    const sum = await digest(JSON.stringify(instructions));
+    if (this.#isClosed) return;
+    const event = serializeEvent(
+      stepRecord({ told: this.#name, digest: sum, ...(!this.#storedInstructions.has(sum) && instructions) }),
+    );
+    this.#storedInstructions.add(sum);
+    this.#outbox.stream({ event, source: {} }); // a refusal must not fail the step
   }
 
   /**
@@ -152,7 +155,7 @@ export class Attempt {
    */
   emit(...events) {
     if (events.some(isStepRecord)) throw new TypeError("emit: a step cannot emit a step record");
-    if (this.#over) return;
+    if (this.#isClosed) return;
     this.#events.push(...events.map(serializeEvent));
     for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") this.#calls.add(toolCallId);
   }
@@ -169,8 +172,8 @@ export class Attempt {
    * @param {T} value
    */
   fitted(value) {
-    if (!needsSharing(value, [...this.#ends(), ...this.#events])) return value;
-    this.#events.push(...this.#ends()); // a new host gets only the emitted events
+    if (!needsSharing(value, [...this.#endEvents(), ...this.#events])) return value;
+    this.#events.push(...this.#endEvents()); // a new host gets only the emitted events
     for (const message of this.#messages.values()) message.isEnded = true;
     return withReferences(
       value,
@@ -180,21 +183,21 @@ export class Attempt {
 
   /** Marks the function as ended. Later output, for example from a timer, is dropped. */
   close() {
-    this.#over = true;
+    this.#isClosed = true;
     this.cost = {
       tookMs: Math.round(performance.now() - this.#began),
-      usage: this.usage.length > 0 ? sums(this.usage) : undefined,
+      usage: this.usage.length > 0 ? usageByModel(this.usage) : undefined,
     };
   }
 
   /** Returns the events that precede the record of a success. */
   kept() {
     if (this.refused) throw this.refused;
-    return [...this.#ends(), ...this.#events];
+    return [...this.#endEvents(), ...this.#events];
   }
 
   /** Returns the END events of the messages that are still open. */
-  #ends() {
+  #endEvents() {
     return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) =>
       isEnded ? [] : serializeEvent({ type: `${kind}_MESSAGE_END`, messageId, metadata }),
     );

@@ -13,7 +13,7 @@ const maxCalls = 1000;
 const maxChars = 250_000;
 
 /** Creates the children of a run. Calls that begin together share a request. */
-export class Calls {
+export class ChildCalls {
   #heldRun;
   /** @type {Unsent[]} */
   #unsent = [];

@@ -8,11 +8,11 @@ const firstPollMs = 50;
 const longestPollMs = 1000;
 
 /** Gives up the two slots of a run, and takes them again. */
-export class Place {
+export class ConcurrencySlot {
   #heldRun;
-  #left = false;
+  #isGivenUp = false;
   /** @type {Promise<void>} */
-  #last = Promise.resolve();
+  #lastChange = Promise.resolve();
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
   constructor(heldRun) {
@@ -21,8 +21,8 @@ export class Place {
 
   leave() {
     const { claim } = this.#heldRun;
-    if (this.#left || !claim) return;
-    this.#left = true;
+    if (this.#isGivenUp || !claim) return;
+    this.#isGivenUp = true;
     this.#inOrder(async () => {
       claim.seat.leave();
       if (claim.limited) await this.#heldRun.request("/place", { method: "DELETE" });
@@ -35,11 +35,11 @@ export class Place {
    */
   take() {
     const { claim, signal } = this.#heldRun;
-    if (!this.#left || !claim) return this.#last;
-    this.#left = false;
+    if (!this.#isGivenUp || !claim) return this.#lastChange;
+    this.#isGivenUp = false;
     return this.#inOrder(async () => {
       let pollMs = firstPollMs;
-      while (claim.limited && !(await this.#takeInLimit())) {
+      while (claim.limited && !(await this.#takeLimitSlot())) {
         await pause(pollMs, signal);
         pollMs = Math.min(2 * pollMs, longestPollMs);
       }
@@ -47,13 +47,13 @@ export class Place {
     });
   }
 
-  #takeInLimit() {
+  #takeLimitSlot() {
     return this.#heldRun.request("/place").then(() => true, fallback(false, "not_ready"));
   }
 
   /** @param {() => Promise<void>} change */
   #inOrder(change) {
-    this.#last = this.#last.then(change).catch((error) => this.#heldRun.stop(error));
-    return this.#last;
+    this.#lastChange = this.#lastChange.then(change).catch((error) => this.#heldRun.stop(error));
+    return this.#lastChange;
   }
 }

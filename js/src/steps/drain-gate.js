@@ -6,9 +6,9 @@ import { onAbort } from "../platform/abort-signals.js";
  * Decides whether a step may begin. During a drain, a step may begin only if a running step waits for it. If the agent
  * calls any other step, the host releases the run as soon as no step runs.
  */
-export class Admission {
+export class DrainGate {
   #heldRun;
-  #activity;
+  #openSteps;
   #draining;
   /**
    * The steps between their `begin` and their record.
@@ -19,16 +19,16 @@ export class Admission {
    * Rejects when the host releases the run. It exists once a step was kept from beginning.
    * @type {Promise<never> | undefined}
    */
-  #refusal;
+  #released;
 
   /**
    * @param {HeldRun} heldRun
-   * @param {import("./open-steps.js").Activity} activity
+   * @param {import("./open-steps.js").OpenSteps} openSteps
    * @param {AbortSignal} draining
    */
-  constructor(heldRun, activity, draining) {
+  constructor(heldRun, openSteps, draining) {
     this.#heldRun = heldRun;
-    this.#activity = activity;
+    this.#openSteps = openSteps;
     this.#draining = draining;
   }
 
@@ -42,9 +42,9 @@ export class Admission {
     if (this.#draining.aborted && !this.#isAwaited(task)) {
       const { signal } = this.#heldRun;
       signal.throwIfAborted();
-      this.#activity.refuse(task);
-      this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject));
-      return this.#refusal;
+      this.#openSteps.blockByDrain(task);
+      this.#released ??= new Promise((_, reject) => onAbort(signal, reject));
+      return this.#released;
     }
     this.#running.add(task);
     try {

@@ -28,31 +28,31 @@ import { onAbort, sharedController } from "../platform/abort-signals.js";
 import { Spans } from "../platform/tracing.js";
 import { hasOpenCalls, withResults } from "../records/unfinished-steps.js";
 import { reorderedText, withoutNumber } from "../records/same-name-order.js";
-import { counted, finishedEvent } from "../records/terminal-event.js";
+import { reportedUsage, finishedEvent } from "../records/terminal-event.js";
 import { Journal } from "../records/journal.js";
-import { Order } from "../records/replay-order.js";
-import { currentScope, followAgent, followsAwait, isBound, isJob, remainsOf } from "../runtime/async-context.js";
-import { SharedNames, checkQuestions } from "../runtime/determinism-warnings.js";
-import { containStrays } from "../runtime/unhandled-errors.js";
+import { ReplayOrder } from "../records/replay-order.js";
+import { currentScope, followAgent, followsAwait, isBound, isJob, runHandleOf } from "../runtime/async-context.js";
+import { SharedNames, warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
+import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
 import { beforeAgents, workingAgents } from "../runtime/running-agents.js";
 import { plainJson } from "../value-codec.js";
 import { warnOnce } from "../warnings.js";
-import { Activity } from "./open-steps.js";
-import { Admission } from "./drain-gate.js";
+import { OpenSteps } from "./open-steps.js";
+import { DrainGate } from "./drain-gate.js";
 import { ApprovedCalls } from "./approved-calls.js";
 import { expiryOf, nameOf } from "./argument-checks.js";
 import { Abandoned } from "./errors.js";
-import { Executions } from "./approved-call-lock.js";
+import { ApprovedCallLock } from "./approved-call-lock.js";
 import { abortedEarlier, endingWith } from "./inbox.js";
 import { Outbox } from "./outbox.js";
-import { Performer } from "./function-step.js";
-import { Place } from "./concurrency-slot.js";
-import { Runner } from "./step-runner.js";
-import { Scope, escaped, markMember, stepsMember } from "./scope.js";
+import { StepPerformer } from "./function-step.js";
+import { ConcurrencySlot } from "./concurrency-slot.js";
+import { StepRunner } from "./step-runner.js";
+import { Scope, escaped, markSymbol, stepsSymbol } from "./scope.js";
 import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./token-usage.js";
 import { summarize } from "./summary.js";
-import { Waiter } from "./wait-steps.js";
+import { WaitSteps } from "./wait-steps.js";
 import { Waits } from "./waits.js";
 /**
  * @import { Finished, History, HeldRun, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task,
@@ -67,8 +67,8 @@ import { Waits } from "./waits.js";
  * @property {Journal} journal
  * @property {Outbox} outbox
  * @property {AbortController} halt aborts when no step of the run may begin
- * @property {Admission} drainGate
- * @property {Place} slot
+ * @property {DrainGate} drainGate
+ * @property {ConcurrencySlot} slot
  * @property {Waits} waits
  * @property {Level} level
  * @property {Tenant} tenant
@@ -86,14 +86,14 @@ export class Steps {
   #outbox;
   #performer;
   #runner;
-  #activity;
+  #openSteps;
   #waits;
   #sharedNames = new SharedNames();
   /**
    * Aborts when the host stops or cannot follow the earlier hosts, or the agent crashes. Then no step begins or returns
    * a record.
    */
-  #path = sharedController();
+  #halt = sharedController();
   #root;
   /** @type {Promise<void> | undefined} */
   #ready;
@@ -103,7 +103,7 @@ export class Steps {
    * Why no step may begin.
    * @type {string | undefined}
    */
-  #closed;
+  #closedReason;
   /**
    * The steps that were called and have not ended, with their names.
    * @type {Map<Promise<unknown>, string | undefined>}
@@ -116,7 +116,10 @@ export class Steps {
    * @type {unknown}
    */
   agentContext;
-  /** @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>} */
+  /**
+   * The scopes of the run, by their marks in the async context.
+   * @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>}
+   */
   scopes = new WeakMap();
   /** @type {(() => void) | undefined} */
   #unfollow;
@@ -157,38 +160,40 @@ export class Steps {
   constructor(nodes, heldRun, options) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
-    this.approved = new ApprovedCalls(nodes, heldRun, this.#path);
-    this.executions = new Executions(this);
+    this.approved = new ApprovedCalls(nodes, heldRun, this.#halt);
+    /** Lets only the first loop of the run execute an approved call. */
+    this.executions = new ApprovedCallLock(this);
     this.#options = options;
     this.runId = heldRun.runId;
-    this.remains = remainsOf(this);
+    /** The weak handle by which async contexts know the run. */
+    this.remains = runHandleOf(this);
     this.globalHooks = options.globalHooks;
     this.spans = new Spans(heldRun);
     this.earlierRecords = new EarlierRecords(nodes, heldRun);
     this.#root = new Scope(this, heldRun.signal);
     const { input, draining, level, tenant } = options;
-    const path = this.#path;
-    this.#root.crash = (error) => path.abort(error);
+    const halt = this.#halt;
+    this.#root.crash = (error) => halt.abort(error);
     /** Aborts when no step of the run may begin. */
-    this.halted = path.signal;
+    this.halted = halt.signal;
     this.clock = heldRun.clock ??= new Clock(); // it can be from an older copy of this package
     const journal = new Journal(nodes, heldRun, input?.resume?.length > 0);
     this.#journal = journal;
     const outbox = new Outbox(heldRun);
     this.#outbox = outbox;
-    const slot = new Place(heldRun);
-    this.#activity = new Activity(heldRun, outbox, slot, draining);
-    const waits = new Waits(heldRun, path, this.#activity, slot);
+    const slot = new ConcurrencySlot(heldRun);
+    this.#openSteps = new OpenSteps(heldRun, outbox, slot, draining);
+    const waits = new Waits(heldRun, halt, this.#openSteps, slot);
     this.#waits = waits;
     heldRun.waits = waits;
-    heldRun.onDrain = () => this.#activity.review();
-    const drainGate = new Admission(heldRun, this.#activity, draining);
-    const parts = { steps: this, heldRun, journal, outbox, halt: path, drainGate, slot, waits, level, tenant };
-    this.#runner = new Runner(parts);
-    this.#performer = new Performer({ ...parts, runner: this.#runner, waiter: new Waiter(parts) });
+    heldRun.onDrain = () => this.#openSteps.review();
+    const drainGate = new DrainGate(heldRun, this.#openSteps, draining);
+    const parts = { steps: this, heldRun, journal, outbox, halt, drainGate, slot, waits, level, tenant };
+    this.#runner = new StepRunner(parts);
+    this.#performer = new StepPerformer({ ...parts, runner: this.#runner, waiter: new WaitSteps(parts) });
     onAbort(heldRun.signal, (reason) => {
       workingAgents.delete(this); // an agent that was stopped need not end
-      path.abort(reason);
+      halt.abort(reason);
     });
   }
 
@@ -214,7 +219,7 @@ export class Steps {
 
   /** The ids of the run's tool calls without a result. */
   get unansweredCalls() {
-    return this.#journal.unanswered;
+    return this.#journal.callsWithoutResult;
   }
 
   /**
@@ -222,7 +227,7 @@ export class Steps {
    * call gets them.
    */
   takeEarlierTools() {
-    return this.#journal.answers ? this.#journal.earlier.finishedTools.splice(0) : [];
+    return this.#journal.resumes ? this.#journal.earlier.finishedTools.splice(0) : [];
   }
 
   /** Whether the agent uses steps. */
@@ -232,7 +237,7 @@ export class Steps {
 
   /** Whether the agent and all its steps have ended. */
   get isClosed() {
-    return this.#closed !== undefined;
+    return this.#closedReason !== undefined;
   }
 
   /**
@@ -263,7 +268,7 @@ export class Steps {
   /** Returns the messages, the interrupts and the decisions with which the run has begun, as the log has them. */
   history() {
     this.#history ??= readRunHistory(this.#nodes, this.#heldRun, { forAdapter: true }).then(async (history) => {
-      const mayResume = history.interrupts.length > 0 && this.#journal.mayAnswer;
+      const mayResume = history.interrupts.length > 0 && this.#journal.mayResume;
       const resume = mayResume ? (await readInput(this.#nodes, this.#heldRun))?.resume : [];
       return { ...history, resume };
     });
@@ -299,18 +304,18 @@ export class Steps {
    * @returns {Promise<Json[]>}
    */
   async decisions() {
-    return decisionsIn(this.#options.input ?? (this.#journal.mayAnswer && (await this.input())));
+    return decisionsIn(this.#options.input ?? (this.#journal.mayResume && (await this.input())));
   }
 
   /** Whether the cluster is known to hide step records from readers. An old one would show them. */
   get hidesRecords() {
-    return this.#heldRun.served || this.#journal.known;
+    return this.#heldRun.served || this.#journal.clusterHasRecords;
   }
 
   /** The tokens that the run has used so far. */
   get usage() {
     const noted = this.#root.notes.flatMap(({ usage }) => (usage ? [usage] : []));
-    return counted([...this.#journal.usage, ...noted]);
+    return reportedUsage([...this.#journal.usage, ...noted]);
   }
 
   /** Returns what steps add to the context of an agent. */
@@ -322,8 +327,8 @@ export class Steps {
       return scope.forUsers(mayBeInsideStep);
     };
     return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying"> & Record<symbol, object>} */ ({
-      [stepsMember]: this,
-      [markMember]: this.#root.mark,
+      [stepsSymbol]: this,
+      [markSymbol]: this.#root.mark,
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
       changed: (name) => runner().changed(name),
@@ -351,10 +356,10 @@ export class Steps {
           expects,
         } = checkOptions("interrupt", details);
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
-        if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
+        if (this.#closedReason && !this.halted.aborted) throw new TypeError(this.#closedReason);
         const scope = this.scope();
-        const question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
-        scope.note({ interrupt: withExpects(withNeeds(question, needsOf("needs", needs)), expects) });
+        const interrupt = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
+        scope.note({ interrupt: withExpects(withNeeds(interrupt, needsOf("needs", needs)), expects) });
       },
     });
   }
@@ -395,7 +400,7 @@ export class Steps {
     await this.ready();
     heldRun.view = { summarized: true };
     const messages = await this.completed(
-      await summarize({ steps: this, nodes: this.#nodes, heldRun, resumes: this.#journal.answers }, options, claimed),
+      await summarize({ steps: this, nodes: this.#nodes, heldRun, resumes: this.#journal.resumes }, options, claimed),
     );
     this.halted.throwIfAborted();
     workingAgents.set(this, messages.slice());
@@ -410,7 +415,7 @@ export class Steps {
     if (!this.used && !hasOpenCalls(messages)) return messages;
     const journal = this.#journal;
     if (!this.used) await journal.peek();
-    if (!this.#closed && (this.used || journal.earlier.results.length > 0)) await this.ready();
+    if (!this.#closedReason && (this.used || journal.earlier.results.length > 0)) await this.ready();
     const owed = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
     // An older version (commit 06136c83) closed such calls by itself. Its model has read that they were interrupted.
     const closed = [...journal.results.values()].filter(
@@ -430,8 +435,8 @@ export class Steps {
     // The adapters of an older version (commit 06136c83) closed the calls of earlier runs with the steps `result:ID`
     // and `interrupted:ID`. This host need not call these.
     const mayOmit = (/** @type {string} */ name) => {
-      const { answers, results, calls } = this.#journal;
-      if (!answers && results.size === 0) return false;
+      const { resumes, results, calls } = this.#journal;
+      if (!resumes && results.size === 0) return false;
       const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
       return id !== undefined && ![...calls].some((made) => escaped(made) === id);
     };
@@ -439,12 +444,12 @@ export class Steps {
     const onReplayed =
       scope.outer || test
         ? undefined
-        : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.answeredAt);
+        : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.firstPageAt);
     const warn = (/** @type {string} */ step) =>
       warnOnce(`run ${this.runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(step.slice(prefix.length))}`);
-    return new Order(past.recordsIn(prefix), {
+    return new ReplayOrder(past.recordsIn(prefix), {
       scope,
-      path: this.#path,
+      halt: this.#halt,
       entered,
       mayOmit,
       test,
@@ -455,16 +460,16 @@ export class Steps {
 
   /** Returns the scope of the caller. */
   scope() {
-    if (!this.#closed) void this.ready();
+    if (!this.#closedReason) void this.ready();
     return currentScope(this) ?? this.#root;
   }
 
   /** Says that the agent uses steps. It resolves when the first one can begin. */
   ready() {
-    if (this.#closed) throw this.#heldRun.signal.reason ?? new TypeError(this.#closed);
+    if (this.#closedReason) throw this.#heldRun.signal.reason ?? new TypeError(this.#closedReason);
     if (!this.#ready) {
       this.#ready = this.#begin();
-      this.#ready.catch((error) => this.#path.abort(error));
+      this.#ready.catch((error) => this.#halt.abort(error));
     }
     return this.#ready;
   }
@@ -475,7 +480,7 @@ export class Steps {
    */
   refusal(scope) {
     if (!scope.isStopped) {
-      return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed), isJob()) : undefined;
+      return this.#closedReason ? scope.refusals.refuse(new TypeError(this.#closedReason), isJob()) : undefined;
     }
     const refusal = scope.refusals.refuse(scope.stopReason, isJob());
     refusal.catch(() => {}); // the agent need not await it
@@ -484,8 +489,8 @@ export class Steps {
 
   /** Forbids steps, because the agent returns events. */
   forbid() {
-    if (!this.#closed && !this.used) this.#unfollow?.();
-    this.#closed ??=
+    if (!this.#closedReason && !this.used) this.#unfollow?.();
+    this.#closedReason ??=
       "an agent that returns events cannot use steps. Make it an async function that calls `step.text` and `step.emit`";
   }
 
@@ -508,12 +513,12 @@ export class Steps {
     const scope = currentScope(this) ?? this.#root;
     return scope.isStopped
       ? scope.refusals.refuse(scope.stopReason)
-      : this.#activity.during({ name: "", repeat: true }, work);
+      : this.#openSteps.during({ name: "", repeat: true }, work);
   }
 
   /** Keeps the run on this host during the loop of a framework, until the returned function is called. */
   loop() {
-    return this.#activity.loop();
+    return this.#openSteps.loop();
   }
 
   /**
@@ -539,15 +544,15 @@ export class Steps {
       await turn(); // the code that has got the last stored result may call the next step
       if (this.#hasRunning) await this.#stepsEnded();
       await this.#outbox.drained();
-      this.#path.signal.throwIfAborted(); // also if the agent has caught it
+      this.#halt.signal.throwIfAborted(); // also if the agent has caught it
     } finally {
-      this.#closed = "the run has ended, so no step can begin";
+      this.#closedReason = "the run has ended, so no step can begin";
     }
     if (this.#heldRun.probe) await this.#heldRun.probe.ends();
     if (returned) {
       const { notes } = this.#root;
       const { test, signal } = this.#heldRun;
-      if (!test) await checkQuestions(this.#nodes, this.#heldRun, notes, this.#journal.calls);
+      if (!test) await warnOfUnknownCalls(this.#nodes, this.#heldRun, notes, this.#journal.calls);
       if (!test?.onlyReads)
         await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
 
@@ -591,18 +596,18 @@ export class Steps {
   }
 
   get #hasRunning() {
-    return this.#running.size + this.#activity.replaying.size > 0;
+    return this.#running.size + this.#openSteps.replaying.size > 0;
   }
 
   /** Waits for the steps that the agent has left behind, and for those that follow from them. */
   async #stepsEnded() {
     /** @type {Set<string | undefined>} */
-    const named = new Set([undefined]);
+    const reported = new Set([undefined]);
     const timer = setInterval(() => {
       const names = [];
       for (const name of this.#running.values()) {
-        if (named.has(name)) continue;
-        named.add(name);
+        if (reported.has(name)) continue;
+        reported.add(name);
         names.push(name);
       }
       if (names.length > 0)
@@ -611,7 +616,7 @@ export class Steps {
         );
     }, warnAfterMs);
     while (this.#hasRunning) {
-      await Promise.all([...this.#running.keys(), this.#activity.replaying.zero()]);
+      await Promise.all([...this.#running.keys(), this.#openSteps.replaying.zero()]);
       await pause(0); // the code that awaits a step may call the next one
     }
     clearInterval(timer);
@@ -634,8 +639,8 @@ export class Steps {
       const called = { late, ...scope.order.call(name, streams) };
       const record = scope.past.recordOf(name);
       if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
-      return this.#activity.during(task, () =>
-        record ? this.#recall(task, record) : this.#performer.perform(task, called),
+      return this.#openSteps.during(task, () =>
+        record ? this.#storedOutcome(task, record) : this.#performer.perform(task, called),
       );
     });
     const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
@@ -659,7 +664,7 @@ export class Steps {
    * @param {Task} task
    * @param {Finished} record
    */
-  #recall(task, record) {
+  #storedOutcome(task, record) {
     return new Promise((resolve, reject) =>
       this.#performer.replay(task, record, (isFailure, outcome) => {
         if (isFailure) reject(outcome);
@@ -677,7 +682,7 @@ export class Steps {
   #replay(task, record) {
     task.scope.order.call(task.name, task.streams);
     task.scope.replaying.up();
-    this.#activity.beginReplay();
+    this.#openSteps.beginReplay();
     /** @type {Promise<unknown>} */
     const outcome = new Promise((resolve, reject) =>
       this.#performer.replay(task, record, (isFailure, value) => {
@@ -687,7 +692,7 @@ export class Steps {
         if (isFailure) reject(value);
         else resolve(value);
         task.scope.replaying.down();
-        this.#activity.endReplay();
+        this.#openSteps.endReplay();
       }),
     );
     const ended = task.scope.races.watch(task, outcome);
@@ -716,7 +721,7 @@ export class Steps {
    * @param {unknown} event
    */
   stream(event) {
-    this.#outbox.stream({ event: serializeEvent(event), speaker: {} });
+    this.#outbox.stream({ event: serializeEvent(event), source: {} });
   }
 
   /**
@@ -727,10 +732,10 @@ export class Steps {
    * @returns {Promise<string | undefined>}
    */
   async storeOnce(key, events) {
-    const { shown, calls } = this.#journal;
-    if (shown.has(key)) return "stored";
+    const { storedOnce, calls } = this.#journal;
+    if (storedOnce.has(key)) return "stored";
     if (events.length === 0 || this.#heldRun.test?.onlyReads) return undefined;
-    shown.add(key);
+    storedOnce.add(key);
     const outcome = await this.#outbox
       .store(() => [...events, stepRecord({ shown: key })].map(serializeEvent))
       .then(
@@ -746,14 +751,14 @@ export class Steps {
    * @param {string} callId
    */
   hasResultOfRequest(callId) {
-    return this.#journal.shown.has(this.resultKeyOf(callId));
+    return this.#journal.storedOnce.has(this.resultKeyOf(callId));
   }
 
   /**
    * Starts the run if it is new, and reads the journal. It fails a run that has lost too many hosts without progress.
    */
   async #begin() {
-    if (this.globalHooks) containStrays(this.remains);
+    if (this.globalHooks) containUnhandledErrors(this.remains);
     const heldRun = this.#heldRun;
     const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
     heldRun.onRelease = () => [
@@ -774,13 +779,13 @@ export class Steps {
         `The run was taken over ${takeovers} times in a row, and no step finished. Its hosts died, or a blocked event loop kept them from renewing the lease.`,
       );
     }
-    this.#activity.replayedSteps = this.past.size;
+    this.#openSteps.replayedSteps = this.past.size;
     this.#isReady = true;
   }
 
   /** Returns a record with the tokens of the attempts that get no record of their own. */
   #stoppedUsage() {
-    const usage = counted([...this.#runner.unrecorded].flatMap((attempt) => attempt.usage));
+    const usage = reportedUsage([...this.#runner.unrecorded].flatMap((attempt) => attempt.usage));
     return usage.length > 0 ? [stepRecord({ usage })] : [];
   }
 
@@ -793,7 +798,7 @@ export class Steps {
     const { reason } = this.#heldRun.signal;
     if (hasCode(reason, "cancelled"))
       return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
-    if (!hasCode(reason, "released") || !this.#journal.known) return [];
+    if (!hasCode(reason, "released") || !this.#journal.clusterHasRecords) return [];
     return [stepRecord({ released: true, cutOff: this.#heldRun.isCutOff || undefined })];
   }
 }

@@ -26,14 +26,15 @@ import { Abandoned } from "./errors.js";
  * @property {string} [callId] of a tool
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/promise-races.js").Audience} [audience] who waits for an inbox without a signal
+ * @property {import("../runtime/promise-races.js").InboxConsumers} [audience] who waits for an inbox without a signal
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log
  * @typedef {import("../records/step-outcome.js").Subject & Call} Task
  */
 
 /**
  * @typedef {Object} Start the starting point of a step that has no outcome in this run
- * @property {import("../records/step-history.js").Past} past the step history. If the step continues one of an earlier
+ * @property {import("../records/step-history.js").StepHistory} past the step history. If the step continues one of an
+ *   earlier
  *   run, it includes the records of that
  * @property {import("./scope.js").Origin} [origin] of that step
  * @property {object} begin the fields of its next `begin`
@@ -41,10 +42,13 @@ import { Abandoned } from "./errors.js";
  */
 
 /** Decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
-export class Performer {
+export class StepPerformer {
   #parts;
 
-  /** @param {Parts & { runner: import("./step-runner.js").Runner, waiter: import("./wait-steps.js").Waiter }} parts */
+  /**
+   * @param {Parts & { runner: import("./step-runner.js").StepRunner, waiter: import("./wait-steps.js").WaitSteps }}
+   *   parts
+   */
   constructor(parts) {
     this.#parts = parts;
   }
@@ -58,7 +62,7 @@ export class Performer {
     const { name, scope, awaited } = task;
     const { drainGate, heldRun, slot, runner, waiter } = this.#parts;
     scope.throwIfStopped();
-    const earlier = this.#earlierOf(task);
+    const earlier = this.#earlierStepOf(task);
     await scope.order.replayed();
     if (heldRun.test?.onlyReads)
       heldRun.stop(new RunlogError("released", "the check has reached the end of the records"));
@@ -67,7 +71,7 @@ export class Performer {
     if (scope.ended === "retried") throw new Abandoned();
     const start = this.#startOf(task, earlier, called);
     const inherited = start.past.recordOf(name);
-    if (inherited) return this.#adopt(task, start, inherited);
+    if (inherited) return this.#inheritOutcome(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
     if (awaited) return outcomeOf(await drainGate.admit(task, () => waiter.perform(task, awaited, start)), task);
     return runner.perform(task, start);
@@ -101,7 +105,7 @@ export class Performer {
    * Returns the step of an earlier run that this one continues. Some models use the id of a call again.
    * @param {Task} task
    */
-  #earlierOf({ name, callId, scope }) {
+  #earlierStepOf({ name, callId, scope }) {
     const { earlier, calls } = this.#parts.journal;
     const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
     if (scope.outer?.origin) return undefined; // the outer step has brought the records of its inner steps
@@ -135,7 +139,7 @@ export class Performer {
    * @param {Start} start
    * @param {Finished} inherited
    */
-  async #adopt(task, { begin }, inherited) {
+  async #inheritOutcome(task, { begin }, inherited) {
     const record = await storeCopy(this.#parts.outbox, begin, inherited);
     await task.scope.order.live();
     return this.#skip(task, record);

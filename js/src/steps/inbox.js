@@ -9,7 +9,7 @@ import { Abandoned } from "./errors.js";
 /** @import { HeldRun, Outbox, Task } from "../types.js" */
 
 /** Thrown if the agent no longer waits for an inbox. */
-class Unheard extends Error {}
+class NotAwaited extends Error {}
 
 /** Takes the messages of the runs that are queued behind a run, for one step after another. */
 export class Inbox {
@@ -50,13 +50,13 @@ export class Inbox {
       if (!inputs?.length) return [];
       try {
         await this.#outbox.storeUnchecked(async () => {
-          await checkWanted(task);
+          await throwUnlessAwaited(task);
           return [...events, serializeEvent(stepRecord({ step: task.name, value: inputs }))];
         });
         return inputs;
       } catch (error) {
         task.isDecided = false;
-        if (error instanceof Unheard) return undefined;
+        if (error instanceof NotAwaited) return undefined;
         // One of the runs may have been cancelled since the response. So try again, unless the same events were
         // refused.
         if (!hasCode(error, "invalid_event") || refused === events.join()) throw error;
@@ -71,7 +71,7 @@ export class Inbox {
  * return, or go on with another winner of a race, and nobody would reply to the messages.
  * @param {Task} task
  */
-async function checkWanted(task) {
+async function throwUnlessAwaited(task) {
   await turn();
   await task.scope.order.handedOver;
   await turn();
@@ -84,7 +84,7 @@ async function checkWanted(task) {
       `the inbox ${task.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`,
       "a lost inbox",
     );
-  throw new Unheard();
+  throw new NotAwaited();
 }
 
 /**

@@ -10,7 +10,7 @@ const maxJobs = 1000;
  * Handles the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
  * But a loop that catches all errors would never end, so the later calls never return.
  */
-export class Refusals {
+export class LateCalls {
   #rounds = 0;
   /**
    * The calls of parallel branches share a round.

@@ -3,7 +3,7 @@
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
-import { Count } from "./wait-group.js";
+import { WaitGroup } from "./wait-group.js";
 /** @import { HeldRun, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./waits.js" */
 
@@ -24,10 +24,10 @@ const longestMs = 400 * 86_400_000 - 60_000;
 /**
  * Tracks whether the open steps of a run work or only wait. If all only wait, it releases the run or frees its slot.
  */
-export class Activity {
+export class OpenSteps {
   #heldRun;
   #outbox;
-  #place;
+  #slot;
   #draining;
   /**
    * The steps that were called, have no result, and are not in `waits`.
@@ -35,11 +35,11 @@ export class Activity {
    */
   #busy = new Set();
   /** Counts the open steps that have a stored result. They are not in `#busy`. */
-  replaying = new Count();
+  replaying = new WaitGroup();
   /** @type {Map<Task, Wait>} */
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */
-  #refused = false;
+  #isBlockedByDrain = false;
   /** The loops of frameworks that run. They do work between their steps. */
   #loops = 0;
   /** When the agent got a result, if it has called no step since then. */
@@ -49,26 +49,26 @@ export class Activity {
   /** The number of steps that earlier hosts have called. */
   replayedSteps = 0;
   /** Whether a review is scheduled. */
-  #planned = false;
+  #isReviewScheduled = false;
   /** @type {Timer | undefined} */
   #timer;
 
   /**
    * @param {HeldRun} heldRun
    * @param {Outbox} outbox
-   * @param {import("./concurrency-slot.js").Place} place
+   * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
    * @param {AbortSignal} draining
    */
-  constructor(heldRun, outbox, place, draining) {
+  constructor(heldRun, outbox, slot, draining) {
     this.#heldRun = heldRun;
     this.#outbox = outbox;
-    this.#place = place;
+    this.#slot = slot;
     this.#draining = draining;
   }
 
   /** Whether the run is idle: it only waits, and the agent has had its turn after the last change. */
-  get rests() {
-    return !this.#planned && !this.#refused && this.#onlyWaits();
+  get isIdle() {
+    return !this.#isReviewScheduled && !this.#isBlockedByDrain && this.#onlyWaits();
   }
 
   /**
@@ -119,7 +119,7 @@ export class Activity {
    * @param {Task} task
    * @param {Wait} wait
    */
-  rest(task, wait) {
+  beginWait(task, wait) {
     this.#busy.delete(task);
     this.#waits.set(task, wait);
     if (task.awaited?.signal) this.#progressAt = performance.now();
@@ -130,7 +130,7 @@ export class Activity {
    * Says that the wait of a step is over.
    * @param {Task} task
    */
-  resume(task) {
+  endWait(task) {
     this.#waits.delete(task);
     this.#busy.add(task);
   }
@@ -139,21 +139,21 @@ export class Activity {
    * Says that a step must wait for the next host.
    * @param {Task} task
    */
-  refuse(task) {
+  blockByDrain(task) {
     this.#busy.delete(task);
-    this.#refused = true;
+    this.#isBlockedByDrain = true;
     this.review();
   }
 
   /** Decides what becomes of the run, after the code of the agent has had its turn. */
   review() {
     clearTimeout(this.#timer);
-    if (this.#planned || (this.#waits.size === 0 && !this.#refused)) return;
-    this.#planned = true;
+    if (this.#isReviewScheduled || (this.#waits.size === 0 && !this.#isBlockedByDrain)) return;
+    this.#isReviewScheduled = true;
     void turn()
       .then(() => this.#outbox.drained())
       .then(() => {
-        this.#planned = false;
+        this.#isReviewScheduled = false;
         if (!this.#heldRun.signal.aborted && this.#onlyWaits()) this.#decide();
       });
   }
@@ -161,8 +161,8 @@ export class Activity {
   /** Reports whether each function that runs has a wait inside it. */
   #onlyWaits() {
     if (this.replaying.size > 0) return false;
-    if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
-    if (this.#waits.size === 0 && !this.#refused) return false;
+    if (this.#busy.size === 0) return this.#waits.size > 0 || this.#isBlockedByDrain;
+    if (this.#waits.size === 0 && !this.#isBlockedByDrain) return false;
     const aroundWaits = new Set(); // the names of the steps that have a wait inside them
     for (const { scope } of this.#waits.keys())
       for (let { outer } = scope; outer; outer = outer.parent.outer) aroundWaits.add(outer.name);
@@ -186,7 +186,7 @@ export class Activity {
     const canSleep =
       claim !== undefined &&
       this.#busy.size + this.#loops === 0 &&
-      !this.#refused &&
+      !this.#isBlockedByDrain &&
       !waits.every(({ unheard }) => unheard);
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
       if (onlyListens)
@@ -197,7 +197,7 @@ export class Activity {
     }
     if (drains && [...this.#busy].every(({ repeat }) => repeat && isLong)) return this.#release("the client drains");
     if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), settlesInMs);
-    if (hasChildren) this.#place.leave();
+    if (hasChildren) this.#slot.leave();
   }
 
   /**

@@ -6,20 +6,20 @@ import { splitIntoBatches, checkOneAppend, serializeEvent } from "../lease/event
 /** @import { Timer } from "../types.js" */
 
 /**
- * @typedef {Object} Speaker the source of live events, usually an attempt of a step
+ * @typedef {Object} LiveSource the source of live events, usually an attempt of a step
  * @property {unknown} [refused] why the log has refused one of them. The later ones are then dropped
  * @typedef {{ type: string, messageId: string, delta: string }} Content a part of a message. It can grow until its
  *   append begins
- * @typedef {{ event: string | Content, speaker: Speaker, isBegin?: boolean, onStored?: () => void }} Live
+ * @typedef {{ event: string | Content, source: LiveSource, isBegin?: boolean, onStored?: () => void }} LiveEvent
  */
 
 /** A start record that nobody waits for is sent after this time at the latest. */
 const deferMs = 20;
 /** Start records only join an append of at most this size. So they never make it too large for a node or a proxy. */
-const sharedEvents = 500;
-const sharedChars = 250_000;
+const maxSharedEvents = 500;
+const maxSharedChars = 250_000;
 /** A longer text becomes several events, so that proxies accept each append. */
-const deltaChars = 100_000;
+const maxDeltaChars = 100_000;
 
 /** Writes the events of all steps of a run in order. Live events that wait together share an append. */
 export class Outbox {
@@ -28,7 +28,7 @@ export class Outbox {
   #last = Promise.resolve();
   /**
    * The live events of the last append in the queue, until that append begins.
-   * @type {Live[] | undefined}
+   * @type {LiveEvent[] | undefined}
    */
   #waiting;
   /**
@@ -51,7 +51,7 @@ export class Outbox {
    */
   #timer;
   /** The number of deferred records that have joined the queue, and are not in the log. */
-  #underway = 0;
+  #beginsInFlight = 0;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
   constructor(heldRun) {
@@ -61,21 +61,21 @@ export class Outbox {
   /**
    * Returns the start record of a step. The first one that a host makes also names the host.
    * @param {string} name
-   * @param {object} members
+   * @param {object} fields
    */
-  beginEvent(name, members) {
+  beginEvent(name, fields) {
     const host = this.hasBegun ? undefined : this.#heldRun.holder;
     this.hasBegun = true;
-    return serializeEvent(stepRecord({ begin: name, ...members, host }));
+    return serializeEvent(stepRecord({ begin: name, ...fields, host }));
   }
 
   /**
    * Resolves when the start record of a step is in the log.
    * @param {string} name
-   * @param {object} members
+   * @param {object} fields
    */
-  storeBegin(name, members) {
-    const event = this.beginEvent(name, members);
+  storeBegin(name, fields) {
+    const event = this.beginEvent(name, fields);
     return this.store(() => [event]);
   }
 
@@ -99,14 +99,14 @@ export class Outbox {
 
   /** Returns the start records that a host has not sent when it stops, unless earlier ones may be missing. */
   takeUnsent() {
-    const isWhole = this.#underway === 0;
+    const isWhole = this.#beginsInFlight === 0;
     const begins = this.#takeDeferred();
     return isWhole && fitTogether(begins) ? begins : [];
   }
 
   /**
    * Writes an event soon.
-   * @param {Live} live
+   * @param {LiveEvent} live
    */
   stream(live) {
     this.#streamDeferred();
@@ -116,22 +116,22 @@ export class Outbox {
   /**
    * Streams a text delta. It is joined to the last delta of its source, if that belongs to the same message and still
    * waits. So it can overtake the text of parallel steps, but no other event.
-   * @param {Speaker} speaker
+   * @param {LiveSource} source
    * @param {Content} content
    */
-  say(speaker, { type, messageId, delta }) {
+  streamText(source, { type, messageId, delta }) {
     this.#streamDeferred();
-    const last = this.#waiting?.findLast((live) => live.speaker === speaker || typeof live.event === "string")?.event;
+    const last = this.#waiting?.findLast((live) => live.source === source || typeof live.event === "string")?.event;
     const canJoin =
       typeof last === "object" &&
       last.messageId === messageId &&
       last.type === type &&
-      last.delta.length + delta.length <= deltaChars;
+      last.delta.length + delta.length <= maxDeltaChars;
     if (canJoin) {
       last.delta += delta;
       return;
     }
-    for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, speaker });
+    for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, source });
   }
 
   #streamDeferred() {
@@ -140,22 +140,22 @@ export class Outbox {
   }
 
   #takeDeferred() {
-    this.#underway += this.#deferred.length;
+    this.#beginsInFlight += this.#deferred.length;
     return this.#deferred.splice(0);
   }
 
   /** @param {string[]} begins */
   #asLive(begins) {
     const onStored = () => {
-      this.#underway--;
+      this.#beginsInFlight--;
     };
-    return begins.map((event) => ({ event, speaker: {}, isBegin: true, onStored }));
+    return begins.map((event) => ({ event, source: {}, isBegin: true, onStored }));
   }
 
-  /** @param {Live} live */
+  /** @param {LiveEvent} live */
   #enqueue(live) {
     const isText = typeof live.event !== "string";
-    if (!isText) this.#hurry();
+    if (!isText) this.#stopPacing();
     if (this.#waiting) {
       this.#waiting.push(live);
       return;
@@ -179,7 +179,7 @@ export class Outbox {
   /**
    * Ends the pacing of the waiting text, because something else waits for it. It then overtakes the text of other runs.
    */
-  #hurry() {
+  #stopPacing() {
     if (this.#ticket) this.#heldRun.pace.leave(this.#ticket);
     this.#ticket = undefined;
   }
@@ -189,12 +189,12 @@ export class Outbox {
    * @param {string} event
    */
   async join(event) {
-    /** @type {Speaker} */
-    const speaker = {};
+    /** @type {LiveSource} */
+    const source = {};
     let stored = false;
-    this.stream({ event: checkOneAppend([event])[0], speaker, onStored: () => (stored = true) });
+    this.stream({ event: checkOneAppend([event])[0], source, onStored: () => (stored = true) });
     await this.#last;
-    if (!stored) throw speaker.refused ?? this.#heldRun.signal.reason;
+    if (!stored) throw source.refused ?? this.#heldRun.signal.reason;
   }
 
   /**
@@ -203,14 +203,14 @@ export class Outbox {
    */
   store(events) {
     const begins = this.#takeDeferred();
-    this.#hurry();
+    this.#stopPacing();
     this.#waiting = undefined;
     return this.#inOrder(async () => {
       try {
         const own = checkOneAppend(events());
         if (begins.length > 0 && !fitTogether([...begins, ...own])) await this.#send(this.#asLive(begins.splice(0)));
         await this.#heldRun.appendWhole([...begins, ...own]);
-        this.#underway -= begins.length;
+        this.#beginsInFlight -= begins.length;
       } catch (error) {
         if (!this.#heldRun.signal.aborted) await this.#send(this.#asLive(begins)); // the steps have begun all the same
         throw error;
@@ -224,7 +224,7 @@ export class Outbox {
    */
   storeUnchecked(events) {
     this.#streamDeferred();
-    this.#hurry();
+    this.#stopPacing();
     this.#waiting = undefined;
     return this.#inOrder(async () => this.#heldRun.appendWhole(await events()));
   }
@@ -232,7 +232,7 @@ export class Outbox {
   /** Resolves when all that was given so far is written or refused. */
   drained() {
     this.#streamDeferred();
-    this.#hurry();
+    this.#stopPacing();
     return this.#last;
   }
 
@@ -246,15 +246,15 @@ export class Outbox {
   /**
    * Appends live events. If the log refuses one, it drops all further events of that source, and sends the others
    * again.
-   * @param {Live[]} lives
+   * @param {LiveEvent[]} liveEvents
    */
-  async #send(lives) {
-    let rest = lives.map((live) => ({
+  async #send(liveEvents) {
+    let rest = liveEvents.map((live) => ({
       ...live,
       event: typeof live.event === "string" ? live.event : serializeEvent(live.event),
     }));
     for (;;) {
-      rest = rest.filter(({ speaker }) => !speaker.refused);
+      rest = rest.filter(({ source }) => !source.refused);
       if (rest.length === 0) return;
       const [batch] = splitIntoBatches(rest.map(({ event }) => event));
       try {
@@ -264,7 +264,7 @@ export class Outbox {
         if (!isRefusedEvent(error)) throw error;
         // A proxy names no event. A start record is small, so it is the last one to blame.
         const index = error.problem?.index ?? rest.slice(0, batch.length).findIndex(({ isBegin }) => !isBegin);
-        rest[Math.max(index, 0)].speaker.refused = error;
+        rest[Math.max(index, 0)].source.refused = error;
       }
     }
   }
@@ -278,7 +278,7 @@ function partsOf(text) {
   const parts = [];
   let start = 0;
   while (start < text.length) {
-    let end = start + deltaChars;
+    let end = start + maxDeltaChars;
     const splitsPair = (text.codePointAt(end - 1) ?? 0) > 0xffff;
     if (splitsPair) end--;
     parts.push(text.slice(start, end));
@@ -289,4 +289,4 @@ function partsOf(text) {
 
 /** @param {string[]} events */
 const fitTogether = (events) =>
-  events.length <= sharedEvents && events.reduce((chars, event) => chars + event.length, 0) <= sharedChars;
+  events.length <= maxSharedEvents && events.reduce((chars, event) => chars + event.length, 0) <= maxSharedChars;

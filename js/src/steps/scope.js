@@ -4,16 +4,16 @@ import { turn } from "../platform/timers.js";
 import { enter } from "../runtime/async-context.js";
 import { Races } from "../runtime/promise-races.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./argument-checks.js";
-import { Count } from "./wait-group.js";
+import { WaitGroup } from "./wait-group.js";
 import { StepInterrupted } from "./errors.js";
-import { Refusals } from "./late-calls.js";
-/** @import { Context, Watch } from "../context/change-tracker.js" */
+import { LateCalls } from "./late-calls.js";
+/** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
 /** The property of an agent's context that has its steps. */
-export const stepsMember = Symbol.for("@runlog/client/1/steps");
+export const stepsSymbol = Symbol.for("@runlog/client/1/steps");
 /** The property of an agent's context, and of a step, that identifies its scope. See `Mark` in async-context.js. */
-export const markMember = Symbol.for("@runlog/client/1/mark");
+export const markSymbol = Symbol.for("@runlog/client/1/mark");
 
 /**
  * Returns the scope of the caller: the step that it runs in, or the run. From then on the agent uses steps.
@@ -21,16 +21,16 @@ export const markMember = Symbol.for("@runlog/client/1/mark");
  * @returns {Scope}
  */
 export function scopeOf(run) {
-  if (!run?.[stepsMember])
+  if (!run?.[stepsSymbol])
     throw new TypeError("the first argument must be the context that `record` or `serve` gives to the agent");
-  return run[stepsMember].scope();
+  return run[stepsSymbol].scope();
 }
 
 /**
  * @typedef {Object} Outer the step whose function is a scope
  * @property {Scope} parent
  * @property {string} name the numbered name
- * @property {import("../records/step-history.js").Past} past
+ * @property {import("../records/step-history.js").StepHistory} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
  * @property {Watch} [watch]
  * @property {boolean} [isModelCall] an adapter calls a model in it
@@ -48,7 +48,7 @@ export function scopeOf(run) {
 export class Scope {
   #steps;
   #entered = performance.now();
-  /** @type {import("../records/replay-order.js").Order | undefined} */
+  /** @type {import("../records/replay-order.js").ReplayOrder | undefined} */
   #order;
   /** @type {Map<string, number> | undefined} */
   #counts;
@@ -56,7 +56,7 @@ export class Scope {
    * Names that may have been used inside a step, although this scope has counted them.
    * @type {Set<string> | undefined}
    */
-  #doubtful;
+  #ambiguousNames;
   /**
    * The results of `changed`.
    * @type {Map<string, Promise<boolean>> | undefined}
@@ -78,9 +78,9 @@ export class Scope {
    */
   ended;
   /** Counts the open steps that have a stored result. They are not in `running`. */
-  replaying = new Count();
+  replaying = new WaitGroup();
   /** Handles the calls that come after the scope has stopped. */
-  refusals = new Refusals();
+  refusals = new LateCalls();
   /**
    * Ends the code of this scope with an error, from outside that code.
    * @type {(error: unknown) => void}
@@ -107,7 +107,7 @@ export class Scope {
     return this.outer?.past ?? this.#steps.past;
   }
 
-  /** @returns {import("./approved-call-lock.js").Executions} */
+  /** @returns {import("./approved-call-lock.js").ApprovedCallLock} */
   get executions() {
     return this.#steps.executions;
   }
@@ -172,7 +172,14 @@ export class Scope {
    */
   step(name, work, options = {}) {
     const { repeat = true, doubtful, watch = this.outer?.watch } = options;
-    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), work, ...options, repeat, watch });
+    return this.#steps.perform({
+      scope: this,
+      name: this.#numberedName(name, doubtful),
+      work,
+      ...options,
+      repeat,
+      watch,
+    });
   }
 
   /**
@@ -188,7 +195,7 @@ export class Scope {
     const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
     const outcome = this.#steps.perform({
       scope: this,
-      name: this.#number(`tool:${callId}`, doubtful),
+      name: this.#numberedName(`tool:${callId}`, doubtful),
       doubtful,
       work,
       repeat,
@@ -208,7 +215,13 @@ export class Scope {
    * @param {boolean} [doubtful]
    */
   wait(name, awaited, doubtful) {
-    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), doubtful, awaited, repeat: true });
+    return this.#steps.perform({
+      scope: this,
+      name: this.#numberedName(name, doubtful),
+      doubtful,
+      awaited,
+      repeat: true,
+    });
   }
 
   /**
@@ -243,10 +256,10 @@ export class Scope {
   /**
    * Sets the function that gives the run's result, in case the agent returns this result object of a framework.
    * @param {object} result
-   * @param {() => unknown} answer
+   * @param {() => unknown} getResult
    */
-  answerWith(result, answer) {
-    this.#steps.answers.set(result, answer);
+  answerWith(result, getResult) {
+    this.#steps.answers.set(result, getResult);
   }
 
   /**
@@ -295,7 +308,7 @@ export class Scope {
 
   /**
    * Gives a context the changes of the tools that an earlier run has finished after a decision.
-   * @param {Context} context
+   * @param {ChangeTracker} context
    */
   restoreEarlier(context) {
     context.restoreEarlier(this.#steps.takeEarlierTools());
@@ -390,10 +403,10 @@ export class Scope {
    * @param {string} name
    * @param {boolean | undefined} doubtful
    */
-  #number(name, doubtful) {
+  #numberedName(name, doubtful) {
     const count = this.countOf(name) + 1;
-    if (doubtful) (this.#doubtful ??= new Set()).add(name);
-    if (count > 1 && this.#doubtful?.has(name)) {
+    if (doubtful) (this.#ambiguousNames ??= new Set()).add(name);
+    if (count > 1 && this.#ambiguousNames?.has(name)) {
       throw new TypeError(
         `this runtime cannot tell whether the step ${name} is inside another step. Give it a name that is used once, or call \`step.step\` of the outer step`,
       );

@@ -3,36 +3,36 @@ import { timeoutCode } from "../events.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorOf } from "../records/failures.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "../records/step-outcome.js";
-import { Timeout } from "../runtime/step-timeout.js";
+import { StepTimeout } from "../runtime/step-timeout.js";
 import { Attempt } from "./attempt.js";
-import { Count } from "./wait-group.js";
+import { WaitGroup } from "./wait-group.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
 import { Scope } from "./scope.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
 
 /**
- * @typedef {Object} Try one attempt, with all that belongs to it
+ * @typedef {Object} AttemptState one attempt, with all that belongs to it
  * @property {Task} task
  * @property {Attempt} attempt
  * @property {Scope} inner
- * @property {Timeout} [timeout]
+ * @property {StepTimeout} [timeout]
  * @property {number} failures of the attempts before it
  * @property {Finished["context"]} [context] what it has changed
  * @typedef {{ value?: unknown, retry?: { until: number, hasSteps: boolean } }} End
  */
 
 /** The log may refuse the start record of a step with a longer name. */
-export const longName = 10_000;
+export const longNameChars = 10_000;
 
 /** Calls the functions of steps, and stores how each attempt ends. */
-export class Runner {
+export class StepRunner {
   #parts;
   #attempts = 0;
   /** The number of attempts that wait for their function. */
   working = 0;
   /** The functions that have not returned, also after their signal has aborted. */
-  functions = new Count();
+  functions = new WaitGroup();
   /**
    * The ids of the calls whose tools run, or ran when the work was stopped.
    * @type {Set<string>}
@@ -102,9 +102,10 @@ export class Runner {
    */
   #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
     const { heldRun, journal, outbox } = this.#parts;
-    if (!repeat || !heldRun.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
+    if (!repeat || !heldRun.isConfirmed || name.length > longNameChars || scope.order.replies.actsOnReply(name))
+      return true;
     // If the interrupt opens again, the next run learns from these records what has begun, and with which keys.
-    if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
+    if (journal.mayResume || (callId !== undefined && !journal.calls.has(callId))) return true;
     // The record lets `attempt` grow even if the step kills each of its hosts.
     return attempt > 1 || (heldRun.leases > 1 && !outbox.hasBegun);
   }
@@ -113,20 +114,20 @@ export class Runner {
    * @param {Task} task
    * @param {import("./scope.js").Outer} outer
    * @param {{ key: string, number: number, failures: number }} facts
-   * @returns {Try}
+   * @returns {AttemptState}
    */
   #prepare(task, outer, { key, number, failures }) {
     const { steps, heldRun, journal, outbox } = this.#parts;
     const { runId, epoch } = heldRun;
     task.scope.throwIfStopped();
-    const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
+    const timeout = task.timeoutMs !== undefined || task.endsWith ? new StepTimeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
     const inner = new Scope(steps, signal, outer);
     const attempt = new Attempt(outbox, inner, {
       id: `${runId}-${epoch}-${++this.#attempts}`,
       name: task.name,
       calls: journal.calls,
-      told: journal.told,
+      storedInstructions: journal.storedInstructions,
       key,
       attempt: number,
       signal,
@@ -135,34 +136,34 @@ export class Runner {
   }
 
   /**
-   * @param {Try} one
+   * @param {AttemptState} state
    * @returns {Promise<End>}
    */
-  async #attempt(one) {
+  async #attempt(state) {
     let value;
     try {
       const { probe } = this.#parts.heldRun; // only in a crash test
-      const work = () => this.#work(one);
-      value = await (probe?.attempt(one.task, one.attempt, work) ?? work());
-      value = await storeValue(this.#parts.outbox, subjectOf(one), one.attempt, value);
+      const work = () => this.#work(state);
+      value = await (probe?.attempt(state.task, state.attempt, work) ?? work());
+      value = await storeValue(this.#parts.outbox, subjectOf(state), state.attempt, value);
     } catch (error) {
-      return this.#fail(one, one.timeout?.failure ?? error);
+      return this.#fail(state, state.timeout?.failure ?? error);
     }
-    await one.task.scope.order.live();
+    await state.task.scope.order.live();
     return { value };
   }
 
   /**
    * Calls the function. It does not wait for one whose signal has aborted.
-   * @param {Try} one
+   * @param {AttemptState} state
    */
-  async #work(one) {
+  async #work(state) {
     const {
       task: { name, repeat, call, work, watch },
       attempt,
       inner,
       timeout,
-    } = one;
+    } = state;
     const { steps, heldRun, journal, slot } = this.#parts;
     watch?.context.begin(name, repeat);
     this.working++;
@@ -184,7 +185,7 @@ export class Runner {
       attempt.close();
       journal.addUsage(attempt.cost.usage);
       await slot.take();
-      one.context = watch?.context.end(name);
+      state.context = watch?.context.end(name);
     }
   }
 
@@ -200,27 +201,27 @@ export class Runner {
 
   /**
    * Ends an attempt that has stored no value.
-   * @param {Try} one
+   * @param {AttemptState} state
    * @param {unknown} error
    * @returns {Promise<End>}
    */
-  async #fail(one, error) {
-    const { task, attempt, inner, timeout } = one;
+  async #fail(state, error) {
+    const { task, attempt, inner, timeout } = state;
     const { outbox } = this.#parts;
-    if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(one);
+    if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(state);
     if (timeout?.failure) await inner.stepsEnded();
     if (timeout?.failure && !task.repeat)
-      return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
-    if (await mayRetry(one, error)) return this.#retry(one, error);
+      return this.#throw(task, await storeInterruption(outbox, subjectOf(state), attempt, timeoutCode), error);
+    if (await mayRetry(state, error)) return this.#retry(state, error);
     // If the function has returned, the error comes from storing its result.
     const code = inner.ended === "returned" ? unstoredCode : undefined;
-    const record = await storeError(outbox, subjectOf(one), attempt, error, code);
+    const record = await storeError(outbox, subjectOf(state), attempt, error, code);
     return this.#throw(task, record, error);
   }
 
   /**
    * Ends an attempt without an outcome, because the work around it has stopped.
-   * @param {Try} one
+   * @param {AttemptState} one
    * @returns {Promise<never>}
    */
   async #cutOff({ task, attempt }) {
@@ -230,7 +231,7 @@ export class Runner {
   }
 
   /**
-   * @param {Try} one
+   * @param {AttemptState} one
    * @param {unknown} error
    */
   async #retry({ task, attempt, inner, timeout, failures }, error) {
@@ -256,7 +257,7 @@ export class Runner {
   }
 }
 
-/** @param {Try} one */
+/** @param {AttemptState} one */
 const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({
   name,
   call,
@@ -270,7 +271,7 @@ const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, cont
  * Reports whether a failed attempt gets another one. A function that has returned gets none, because it has had its
  * effect even if its value cannot be stored. The step around it gets none either: it would only get the same failure
  * again.
- * @param {Try} one
+ * @param {AttemptState} one
  * @param {unknown} error
  */
 const mayRetry = ({ task: { retry }, inner, failures }, error) =>

@@ -6,17 +6,17 @@ import { runPath } from "../cluster/nodes.js";
  * Returns the tokens of a run, with those of its children that have ended.
  * @param {Nodes} nodes
  * @param {string} runId
- * @param {Usage[]} own as the host has counted them
+ * @param {Usage[]} ownUsage as the host has counted them
  * @param {AbortSignal} signal
  * @returns {Promise<UsageSoFar>}
  */
-export async function spentSoFar(nodes, runId, own, signal) {
+export async function spentSoFar(nodes, runId, ownUsage, signal) {
   const { endedChildren } = await nodes.json(runPath(runId, "/usage?consistency=linearizable"), {
     signal,
     patienceMs: Infinity,
   });
   const sum = (/** @type {string} */ kind) =>
-    [...own, endedChildren].reduce((total, tokens) => total + (tokens[kind] ?? 0), 0);
+    [...ownUsage, endedChildren].reduce((total, tokens) => total + (tokens[kind] ?? 0), 0);
   const inputTokens = sum("inputTokens");
   const outputTokens = sum("outputTokens");
   return {

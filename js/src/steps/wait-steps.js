@@ -5,9 +5,9 @@ import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
 import { serializeEvent } from "../lease/event-batches.js";
 import { storeError } from "../records/step-outcome.js";
-import { Calls } from "./child-calls.js";
+import { ChildCalls } from "./child-calls.js";
 import { Inbox } from "./inbox.js";
-import { longName } from "./step-runner.js";
+import { longNameChars } from "./step-runner.js";
 import { endOf } from "./waits.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
 
@@ -22,7 +22,7 @@ import { endOf } from "./waits.js";
  */
 
 /** Performs `sleep`, `inbox`, `call` and `defer`. */
-export class Waiter {
+export class WaitSteps {
   #parts;
   #calls;
   #inbox;
@@ -30,7 +30,7 @@ export class Waiter {
   /** @param {Parts} parts */
   constructor(parts) {
     this.#parts = parts;
-    this.#calls = new Calls(parts.heldRun);
+    this.#calls = new ChildCalls(parts.heldRun);
     this.#inbox = new Inbox(parts.heldRun, parts.outbox);
   }
 
@@ -48,13 +48,13 @@ export class Waiter {
     const stored = scope.past.untilOf(name, clock);
     const until = stored ?? awaited.until;
     const time = until === Infinity ? undefined : until;
-    const members = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
+    const fields = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
     const hasBeginRecord = scope.order.hasCall(name) && time === stored;
-    const begun = hasBeginRecord ? undefined : outbox.join(outbox.beginEvent(name, members));
+    const begun = hasBeginRecord ? undefined : outbox.join(outbox.beginEvent(name, fields));
     try {
       if (call) return await this.#call(task, call, key(), begun);
       await begun;
-      if (inbox) return await this.#read(task, until);
+      if (inbox) return await this.#readInbox(task, until);
       await waits.wait(task, { until });
       return await this.#store(task, { value: null });
     } catch (error) {
@@ -80,16 +80,16 @@ export class Waiter {
    * Creates a child. Unless it is deferred, the step waits for its end.
    * @param {Task} task
    * @param {Child} call
-   * @param {Promise<string>} keyed
+   * @param {Promise<string>} keyPromise
    * @param {Promise<unknown> | undefined} begun resolves when the start record is in the log
    */
-  async #call(task, call, keyed, begun) {
+  async #call(task, call, keyPromise, begun) {
     const { heldRun, journal, tenant, waits } = this.#parts;
     const { clock } = heldRun;
     // A deferred child need not wait for the start record: it does nothing yet, and a new host has the same key. Only
     // the run after a reopened interrupt takes the key from the record.
-    const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
-    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(([key]) => {
+    const needsBegin = !call.defer || journal.mayResume || task.name.length > longNameChars;
+    const starting = Promise.all([keyPromise, needsBegin && begun, this.#needLevel(call)]).then(([key]) => {
       task.scope.throwIfStopped();
       return this.#calls.start(key, call);
     });
@@ -116,7 +116,7 @@ export class Waiter {
    * @param {Task} task
    * @param {number | undefined} until
    */
-  async #read(task, until) {
+  async #readInbox(task, until) {
     const { outbox, waits } = this.#parts;
     const { audience } = task;
     const signal = task.awaited?.signal;

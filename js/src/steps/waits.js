@@ -12,7 +12,7 @@ import { Abandoned } from "./errors.js";
  * @property {string} [call] the child with this key has ended
  * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
  * @typedef {{ at: number, message?: boolean, child?: Child }} End when and why a wait has ended
- * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} Open
+ * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait
  */
 
 /** How long one request waits for a message or a child. Proxies often end a request after 30 s. */
@@ -25,18 +25,18 @@ const rereadMs = 10_000;
 /** Ends the waits of a run that this host has. It needs one timer and one request for all of them. */
 export class Waits {
   #heldRun;
-  #activity;
-  #place;
-  /** @type {Set<Open>} */
+  #openSteps;
+  #slot;
+  /** @type {Set<OpenWait>} */
   #open = new Set();
   /**
    * The waits that are over, until their steps go on.
-   * @type {Array<Open & { end: End }>}
+   * @type {Array<OpenWait & { end: End }>}
    */
   #over = [];
   /** The open requests that `look` has got. */
   /** @type {Set<Promise<unknown>>} */
-  #looks = new Set();
+  #checks = new Set();
   /** @type {Timer | undefined} */
   #timer;
   #timerAt = Infinity;
@@ -44,24 +44,24 @@ export class Waits {
    * Controls the long poll. It aborts when the set of watched waits changes.
    * @type {AbortController | undefined}
    */
-  #watching;
+  #longPoll;
 
   /**
    * @param {HeldRun} heldRun
-   * @param {AbortController} path
-   * @param {import("./open-steps.js").Activity} activity
-   * @param {import("./concurrency-slot.js").Place} place
+   * @param {AbortController} halt
+   * @param {import("./open-steps.js").OpenSteps} openSteps
+   * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
    */
-  constructor(heldRun, path, activity, place) {
+  constructor(heldRun, halt, openSteps, slot) {
     this.#heldRun = heldRun;
-    this.#activity = activity;
-    this.#place = place;
-    path.signal.addEventListener("abort", () => this.abandon(), { once: true });
+    this.#openSteps = openSteps;
+    this.#slot = slot;
+    halt.signal.addEventListener("abort", () => this.abandon(), { once: true });
   }
 
   /** Whether the run is idle: it only waits, and the log has all its records. */
   get rests() {
-    return this.#activity.rests && !this.#heldRun.writes && !this.#heldRun.signal.aborted;
+    return this.#openSteps.isIdle && !this.#heldRun.writes && !this.#heldRun.signal.aborted;
   }
 
   /** The open waits. */
@@ -84,7 +84,7 @@ export class Waits {
       const { until = Infinity } = wait;
       if (end || until <= this.#heldRun.clock.now()) return this.#end(open, end ?? { at: until });
       this.#open.add(open);
-      this.#activity.rest(task, wait);
+      this.#openSteps.beginWait(task, wait);
       if (until < this.#timerAt) this.#setTimer(until);
       if (isWatched(open)) this.#watchAgain();
     });
@@ -94,11 +94,11 @@ export class Waits {
    * Tracks a request that checks whether a wait is over. Other waits do not end meanwhile, because this one may have
    * ended before them.
    * @template T
-   * @param {Promise<T>} answer
+   * @param {Promise<T>} check
    */
-  look(answer) {
-    this.#looks.add(answer);
-    return answer.finally(() => this.#looks.delete(answer));
+  look(check) {
+    this.#checks.add(check);
+    return check.finally(() => this.#checks.delete(check));
   }
 
   /**
@@ -120,14 +120,14 @@ export class Waits {
     if (dropped.length > 0) this.readClock();
   }
 
-  /** @param {Open} open */
+  /** @param {OpenWait} open */
   #close(open) {
     if (this.#open.delete(open) && isWatched(open)) this.#watchAgain();
-    this.#activity.resume(open.task);
+    this.#openSteps.endWait(open.task);
   }
 
   /**
-   * @param {Open} open
+   * @param {OpenWait} open
    * @param {End} end
    */
   #end(open, end) {
@@ -139,10 +139,10 @@ export class Waits {
   /** Lets the steps go on whose waits are over, in the order in which the waits have ended. */
   async #handOver() {
     await turn();
-    await Promise.allSettled(this.#looks);
+    await Promise.allSettled(this.#checks);
     if (this.#over.some(({ end }) => !end.child && !end.message)) await this.lookAtWatched();
     await turn();
-    await this.#place.take();
+    await this.#slot.take();
     for (const { task, end, resolve, reject } of this.#over.splice(0).sort((a, b) => a.end.at - b.end.at)) {
       if (isDropped(task)) reject(whyDropped(task));
       else resolve(end);
@@ -152,7 +152,7 @@ export class Waits {
   /** Checks for messages and children before a time wins against them. The long poll may be at an unresponsive node. */
   async lookAtWatched() {
     const watched = [...this.#open].filter(isWatched);
-    if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#heldRun.stop(error));
+    if (watched.length > 0) await this.#pollCluster(watched, 0).catch((error) => this.#heldRun.stop(error));
   }
 
   /** Ends the waits whose time has come, and sets the timer for the next one. */
@@ -176,8 +176,8 @@ export class Waits {
   }
 
   #watchAgain() {
-    if (this.#watching?.signal.aborted) return; // the next request is planned
-    if (this.#watching) return this.#watching.abort();
+    if (this.#longPoll?.signal.aborted) return; // the next request is planned
+    if (this.#longPoll) return this.#longPoll.abort();
     this.#watch().catch((error) => this.#heldRun.stop(error));
   }
 
@@ -185,18 +185,18 @@ export class Waits {
   async #watch() {
     for (;;) {
       // An aborted controller tells `#watchAgain` that the next request is planned.
-      this.#watching = new AbortController();
-      this.#watching.abort();
+      this.#longPoll = new AbortController();
+      this.#longPoll.abort();
       await pause(gatherMs);
       const watched = [...this.#open].filter(isWatched);
       if (watched.length === 0) {
-        this.#watching = undefined;
+        this.#longPoll = undefined;
         return;
       }
-      this.#watching = new AbortController();
-      const { signal } = this.#watching;
+      this.#longPoll = new AbortController();
+      const { signal } = this.#longPoll;
       try {
-        await this.#ask(watched, waitMs, signal);
+        await this.#pollCluster(watched, waitMs, signal);
       } catch (error) {
         if (!signal.aborted) throw error;
       }
@@ -205,11 +205,11 @@ export class Waits {
 
   /**
    * Ends the waits that the cluster reports as over.
-   * @param {Open[]} watched
+   * @param {OpenWait[]} watched
    * @param {number} waitMs
    * @param {AbortSignal} [signal]
    */
-  async #ask(watched, waitMs, signal) {
+  async #pollCluster(watched, waitMs, signal) {
     const json = {
       message: watched.some(({ wait }) => wait.message),
       calls: watched.map(({ wait }) => wait.call).filter(Boolean),
@@ -240,5 +240,5 @@ const isDropped = (task) => task.scope.isStopped || task.scope.abandons(task);
 /** @param {Task} task */
 const whyDropped = ({ scope }) => (scope.isStopped ? scope.stopReason : new Abandoned());
 
-/** @param {Open} open */
+/** @param {OpenWait} open */
 const isWatched = ({ wait }) => wait.message === true || wait.call !== undefined;

@@ -17,7 +17,7 @@ import { callEvents, resultEvent } from "../events.js";
 import { rejectMistakes } from "../options/option-names.js";
 import { withResults } from "../records/unfinished-steps.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
-import { scopeOf, stepsMember } from "../steps/scope.js";
+import { scopeOf, stepsSymbol } from "../steps/scope.js";
 import { askedId, checkGivenCall, settling, withCallAsShown } from "./approved-calls.js";
 import { toChatMessages, withPartsMark } from "./chunks.js";
 import { asAnswered } from "./reply-layout.js";
@@ -50,7 +50,7 @@ export async function invoke(run, chat, given) {
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
-  const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]);
+  const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), run.runId));
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);

@@ -1,4 +1,4 @@
-import { Context } from "../context/change-tracker.js";
+import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
@@ -40,7 +40,7 @@ export class ToolCalls {
   /** Whether this host has run a tool. */
   worked = false;
   /** The object in which tools can keep something for later ones. */
-  context = new Context();
+  context = new ChangeTracker();
 
   /**
    * @param {import("../steps/agent-loop-steps.js").LoopSteps} steps

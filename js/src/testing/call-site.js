@@ -8,13 +8,13 @@ const ownFolder = fileURLToPath(new URL("..", import.meta.url));
 const stackFrame = /^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm;
 
 /** The line in a user's program from which the running code was called. */
-export class Line {
+export class CallSite {
   #trace = new Error();
 
   /** Returns ` (agent.js:12)`. It is empty if only libraries are on the stack. */
   toString() {
-    for (const [, place, number] of String(this.#trace.stack).matchAll(stackFrame)) {
-      const file = place.startsWith("file:") ? fileURLToPath(place) : place;
+    for (const [, location, number] of String(this.#trace.stack).matchAll(stackFrame)) {
+      const file = location.startsWith("file:") ? fileURLToPath(location) : location;
       if (!file.startsWith("node:") && !file.startsWith(ownFolder) && !file.includes(`${sep}node_modules${sep}`))
         return ` (${relative(process.cwd(), file)}:${number})`;
     }

@@ -2,7 +2,7 @@
 import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
-import { Line } from "./call-site.js";
+import { CallSite } from "./call-site.js";
 /** @import { Attempt, HeldRun, Steps, Task } from "../types.js" */
 
 /**
@@ -10,8 +10,8 @@ import { Line } from "./call-site.js";
  * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind `before` and `after` are about the function
  *   of a step
  * @property {string} step the numbered name. It is empty at the end of a run
- * @property {Line} [line] of the call of the step
- * @typedef {{ step: string, line: Line, value?: string }} Called `value` is the result as JSON
+ * @property {CallSite} [line] of the call of the step
+ * @typedef {{ step: string, line: CallSite, value?: string }} Called `value` is the result as JSON
  */
 
 /**
@@ -25,7 +25,7 @@ export class Probe {
   #crashed = false;
   /**
    * The steps that were called and have no outcome.
-   * @type {Map<Task, Line>}
+   * @type {Map<Task, CallSite>}
    */
   open = new Map();
   /** Whether two steps of one scope were open at the same time. */
@@ -77,7 +77,7 @@ export class Probe {
    */
   step(task, outcome) {
     this.sawParallelSteps ||= [...this.open.keys()].some(({ scope }) => scope === task.scope);
-    const line = new Line();
+    const line = new CallSite();
     this.open.set(task, line);
     /** @type {Called} */
     const called = { step: task.name, line };
@@ -88,7 +88,7 @@ export class Probe {
     };
     return outcome.then(
       async (value) => {
-        called.value = JSON.stringify(value, (_, member) => (typeof member === "bigint" ? String(member) : member));
+        called.value = JSON.stringify(value, (_, part) => (typeof part === "bigint" ? String(part) : part));
         await ended(true);
         return value;
       },
@@ -112,7 +112,7 @@ export class Probe {
     attempt.say = (...text) => {
       attempt.say = say;
       attempt.say(...text);
-      if (this.open.has(task)) this.#tell("text", task);
+      if (this.open.has(task)) this.#report("text", task);
     };
     await this.#pass("before", task);
     return work().finally(() => this.#pass("after", task));
@@ -120,7 +120,7 @@ export class Probe {
 
   /** @param {Task} task */
   waits(task) {
-    this.#tell("waits", task);
+    this.#report("waits", task);
   }
 
   ends() {
@@ -131,19 +131,19 @@ export class Probe {
    * Resolves if the host survives a point. Otherwise it rejects when the run has stopped.
    * @param {Point["kind"]} kind
    * @param {Task} [task]
-   * @param {Line} [line]
+   * @param {CallSite} [line]
    */
   async #pass(kind, task, line) {
-    this.#tell(kind, task, line);
+    this.#report(kind, task, line);
     if (this.#crashed) await unlessAborted(new Promise(() => {}), this.#heldRun.signal);
   }
 
   /**
    * @param {Point["kind"]} kind
    * @param {Task} [task]
-   * @param {Line} [line]
+   * @param {CallSite} [line]
    */
-  #tell(kind, task, line = task && this.open.get(task)) {
+  #report(kind, task, line = task && this.open.get(task)) {
     if (!this.#crashed && !this.#heldRun.signal.aborted) this.#reached({ kind, step: task?.name ?? "", line });
   }
 }

@@ -3,8 +3,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkSummarize } from "../hosting/summarize-option.js";
 import { checkCount, checkDuration, optionError } from "../options/value-checks.js";
-import { Bench } from "./trial-scheduler.js";
-import { jump, testCluster } from "./test-cluster.js";
+import { TrialScheduler } from "./trial-scheduler.js";
+import { advanceClock, testCluster } from "./test-cluster.js";
 import { differenceOf, keysIn } from "./trial-diff.js";
 import { Trial } from "./trial.js";
 /** @import { Point } from "./crashing-host.js" */
@@ -56,11 +56,11 @@ export async function crashTest(create, options = {}) {
   checkDuration("timeoutMs", timeoutMs);
 
   const cluster = await testCluster();
-  const bench = new Bench(cluster.url, await jump(cluster.url, 0), timeoutMs);
+  const scheduler = new TrialScheduler(cluster.url, await advanceClock(cluster.url, 0), timeoutMs);
   /** @type {Run} */
   const run = async (diesAt) => {
     const trial = new Trial(cluster.url, { ...options, create }, diesAt);
-    const ending = await bench.run(trial);
+    const ending = await scheduler.run(trial);
     if (ending.obstacle !== undefined) throw new Error(`The run does not end${afterCrash(trial)}.\n${ending.obstacle}`);
     return { trial, report: ending.report };
   };
@@ -91,18 +91,18 @@ async function tryPoints(run, concurrency, status) {
     throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", {
       cause: [...first.trial.seen.values()][0]?.error,
     });
-  const chance = differenceOf(second.report, first.report, "in the first run", () => false);
-  if (chance) throw new Error(`Two runs without a crash differ.\n${chance.text}\n${scriptAdvice}`);
+  const nondeterminism = differenceOf(second.report, first.report, "in the first run", () => false);
+  if (nondeterminism) throw new Error(`Two runs without a crash differ.\n${nondeterminism.text}\n${scriptAdvice}`);
   const failed = first.report.runs.find((one) => one.status === "failed" && (one !== last || status !== "failed"));
   if (failed)
     console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
 
   const hasFixedKeys = (/** @type {string} */ name) =>
     isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
-  const counter = counterOf(first.trial.points, second.trial.points);
+  const newPointNamer = pointNamerOf(first.trial.points, second.trial.points);
   let points = 0;
-  await inOrder(first.trial.points.map(counter()), concurrency, async (wanted) => {
-    const identify = counter();
+  await forEachConcurrently(first.trial.points.map(newPointNamer()), concurrency, async (wanted) => {
+    const identify = newPointNamer();
     const { trial, report } = await run((point) => identify(point) === wanted);
     const difference = differenceOf(
       report,
@@ -126,7 +126,7 @@ async function tryPoints(run, concurrency, status) {
  * @param {Point[]} first
  * @param {Point[]} second
  */
-function counterOf(first, second) {
+function pointNamerOf(first, second) {
   const stepOf = (/** @type {Point} */ { agent, step }) => JSON.stringify([agent, step]);
   const ofSecond = new Set(second.map(stepOf));
   const fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
@@ -134,9 +134,9 @@ function counterOf(first, second) {
     /** @type {Map<string, number>} */
     const counts = new Map();
     return (/** @type {Point} */ point) => {
-      const place = `${point.kind} ${stepOf(fixed.has(stepOf(point)) ? point : { ...point, step: "?" })}`;
-      counts.set(place, (counts.get(place) ?? 0) + 1);
-      return `${place} ${counts.get(place)}`;
+      const pointKey = `${point.kind} ${stepOf(fixed.has(stepOf(point)) ? point : { ...point, step: "?" })}`;
+      counts.set(pointKey, (counts.get(pointKey) ?? 0) + 1);
+      return `${pointKey} ${counts.get(pointKey)}`;
     };
   };
 }
@@ -148,7 +148,7 @@ function counterOf(first, second) {
  * @param {number} concurrency
  * @param {(item: T) => Promise<void>} work
  */
-async function inOrder(items, concurrency, work) {
+async function forEachConcurrently(items, concurrency, work) {
   /** @type {Map<number, unknown>} */
   const errors = new Map();
   let next = 0;

@@ -1,13 +1,13 @@
 // A simulated host of a crash test. It runs in the process of the test, and can die at any crash point.
 import { findHeldRun } from "../lease/leases.js";
-import { stepsMember } from "../steps/scope.js";
+import { stepsSymbol } from "../steps/scope.js";
 import { Probe } from "./crash-points.js";
 /** @import { RecordContext, Task } from "../types.js" */
 
 /** @typedef {import("./crash-points.js").Point & { agent?: string }} Point `agent` is the name of a child */
 
 /** Stands for one process that works on runs, until it dies with all of them. */
-export class Host {
+export class CrashingHost {
   #diesAt;
   #since;
   #death = new AbortController();
@@ -44,8 +44,8 @@ export class Host {
    * @param {string} holder of the client that has the run
    * @param {string} [agent]
    */
-  take(run, holder, agent) {
-    const steps = /** @type {any} */ (run)[stepsMember];
+  attach(run, holder, agent) {
+    const steps = /** @type {any} */ (run)[stepsSymbol];
     const heldRun = findHeldRun(steps.runId, holder);
     run.signal.throwIfAborted();
     if (!heldRun) throw new TypeError(`${holder} does not have run ${run.runId}`);

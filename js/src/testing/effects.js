@@ -1,17 +1,17 @@
 // In a crash test, an agent reports each side effect with `effect(name, key)`. Reports with the same idempotency key
 // count as one effect.
 import { currentMarks, scopeAt } from "../runtime/async-context.js";
-import { Line } from "./call-site.js";
+import { CallSite } from "./call-site.js";
 /** @import { Scope, Task } from "../types.js" */
-/** @import { Host } from "./crashing-host.js" */
+/** @import { CrashingHost } from "./crashing-host.js" */
 
 /**
  * @typedef {Object} Reported one call of `effect`
  * @property {string} name
  * @property {string | undefined} key
- * @property {Host} host
+ * @property {CrashingHost} host
  * @property {Scope | undefined} scope
- * @property {Line} line
+ * @property {CallSite} line
  */
 
 /** What the hosts of one trial have done to the world. */
@@ -20,7 +20,7 @@ export class Effects {
   #all = [];
 
   /**
-   * @param {Host} host
+   * @param {CrashingHost} host
    * @param {unknown} name
    * @param {unknown} key
    */
@@ -28,7 +28,7 @@ export class Effects {
     if (typeof name !== "string" || name === "")
       throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
     if (host.signal.aborted) return;
-    this.#all.push({ name, key: keyText(key), host, scope: scopeAt(currentMarks().at(-1)), line: new Line() });
+    this.#all.push({ name, key: keyText(key), host, scope: scopeAt(currentMarks().at(-1)), line: new CallSite() });
   }
 
   get names() {
@@ -63,7 +63,7 @@ export class Effects {
    * Explains why the new host has repeated an effect of the dead one, if it has.
    * @param {string} name
    */
-  repetitionOf(name) {
+  explainRepeat(name) {
     const reported = this.#named(name);
     const repeats = (/** @type {Reported} */ later, /** @type {Reported} */ first) =>
       later.host !== first.host &&

@@ -45,18 +45,18 @@ export async function needRealTimers() {
  * @param {(error: Error) => void} onStopped
  */
 export function watchTimers(onStopped) {
-  let known = setTimeout;
+  let lastSetTimeout = setTimeout;
   let isOver = false;
-  const look = async () => {
+  const poll = async () => {
     try {
-      if (!isOver && known !== setTimeout) await needRealTimers();
-      known = setTimeout;
-      if (!isOver) realTimer(look);
+      if (!isOver && lastSetTimeout !== setTimeout) await needRealTimers();
+      lastSetTimeout = setTimeout;
+      if (!isOver) realTimer(poll);
     } catch (error) {
       if (!isOver) onStopped(/** @type {Error} */ (error));
     }
   };
-  realTimer(look);
+  realTimer(poll);
   return () => {
     isOver = true;
   };

@@ -23,7 +23,7 @@ const advice =
 export async function testCluster() {
   await needRealTimers();
   const { url, end } = await startNode(process.env.RUNLOG_BINARY || packagedBinary() || "runlog");
-  await jump(url, 0).catch(async (cause) => {
+  await advanceClock(url, 0).catch(async (cause) => {
     await end();
     throw new Error(
       `testCluster cannot reach its node: ${cause.message}. If a mock such as msw or nock takes the requests of node:http, let those to 127.0.0.1 pass.`,
@@ -104,7 +104,7 @@ async function skip(url, ms) {
   if (typeof ms !== "number" || !(ms >= 0 && ms <= longestSkipMs))
     throw optionError("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
   await needRealTimers();
-  await jump(url, Math.ceil(ms));
+  await advanceClock(url, Math.ceil(ms));
 }
 
 /**
@@ -113,7 +113,7 @@ async function skip(url, ms) {
  * @param {string} url
  * @param {number} ms
  */
-export async function jump(url, ms) {
+export async function advanceClock(url, ms) {
   const response = await directFetch(`${url}/v1/test/skip`, { method: "POST", body: JSON.stringify({ ms }) });
   if (!response.ok) throw await problemOf(response);
   const { now, warning } = await response.json();

@@ -10,35 +10,35 @@ const maxChars = 300;
 /**
  * @param {Report} got
  * @param {Report} wanted
- * @param {string} there names the trial of `wanted` in a message, such as "without a crash"
+ * @param {string} baseline names the trial of `wanted` in a message, such as "without a crash"
  * @param {(name: string) => boolean} hasFixedKeys whether each run without a crash gives an effect the same keys
  * @returns {Difference | undefined}
  */
-export function differenceOf(got, wanted, there, hasFixedKeys) {
+export function differenceOf(got, wanted, baseline, hasFixedKeys) {
   if (got.interrupted) {
     const name = got.effects.ofInterruptedSteps.find(
       (name) => got.effects.keysOf(name).length > wanted.effects.keysOf(name).length,
     );
     const advice =
       "The crash has interrupted a step with repeat: false, and the agent has done its work again. Nobody knows whether such a step had its effect.";
-    return name === undefined ? undefined : { text: counts(name, got, wanted, there), advice };
+    return name === undefined ? undefined : { text: countDifference(name, got, wanted, baseline), advice };
   }
-  const text = inRuns(got.runs, wanted.runs, there);
-  const difference = text ? { text } : inEffects(got, wanted, there, hasFixedKeys);
+  const text = inRuns(got.runs, wanted.runs, baseline);
+  const difference = text ? { text } : inEffects(got, wanted, baseline, hasFixedKeys);
   if (!difference || difference.advice) return difference;
-  const parting = wanted.runs
-    .map((run) => partingOf(got.runs.find(({ who }) => who === run.who) ?? run, run, there))
+  const divergence = wanted.runs
+    .map((run) => divergenceOf(got.runs.find(({ who }) => who === run.who) ?? run, run, baseline))
     .find(Boolean);
-  return parting ? { text: `${difference.text}\n${parting}` } : difference;
+  return divergence ? { text: `${difference.text}\n${divergence}` } : difference;
 }
 
 /**
  * Names the first step at which two runs take different ways. The mistake is in that step, or in the code before it.
  * @param {RunReport} got
  * @param {RunReport} wanted
- * @param {string} there
+ * @param {string} baseline
  */
-function partingOf(got, wanted, there) {
+function divergenceOf(got, wanted, baseline) {
   const isOrdered = !got.hasParallelSteps && !wanted.hasParallelSteps;
   const lacks = (/** @type {RunReport} */ { steps }, /** @type {string} */ name) =>
     !steps.some(({ step }) => step === name);
@@ -48,15 +48,15 @@ function partingOf(got, wanted, there) {
     const at = left.findIndex((other) => other.step === step);
     if (at < 0 || (at > 0 && isOrdered)) {
       const other = isOrdered ? left[0] : left.find((other) => lacks(got, other.step));
-      return `The agent calls the step ${step}${line}, but ${other ? `the step ${other.step}${other.line}` : "not"} ${there}.`;
+      return `The agent calls the step ${step}${line}, but ${other ? `the step ${other.step}${other.line}` : "not"} ${baseline}.`;
     }
     const [other] = left.splice(at, 1);
     // The steps of an adapter have no line, and their results contain times.
     if (line && value !== other.value)
-      result ??= `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(other.value ?? "nothing")} ${there}.`;
+      result ??= `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(other.value ?? "nothing")} ${baseline}.`;
   }
   return left.length > 0
-    ? `The agent does not call the step ${left[0].step}${left[0].line}, but it does ${there}.`
+    ? `The agent does not call the step ${left[0].step}${left[0].line}, but it does ${baseline}.`
     : result;
 }
 
@@ -70,61 +70,62 @@ export const keysIn = ({ effects, withoutIds }, name) => withoutIds(effects.keys
 /**
  * @param {RunReport[]} got
  * @param {RunReport[]} wanted
- * @param {string} there
+ * @param {string} baseline
  */
-function inRuns(got, wanted, there) {
+function inRuns(got, wanted, baseline) {
   const left = [...got];
   for (const run of wanted) {
     const at = left.findIndex(({ who }) => who === run.who);
-    if (at < 0) return `The test lacks ${cut(run.who)}, which exists ${there}.`;
-    const text = inRun(left.splice(at, 1)[0], run, there);
+    if (at < 0) return `The test lacks ${cut(run.who)}, which exists ${baseline}.`;
+    const text = inRun(left.splice(at, 1)[0], run, baseline);
     if (text) return run.who ? `In ${cut(run.who)}: ${text}` : text;
   }
-  return left.length > 0 ? `The test has ${cut(left[0].who)}, which does not exist ${there}.` : undefined;
+  return left.length > 0 ? `The test has ${cut(left[0].who)}, which does not exist ${baseline}.` : undefined;
 }
 
 /**
  * @param {RunReport} got
  * @param {RunReport} wanted
- * @param {string} there
+ * @param {string} baseline
  */
-function inRun(got, wanted, there) {
+function inRun(got, wanted, baseline) {
   const statusOf = (/** @type {RunReport} */ { status, error }) => (error ? `${status} (${cut(error)})` : status);
   if (got.status !== wanted.status || got.code !== wanted.code)
-    return `The status is ${statusOf(got)}, but ${statusOf(wanted)} ${there}.`;
+    return `The status is ${statusOf(got)}, but ${statusOf(wanted)} ${baseline}.`;
   const [path, value, other] = firstChange(got.result, wanted.result) ?? [];
-  if (path !== undefined) return `The result${path && ` at ${path}`} is ${shown(value)}, but ${shown(other)} ${there}.`;
+  if (path !== undefined)
+    return `The result${path && ` at ${path}`} is ${printed(value)}, but ${printed(other)} ${baseline}.`;
 
   const [lacking, additional] = [
     without(wanted.transcript, got.transcript),
     without(got.transcript, wanted.transcript),
   ];
   const changed = (/** @type {number} */ at, /** @type {unknown} */ message) =>
-    `Message ${at + 1} of the transcript is ${shown(got.transcript[at])}, but ${shown(message)} ${there}.`;
+    `Message ${at + 1} of the transcript is ${printed(got.transcript[at])}, but ${printed(message)} ${baseline}.`;
   if (lacking.length > 0 && additional.length > 0) return changed(got.transcript.indexOf(additional[0]), lacking[0]);
-  if (lacking.length > 0) return `The transcript lacks the message ${shown(lacking[0])}.`;
-  if (additional.length > 0) return `The transcript has the additional message ${shown(additional[0])}.`;
+  if (lacking.length > 0) return `The transcript lacks the message ${printed(lacking[0])}.`;
+  if (additional.length > 0) return `The transcript has the additional message ${printed(additional[0])}.`;
   const moved = got.transcript.findIndex((message, at) => !isDeepStrictEqual(message, wanted.transcript[at]));
   if (moved >= 0 && !got.hasParallelSteps && !wanted.hasParallelSteps) return changed(moved, wanted.transcript[moved]);
 
   const hasSameInterrupts =
-    got.questions.length === wanted.questions.length && without(got.questions, wanted.questions).length === 0;
+    got.interrupts.length === wanted.interrupts.length && without(got.interrupts, wanted.interrupts).length === 0;
   if (hasSameInterrupts) return undefined;
-  return `The interrupts are ${shown(got.questions)}, but ${shown(wanted.questions)} ${there}.`;
+  return `The interrupts are ${printed(got.interrupts)}, but ${printed(wanted.interrupts)} ${baseline}.`;
 }
 
 /** @type {typeof differenceOf} */
-function inEffects(got, wanted, there, hasFixedKeys) {
+function inEffects(got, wanted, baseline, hasFixedKeys) {
   for (const name of new Set([...wanted.effects.names, ...got.effects.names])) {
     const [keys, others] = [keysIn(got, name), keysIn(wanted, name)];
-    const repetition = keys.length > others.length ? got.effects.repetitionOf(name) : undefined;
+    const repeat = keys.length > others.length ? got.effects.explainRepeat(name) : undefined;
     if (keys.length !== others.length)
-      return { text: counts(name, got, wanted, there, repetition?.line), advice: repetition?.advice };
+      return { text: countDifference(name, got, wanted, baseline, repeat?.line), advice: repeat?.advice };
     const [key] = without(keys, others);
     const [other] = without(others, keys);
     if (key !== undefined && hasFixedKeys(name))
       return {
-        text: `The effect "${name}"${got.effects.lineOf(name)} has the key ${shown(key)}, but ${shown(other)} ${there}.`,
+        text: `The effect "${name}"${got.effects.lineOf(name)} has the key ${printed(key)}, but ${printed(other)} ${baseline}.`,
       };
   }
 }
@@ -133,13 +134,13 @@ function inEffects(got, wanted, there, hasFixedKeys) {
  * @param {string} name of an effect
  * @param {Report} got
  * @param {Report} wanted
- * @param {string} there
+ * @param {string} baseline
  */
-function counts(name, got, wanted, there, line = got.effects.lineOf(name) ?? wanted.effects.lineOf(name)) {
+function countDifference(name, got, wanted, baseline, line = got.effects.lineOf(name) ?? wanted.effects.lineOf(name)) {
   const [times, others] = [got, wanted]
     .map(({ effects }) => effects.keysOf(name).length)
     .map((count) => `${count} time${count === 1 ? "" : "s"}`);
-  return `The effect "${name}"${line} happens ${times}, but ${others} ${there}.`;
+  return `The effect "${name}"${line} happens ${times}, but ${others} ${baseline}.`;
 }
 
 /**
@@ -181,4 +182,4 @@ function without(values, others) {
 const cut = (text) => (text.length > maxChars ? `${text.slice(0, maxChars / 2)}…${text.slice(-maxChars / 2)}` : text);
 
 /** @param {unknown} value */
-const shown = (value) => cut(JSON.stringify(value) ?? "undefined");
+const printed = (value) => cut(JSON.stringify(value) ?? "undefined");

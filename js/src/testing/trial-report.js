@@ -12,7 +12,7 @@ import { textOf } from "../steps/errors.js";
  * @property {string} [error] is only shown
  * @property {unknown} result
  * @property {unknown[]} transcript
- * @property {unknown[]} questions
+ * @property {unknown[]} interrupts
  * @property {boolean} hasParallelSteps their messages have no fixed order
  * @property {Array<{ step: string, line: string, value?: string }>} steps that its last host has called. They only
  *   explain a difference
@@ -39,14 +39,14 @@ export async function reportOf(trial, runs) {
       const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed; // a list lacks the errors
       /** @type {{ messages: Json[] }} */
       const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
-      const asked =
+      const interrupts =
         run.status === "waiting"
           ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId)
           : [];
       return {
         run,
         messages,
-        asked,
+        interrupts,
         result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined,
       };
     }),
@@ -58,15 +58,15 @@ export async function reportOf(trial, runs) {
   );
   const withoutIds = masking([
     ...calls.keys(),
-    ...read.flatMap(({ run, messages, asked }) => [
+    ...read.flatMap(({ run, messages, interrupts }) => [
       run.runId,
       run.threadId,
       ...messages.map(({ id }) => id),
-      ...asked.map(({ interruptId }) => interruptId),
+      ...interrupts.map(({ interruptId }) => interruptId),
     ]),
     ...hosts.flatMap(({ probes }) => [...probes.values()].flatMap(({ keys }) => keys)),
   ]);
-  const reports = read.map(({ run, messages, asked, result }) => {
+  const reports = read.map(({ run, messages, interrupts, result }) => {
     const { runId, status, error } = run;
     const wasStopped = status === "cancelled" || error?.code === "run_timeout"; // how far it came is a matter of time
     const thrown = seen.get(runId)?.error;
@@ -76,8 +76,8 @@ export async function reportOf(trial, runs) {
       code: error?.code,
       error: error && (thrown === undefined ? error.message : textOf(thrown)),
       result,
-      transcript: wasStopped ? [] : messages.map((message) => shown(message, calls)),
-      questions: asked.map(({ interrupt: { reason, message, toolCallId } }) => ({
+      transcript: wasStopped ? [] : messages.map((message) => visiblePart(message, calls)),
+      interrupts: interrupts.map(({ interrupt: { reason, message, toolCallId } }) => ({
         reason,
         message,
         call: calls.get(toolCallId),
@@ -111,8 +111,8 @@ export async function reportOf(trial, runs) {
  */
 function nameOf(trial, run, runs) {
   const thread = runs.filter(({ threadId }) => threadId === run.threadId);
-  const answers = thread.findIndex(({ runId }) => runId === run.runId);
-  const after = answers > 0 ? ` after decision ${answers}` : "";
+  const decisions = thread.findIndex(({ runId }) => runId === run.runId);
+  const after = decisions > 0 ? ` after decision ${decisions}` : "";
   if (run.threadId === trial.threadId) return after && `the run${after}`;
   const input = trial.seen.get(thread[0].runId)?.input ?? {};
   const text = JSON.stringify(input, (name, value) => (["runId", "threadId"].includes(name) ? undefined : value));
@@ -124,7 +124,7 @@ function nameOf(trial, run, runs) {
  * @param {Json} message
  * @param {Map<string, unknown>} calls
  */
-function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, calls) {
+function visiblePart({ role, name, content, error, toolCalls, toolCallId, metadata }, calls) {
   const { failed, interrupted, denied } = metadata ?? {};
   return {
     role,
@@ -148,7 +148,5 @@ function masking(ids) {
   const longestFirst = [...new Set(ids)].filter((id) => id.length >= shortestId).sort((a, b) => b.length - a.length);
   const pattern = new RegExp(longestFirst.map((id) => id.replace(/[^\w]/g, "\\$&")).join("|"), "g");
   return (value) =>
-    JSON.parse(JSON.stringify(value), (_, member) =>
-      typeof member === "string" ? member.replace(pattern, "<id>") : member,
-    );
+    JSON.parse(JSON.stringify(value), (_, part) => (typeof part === "string" ? part.replace(pattern, "<id>") : part));
 }

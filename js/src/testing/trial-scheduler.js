@@ -1,6 +1,6 @@
 // The trials of a crash test share one node, and so one test clock. The scheduler skips their sleeps together.
 import { pause } from "../platform/timers.js";
-import { jump, longestSkipMs } from "./test-cluster.js";
+import { advanceClock, longestSkipMs } from "./test-cluster.js";
 import { reportOf } from "./trial-report.js";
 /** @import { Trial } from "./trial.js" */
 
@@ -11,8 +11,8 @@ import { reportOf } from "./trial-report.js";
  */
 
 /** The time between two polls of the trials. It grows while nothing happens. */
-const shortestLookMs = 3;
-const longestLookMs = 50;
+const shortestPollMs = 3;
+const longestPollMs = 50;
 /** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
 const settleMs = 250;
 
@@ -20,19 +20,19 @@ const settleMs = 250;
  * Runs trials side by side on one cluster. It skips time only while all of them are idle. If a trial waits for several
  * times, it never skips beyond the first. So each trial sees its waits end in their real order.
  */
-export class Bench {
+export class TrialScheduler {
   #url;
   #timeoutMs;
   /** @type {Map<Trial, Running>} */
   #running = new Map();
   /** The number of trials that start or stop. */
-  #moving = 0;
+  #startingOrStopping = 0;
   /** How far the time of the log is ahead of `performance.now`. A test can have set `Date` to any time. */
   #aheadMs;
   /** @type {Promise<unknown>} */
   #skip = Promise.resolve();
   #isDriving = false;
-  #lookMs = shortestLookMs;
+  #pollMs = shortestPollMs;
 
   /**
    * @param {string} url of the node
@@ -52,13 +52,13 @@ export class Bench {
    */
   async run(trial) {
     try {
-      await this.#move(() => trial.start());
+      await this.#betweenSkips(() => trial.start());
       return await new Promise((resolve) => {
         this.#running.set(trial, { leftMs: this.#timeoutMs, resolve });
         if (!this.#isDriving) void this.#drive();
       });
     } finally {
-      await this.#move(() => trial.stop());
+      await this.#betweenSkips(() => trial.stop());
     }
   }
 
@@ -66,9 +66,9 @@ export class Bench {
    * Does work between two skips.
    * @param {() => Promise<void>} work
    */
-  async #move(work) {
-    this.#moving++;
-    await this.#skip.then(work, work).finally(() => this.#moving--);
+  async #betweenSkips(work) {
+    this.#startingOrStopping++;
+    await this.#skip.then(work, work).finally(() => this.#startingOrStopping--);
   }
 
   async #drive() {
@@ -87,26 +87,26 @@ export class Bench {
     const trials = [...this.#running];
     const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size);
     const before = changes();
-    const dues = await Promise.all(trials.map(([trial]) => this.#look(trial)));
-    const rests = dues.flatMap((rest) => rest ?? []);
+    const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
+    const idleStates = states.flatMap((idle) => idle ?? []);
     const dueAt = Math.min(
-      Math.max(...rests.map(({ dueAt }) => dueAt)),
-      ...rests.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])),
+      Math.max(...idleStates.map(({ dueAt }) => dueAt)),
+      ...idleStates.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])),
     );
     const skips =
-      this.#moving === 0 &&
-      rests.length === trials.length &&
+      this.#startingOrStopping === 0 &&
+      idleStates.length === trials.length &&
       trials.length === this.#running.size &&
-      trials.every(([trial]) => trial.stillRests);
+      trials.every(([trial]) => trial.isStillIdle);
     if (skips) {
       this.#skip = this.#skipTo(dueAt);
       await this.#skip;
     } else {
-      await pause(this.#lookMs);
+      await pause(this.#pollMs);
     }
-    this.#lookMs = changes() === before ? Math.min(1.2 * this.#lookMs, longestLookMs) : shortestLookMs;
+    this.#pollMs = changes() === before ? Math.min(1.2 * this.#pollMs, longestPollMs) : shortestPollMs;
     for (const [at, [trial, running]] of trials.entries()) {
-      if (skips || dues[at] === undefined) running.leftMs -= performance.now() - began;
+      if (skips || states[at] === undefined) running.leftMs -= performance.now() - began;
       if (running.leftMs > 0 || !this.#running.has(trial)) continue;
       const steps = trial.openSteps.length > 0 ? `in the step ${trial.openSteps.join(", ")}` : "outside steps";
       this.#end(trial, { obstacle: `It still works after ${this.#timeoutMs / 1000} s, ${steps}.` });
@@ -117,18 +117,18 @@ export class Bench {
    * Ends a trial that is over. If the trial is idle until some time, it returns that state.
    * @param {Trial} trial
    */
-  async #look(trial) {
-    const rest = await trial.rest(this.#aheadMs);
-    if (!rest || rest.dueAt < Infinity) return rest;
-    if (rest.runs.some(({ ended }) => !ended) && performance.now() < rest.since + settleMs) return undefined;
-    const obstacle = trial.obstacle(rest.runs);
-    this.#end(trial, obstacle ? { obstacle } : reportOf(trial, rest.runs).then((report) => ({ report })));
+  async #poll(trial) {
+    const idle = await trial.idleState(this.#aheadMs);
+    if (!idle || idle.dueAt < Infinity) return idle;
+    if (idle.runs.some(({ ended }) => !ended) && performance.now() < idle.since + settleMs) return undefined;
+    const obstacle = trial.obstacle(idle.runs);
+    this.#end(trial, obstacle ? { obstacle } : reportOf(trial, idle.runs).then((report) => ({ report })));
   }
 
   /** @param {number} dueAt */
   async #skipTo(dueAt) {
     const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
-    this.#aheadMs = (await jump(this.#url, ms)) - performance.now();
+    this.#aheadMs = (await advanceClock(this.#url, ms)) - performance.now();
     for (const trial of this.#running.keys()) trial.skipped();
   }
 

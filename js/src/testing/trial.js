@@ -8,17 +8,17 @@ import { summarizing } from "../hosting/summarize-option.js";
 import { optionError } from "../options/value-checks.js";
 import { isSource } from "../event-sources/iteration.js";
 import { textOf } from "../steps/errors.js";
-import { stepsMember } from "../steps/scope.js";
+import { stepsSymbol } from "../steps/scope.js";
 import { directFetch } from "./direct-fetch.js";
 import { Effects } from "./effects.js";
-import { Host } from "./crashing-host.js";
+import { CrashingHost } from "./crashing-host.js";
 /** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */
 /** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
 /** @import { Point } from "./crashing-host.js" */
 
 /**
  * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject
- * @typedef {Object} Rest the state of an idle trial: nothing happens in it before some time has passed
+ * @typedef {Object} IdleState the state of an idle trial: nothing happens in it before some time has passed
  * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will
  *   happen
  * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
@@ -29,7 +29,7 @@ import { Host } from "./crashing-host.js";
 
 /**
  * The host whose code runs. An agent can have got its `effect` from an earlier host.
- * @type {AsyncLocalStorage<{ trial: Trial, host: Host }>}
+ * @type {AsyncLocalStorage<{ trial: Trial, host: CrashingHost }>}
  */
 const current = new AsyncLocalStorage();
 
@@ -42,24 +42,24 @@ export class Trial {
   #diesAt;
   /**
    * The living host, with its agents by their names.
-   * @type {Promise<{ host: Host, agents: Map<string | undefined, Agent> }> | undefined}
+   * @type {Promise<{ host: CrashingHost, agents: Map<string | undefined, Agent> }> | undefined}
    */
-  #living;
+  #livingHost;
   /** @type {Set<string | undefined>} */
   #served = new Set();
   /**
    * The runs whose interrupts have their decisions.
    * @type {Set<string>}
    */
-  #answered = new Set();
+  #resumed = new Set();
   #began = performance.now();
   /** It grows with each thing that happens in the trial. */
   changes = 0;
-  /** @type {Rest | undefined} */
-  #rest;
+  /** @type {IdleState | undefined} */
+  #idle;
   /** @type {{ error: unknown } | undefined} */
   #broken;
-  /** @type {Host[]} */
+  /** @type {CrashingHost[]} */
   hosts = [];
   effects = new Effects();
   /**
@@ -95,8 +95,8 @@ export class Trial {
   }
 
   async start() {
-    this.#living = this.#startHost();
-    const { agents } = await this.#living;
+    this.#livingHost = this.#startHost();
+    const { agents } = await this.#livingHost;
     await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), {
       threadId: this.threadId,
       runId: `${this.prefix}run`,
@@ -118,12 +118,12 @@ export class Trial {
    * Resumes the open interrupts, and returns the idle state. It returns undefined while a run works, or can begin to
    * work.
    * @param {number} aheadMs how far the time of the log is ahead of `performance.now`
-   * @returns {Promise<Rest | undefined>}
+   * @returns {Promise<IdleState | undefined>}
    */
-  async rest(aheadMs) {
+  async idleState(aheadMs) {
     if (this.#broken) throw this.#broken.error;
-    if (this.stillRests) return this.#rest;
-    if (!this.#hostRests) return undefined;
+    if (this.isStillIdle) return this.#idle;
+    if (!this.#isHostIdle) return undefined;
     const changes = this.changes;
     const heldRuns = this.log._leases.all;
     const runs = await this.#runs();
@@ -133,7 +133,7 @@ export class Trial {
       return isHeld ? run.cancelRequested : this.#getsHost(run);
     };
     if (open.some(isAboutToWork)) return undefined;
-    if (await this.#answer(runs)) return undefined;
+    if (await this.#resumeInterrupts(runs)) return undefined;
     await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
     const sleeps = heldRuns.flatMap(
@@ -141,13 +141,13 @@ export class Trial {
     );
     const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - since - aheadMs);
     const dues = [...sleeps, ...timeouts].filter(Number.isFinite);
-    this.#rest = { dueAt: since + Math.min(...dues), hasRace: dues.length > 1, runs, since, changes };
-    return this.stillRests ? this.#rest : undefined;
+    this.#idle = { dueAt: since + Math.min(...dues), hasRace: dues.length > 1, runs, since, changes };
+    return this.isStillIdle ? this.#idle : undefined;
   }
 
-  /** Whether the last result of `rest` is still true. */
-  get stillRests() {
-    return this.#rest?.changes === this.changes && this.#hostRests && performance.now() < this.#rest.dueAt;
+  /** Whether the last result of `idleState` is still true. */
+  get isStillIdle() {
+    return this.#idle?.changes === this.changes && this.#isHostIdle && performance.now() < this.#idle.dueAt;
   }
 
   /** Says that the time has moved. */
@@ -182,11 +182,11 @@ export class Trial {
   /** Stops the hosts. It also cancels the open runs, because each skip would wait for their hosts. */
   async stop() {
     await this.log.close();
-    const runs = this.stillRests && this.#rest ? this.#rest.runs : await this.#runs();
+    const runs = this.isStillIdle && this.#idle ? this.#idle.runs : await this.#runs();
     await Promise.all(runs.filter(({ ended }) => !ended).map(({ runId }) => this.log.cancel(runId)));
   }
 
-  get #hostRests() {
+  get #isHostIdle() {
     return this.log._leases.all.every(({ waits }) => waits?.rests);
   }
 
@@ -203,14 +203,14 @@ export class Trial {
 
   async #startHost() {
     const isFirst = this.hosts.length === 0;
-    const host = new Host((point) => {
+    const host = new CrashingHost((point) => {
       this.changes++;
       if (!isFirst) return false;
       this.points.push(point);
       return this.#diesAt(point);
     }, this.#began);
     this.hosts.push(host);
-    host.signal.addEventListener("abort", () => (this.#living = undefined));
+    host.signal.addEventListener("abort", () => (this.#livingHost = undefined));
     /** @type {Effect} */
     const effect = (name, key) => {
       const caller = current.getStore() ?? { trial: this, host };
@@ -243,12 +243,12 @@ export class Trial {
    */
   async #work(run, name) {
     this.changes++;
-    this.#living ??= this.#startHost();
-    const { host, agents } = await this.#living.catch((error) => {
+    this.#livingHost ??= this.#startHost();
+    const { host, agents } = await this.#livingHost.catch((error) => {
       this.#broken ??= { error };
       return Promise.reject(this.#broken.error);
     });
-    host.take(run, this.log.holder, name);
+    host.attach(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
     if (this.#subject.declared) Object.assign(run, { input: withFirstInput(run.input, run.firstInput) });
@@ -256,7 +256,7 @@ export class Trial {
     if (typeof result === "function" && name !== undefined)
       this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {Steps} */
-    const steps = /** @type {any} */ (run)[stepsMember];
+    const steps = /** @type {any} */ (run)[stepsSymbol];
     if (!host.signal.aborted && (steps.used || !isSource(result)))
       seen.result = () =>
         steps
@@ -269,26 +269,26 @@ export class Trial {
    * Creates the runs that resume new interrupts. It reports whether there were any.
    * @param {RunInfo[]} runs
    */
-  async #answer(runs) {
+  async #resumeInterrupts(runs) {
     const { answer } = this.#subject;
-    const asking = runs.filter(
-      ({ runId, pendingInterrupts }) => answer && pendingInterrupts && !this.#answered.has(runId),
+    const interrupted = runs.filter(
+      ({ runId, pendingInterrupts }) => answer && pendingInterrupts && !this.#resumed.has(runId),
     );
-    for (const { runId, threadId, agent } of asking) {
-      this.#answered.add(runId);
+    for (const { runId, threadId, agent } of interrupted) {
+      this.#resumed.add(runId);
       const resume = [];
-      for await (const asked of this.log.interrupts({ threadId })) {
-        if (asked.runId !== runId) continue;
-        const question = /** @type {Question} */ ({ ...asked, ...asked.interrupt });
-        resume.push({ interruptId: asked.interruptId, status: "resolved", payload: await answer?.(question) });
+      for await (const entry of this.log.interrupts({ threadId })) {
+        if (entry.runId !== runId) continue;
+        const interrupt = /** @type {Question} */ ({ ...entry, ...entry.interrupt });
+        resume.push({ interruptId: entry.interruptId, status: "resolved", payload: await answer?.(interrupt) });
       }
       const metadata = threadId === this.threadId ? this.#subject.metadata : undefined;
       if (resume.length > 0)
         await this.log.ask(
           { resume },
-          { threadId, agent, metadata, runId: `${this.prefix}answer-${this.#answered.size}` },
+          { threadId, agent, metadata, runId: `${this.prefix}answer-${this.#resumed.size}` },
         );
     }
-    return asking.length > 0;
+    return interrupted.length > 0;
   }
 }
