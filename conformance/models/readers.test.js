@@ -214,6 +214,10 @@ describe("real servers", () => {
 
   it("cannot change a prototype", async () => {
     await deltaOf(chunk(JSON.parse('{"__proto__":{"polluted":1},"constructor":{"prototype":{"polluted":1}}}')));
+    await deltaOf(
+      chunk({ content: "a" }),
+      chunk({ content: [JSON.parse('{"type":"text","__proto__":{"polluted":1}}')] }),
+    );
     assert.equal({}.polluted, undefined);
   });
 });

@@ -231,7 +231,9 @@ function join(into, delta) {
  */
 function listOf(value) {
   if (Array.isArray(value)) return value;
-  return typeof value === "string" && value !== "" ? [{ type: "text", text: value }] : [];
+  if (typeof value !== "string" || value === "") return [];
+  // Later deltas are joined into the item, so it must have no prototype that a field `__proto__` could reach.
+  return [Object.assign(emptyObject(), { type: "text", text: value })];
 }
 
 /**
