@@ -22,7 +22,7 @@ import ledger
 import runlog
 from runlog._lease._run_writer import RunWriter
 from runlog.langgraph import invoke
-from runlog.langgraph._state_store import Store, _Commit
+from runlog.langgraph._state_store import StateStore, _Commit
 from stage import Stage
 
 
@@ -248,7 +248,7 @@ class Deaths:
             last, append = json.loads(events[-1]), writer._queue[0]
             is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.stored or append.joins_next)
             if is_point and self.run and writer is self.run._execution.writer:
-                state = self.run._execution.integrations[Store].state
+                state = self.run._execution.integrations[StateStore].state
                 stored = (sum(map(len, one.values())) for one in (state.checkpoints, state.writes))
                 if (point := (self.run.run_id, *stored, len(state.tool_results), len(steps))) not in self.points:
                     self.points.add(point)

@@ -13,7 +13,7 @@ from langgraph.prebuilt import ToolNode
 from langgraph.types import Send
 
 import runlog
-from runlog.langgraph._record_format import Format, Value
+from runlog.langgraph._record_format import RecordFormat, SerializedValue
 from seeds import seeds
 from stage import Stage, user_input
 
@@ -94,12 +94,12 @@ async def test_a_missing_run_is_named(stage: Stage, deleted: int, named_as_paren
 
 @pytest.mark.parametrize("seed", seeds(20))
 def test_a_reader_gets_each_value_that_was_written(seed: int) -> None:
-    chance, writer, reader, data = random.Random(seed), Format(), Format(), b""
+    chance, writer, reader, data = random.Random(seed), RecordFormat(), RecordFormat(), b""
     for _ in range(30):
         at, size = chance.randint(0, len(data)), chance.choice([0, 1, 100, 5000, 600_000 if seed == 0 else 20_000])
         added = chance.choice([chance.randbytes(size), b"\0" * size, b"ab\n" * size, data[:size]])
         data = (data[:at] + added + data[at + chance.choice([0, 10, 3000]) :])[:1_000_000]
-        operations = writer.split([["value", Value("bytes", data)]])
+        operations = writer.split([["value", SerializedValue("bytes", data)]])
         if chance.random() < 0.2:
             if chance.random() < 0.5:
                 writer.encode(operations)

@@ -12,7 +12,7 @@ from graphs import runs
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from runlog.langgraph._state_store import Store
+from runlog.langgraph._state_store import StateStore
 from stage import Stage, until
 
 
@@ -76,15 +76,15 @@ async def test_a_stop_after_two_calls_of_one_node(stage: Stage, node_finishes: b
 
 
 async def test_a_stop_before_the_record_of_its_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    run_id, append = await stage.ask(), Store._append
+    run_id, append = await stage.ask(), StateStore._append
 
-    async def stop_first(store: Store, commit: Any, operations: str) -> None:
+    async def stop_first(store: StateStore, commit: Any, operations: str) -> None:
         if commit.events:
             await stage.log.cancel(run_id)
             await asyncio.wait([store.execution.held_run.stopped])
         await append(store, commit, operations)
 
-    monkeypatch.setattr(Store, "_append", stop_first)
+    monkeypatch.setattr(StateStore, "_append", stop_first)
     await stage.take(runs(judged(says("Done"))), run_id, "cancelled")
     assert await shown(stage) == []
 

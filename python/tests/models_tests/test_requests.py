@@ -24,7 +24,7 @@ ECHO = {"text": "{system} {n}"}
 
 @pytest.fixture(autouse=True)
 def _short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog.models._step_names.PATIENCE", 0.05)
+    monkeypatch.setattr("runlog.models._step_names.MAX_SIBLING_WAIT", 0.05)
 
 
 async def test_other_requests_pass_through(stage: Stage, providers: Providers) -> None:
@@ -114,7 +114,7 @@ async def test_parallel_requests_in_any_order(stage: Stage, providers: Providers
 async def test_a_new_sibling_does_not_take_a_stored_answer(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog.models._step_names.PATIENCE", 300)
+    monkeypatch.setattr("runlog.models._step_names.MAX_SIBLING_WAIT", 300)
     model = providers.model(ECHO)
 
     async def agent(run: runlog.Run) -> Any:

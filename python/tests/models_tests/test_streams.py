@@ -17,8 +17,8 @@ from streams import Content, Frame, on_the_wire
 
 from runlog._events import to_bytes
 from runlog.models import DurableTransport, ModelError, history_for
-from runlog.models._live_events import Display
-from runlog.models._reply_record import Reception, calls_in, reply_of
+from runlog.models._live_events import LiveEvents
+from runlog.models._reply_record import ResponseReader, calls_in, response_of
 from runlog.models._request import ModelRequest, model_request
 from runlog.models._stream_frames import unpacked
 from seeds import seeds
@@ -35,7 +35,7 @@ REQUESTS = {
 each_format = pytest.mark.parametrize("format", FORMATS)
 
 
-class Shown(Display):
+class Shown(LiveEvents):
     def __init__(self) -> None:
         super().__init__()
         self.texts = {"text": "", "reasoning": ""}
@@ -61,9 +61,9 @@ def cases(format: str, size: int) -> Iterator[tuple[random.Random, Content, list
         yield rng, content, make(rng, content, *[REQUESTS[format][1]] * (format == "responses"))
 
 
-def receive(request: ModelRequest, body: bytes, rng: random.Random, display: Display | None = None) -> Any:
+def receive(request: ModelRequest, body: bytes, rng: random.Random, display: LiveEvents | None = None) -> Any:
     """Returns the value of the step, as a new host reads it."""
-    reception = Reception(request, 200, {}, display or Display())
+    reception = ResponseReader(request, 200, {}, display or LiveEvents())
     cuts = sorted(rng.choices(range(len(body) + 1), k=rng.choice([0, 200])) + [1, 2] * rng.randint(0, 1))
     for begin, end in itertools.pairwise([0, *cuts, len(body)]):
         reception.feed(body[begin:end])
@@ -100,7 +100,7 @@ async def test_the_sdk_makes_the_same_of_a_replay(providers: Providers, format: 
     sdks, request = providers.behind(transport), request_in(format)
     for rng, _, frames in cases(format, 12):
         stored = receive(request, on_the_wire(rng, frames), rng)
-        bodies += [on_the_wire(rng, frames, is_plain=True), reply_of(request, stored).content]
+        bodies += [on_the_wire(rng, frames, is_plain=True), response_of(request, stored).content]
         assert final_result(format, sdks) == final_result(format, sdks)
 
 
@@ -114,7 +114,7 @@ def test_readers_get_all_and_the_record_is_small(format: str) -> None:
         choices = len(stored["frames"][0].get("choices", [0]))
         assert "'logprob'" in str(stored) or len(to_bytes(stored)) <= 3 * choices * len(to_bytes(content)) + 2000
         assert "secret" not in str([stored, "sent" in stored and unpacked(stored["sent"], stored["frames"])])
-        assert receive(request, reply_of(request, stored).content, rng) == stored
+        assert receive(request, response_of(request, stored).content, rng) == stored
 
 
 @each_format
@@ -150,7 +150,7 @@ def test_what_is_stored_can_be_replayed(format: str) -> None:
             body = "".join(f"data: {json.dumps(frame)}\n\n" for frame in sent)
             with contextlib.suppress(ModelError):
                 stored = receive(request, body.encode(), rng)
-                assert reply_of(request, stored).content
+                assert response_of(request, stored).content
                 calls_in(request, stored)
 
 
@@ -185,7 +185,7 @@ def test_reasoning_in_parts() -> None:
 def test_each_chunk_has_a_choice_unless_the_request_asks_for_usage() -> None:
     request, rng = request_in("openai", stream_options=None), random.Random(0)
     frames = [{"choices": [{"delta": {"content": "Hi"}, "finish_reason": "stop"}], "usage": {"prompt_tokens": 7}}]
-    events = reply_of(request, receive(request, on_the_wire(rng, frames), rng)).content.split(b"\n\n")[:-2]
+    events = response_of(request, receive(request, on_the_wire(rng, frames), rng)).content.split(b"\n\n")[:-2]
     chunks = [json.loads(event.removeprefix(b"data: ")) for event in events]
     assert all(chunk["choices"] for chunk in chunks)
     assert chunks[-1]["usage"] == {"prompt_tokens": 7}
@@ -199,7 +199,7 @@ def test_streamed_arguments_of_vertex_in_an_array() -> None:
     sent = httpx.Request("POST", "http://127.0.0.1/m:streamGenerateContent", json={"contents": []})
     stored = receive(request := model_request(sent, sent.content), json.dumps(frames).encode(), random.Random(0))
     assert [call.arguments for call in calls_in(request, stored)] == ['{"to":[{"city":"Oslo"}],"n":2}']
-    assert json.loads(reply_of(request, stored).content) == frames
+    assert json.loads(response_of(request, stored).content) == frames
 
 
 @pytest.mark.parametrize("stream", [True, False])
@@ -218,7 +218,7 @@ async def test_thinking_comes_back_only_in_its_place(
         empty = block | dict.fromkeys(block.keys() & {"text", "signature"}, "")
         entries.append({"index": index, "content_block": empty, "deltas": deltas})
     stored = {"frames": [*entries, {"type": "message_stop"}]} if stream else {"body": message}
-    _, headers, body = reply_of(request_in("anthropic"), {"headers": {}, **stored})
+    _, headers, body = response_of(request_in("anthropic"), {"headers": {}, **stored})
     provider = httpx2.MockTransport(lambda _: httpx2.Response(200, headers=headers, content=body))
     await stage.turn(providers.behind(lambda _: DurableTransport(provider)).agent("anthropic", stream=stream))
     history = (await stage.turn(lambda run: history_for(run, "anthropic"))).result

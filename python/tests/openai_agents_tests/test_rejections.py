@@ -20,7 +20,7 @@ pytestmark = NEWER
 
 
 def reject_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog.openai_agents._unsupported_features._refuse", lambda _: None)
+    monkeypatch.setattr("runlog.openai_agents._unsupported_features._reject", lambda _: None)
 
 
 @function_tool

@@ -14,72 +14,76 @@ from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
 from .._breaks import StreamEndedEarly, is_broken_stream
 from ._handler_group import handlers_in
-from ._live_events import Display
+from ._live_events import LiveEvents
 from ._private_api import extend_model_calls, without_stream
 
 # These say why an answer has ended. LangChain does not require that of a model.
 _PROVIDERS = ("anthropic", "deepseek", "google_genai", "groq", "mistralai", "openai", "xai")
 
 
-class Streams(BaseCallbackHandler):
+class StreamEndCheck(BaseCallbackHandler):
     """Raises at the end of a stream whose provider has not finished it. LangChain would return the half answer."""
 
     run_inline = True
     raise_error = True
 
-    def __init__(self, display: Display) -> None:
-        self.display = display
-        self.begun: set[uuid.UUID] = set()
+    def __init__(self, live_events: LiveEvents) -> None:
+        self.live_events = live_events
+        self.started_calls: set[uuid.UUID] = set()
         """The calls whose streams have delivered anything."""
-        self._is_whole: dict[uuid.UUID, bool] = {}
+        self._is_complete: dict[uuid.UUID, bool] = {}
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
-        self.begun.add(run_id)
+        self.started_calls.add(run_id)
         if not isinstance(chunk, ChatGenerationChunk):
             return
         if _is_end(chunk):
-            self._is_whole[run_id] = True
+            self._is_complete[run_id] = True
         elif chunk.message.response_metadata.get("model_provider") in _PROVIDERS:
-            self._is_whole.setdefault(run_id, False)
-        if getattr(chunk.message, "chunk_position", None) == "last" and not self._is_whole.get(run_id, True):
+            self._is_complete.setdefault(run_id, False)
+        if getattr(chunk.message, "chunk_position", None) == "last" and not self._is_complete.get(run_id, True):
             raise StreamEndedEarly("the model's stream ended before its reply was complete")
 
     def on_llm_end(self, response: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        self.begun.discard(run_id)
-        self._is_whole.pop(run_id, None)
+        self.started_calls.discard(run_id)
+        self._is_complete.pop(run_id, None)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         self.on_llm_end(None, run_id=run_id)
 
 
 def _is_end(chunk: ChatGenerationChunk) -> bool:
-    facts = {**(chunk.generation_info or {}), **chunk.message.response_metadata}
-    if (facts.get("finish_reason") or facts.get("stop_reason")) not in (None, "", "FINISH_REASON_UNSPECIFIED"):
+    metadata = {**(chunk.generation_info or {}), **chunk.message.response_metadata}
+    if (metadata.get("finish_reason") or metadata.get("stop_reason")) not in (None, "", "FINISH_REASON_UNSPECIFIED"):
         return True
     # Some servers with the API of OpenAI send no reason, but a last chunk that has only the tokens.
-    has_only_tokens = getattr(chunk.message, "usage_metadata", None) and not chunk.message.content and not facts
-    return facts.get("status") in ("completed", "incomplete") or bool(has_only_tokens)
+    has_only_tokens = getattr(chunk.message, "usage_metadata", None) and not chunk.message.content and not metadata
+    return metadata.get("status") in ("completed", "incomplete") or bool(has_only_tokens)
 
 
-class _Repetition:
+class _RetryWithoutStream:
     """A call without a stream, in the place of one whose stream has broken."""
 
     def __init__(self, model: BaseChatModel, options: dict[str, Any], error: Exception, *, is_async: bool) -> None:
         """Raises the error if that call cannot help. Otherwise it withdraws the half answer."""
-        streams = handlers_in(options.get("run_manager"), Streams)
+        streams = handlers_in(options.get("run_manager"), StreamEndCheck)
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
-        has_begun = any(options["run_manager"].run_id in one.begun for one in streams)
+        has_begun = any(options["run_manager"].run_id in one.started_calls for one in streams)
         is_broken = is_empty or is_broken_stream(error, has_begun=has_begun)
-        plain = without_stream(model, options, is_async=is_async) if streams and is_broken else None
-        if not plain:
+        unstreamed = without_stream(model, options, is_async=is_async) if streams and is_broken else None
+        if not unstreamed:
             raise error
-        self.options, self._display, self._id = plain, streams[-1].display, plain["run_manager"].run_id
-        self._display.restart(self._id)
+        self.options, self._live_events, self._id = (
+            unstreamed,
+            streams[-1].live_events,
+            unstreamed["run_manager"].run_id,
+        )
+        self._live_events.restart(self._id)
 
-    def shown(self, result: ChatResult) -> ChatResult:
+    def publish(self, result: ChatResult) -> ChatResult:
         """Gives readers the text of the new answer."""
         for generation in result.generations[:1]:
-            self._display.on_llm_new_token("", chunk=generation, run_id=self._id)
+            self._live_events.on_llm_new_token("", chunk=generation, run_id=self._id)
         return result
 
 
@@ -88,8 +92,8 @@ def _blocking(generate: Any) -> Any:
         try:
             return generate(model, *arguments, **options)
         except Exception as error:
-            again = _Repetition(model, options, error, is_async=False)
-        return again.shown(generate(model, *arguments, **again.options))
+            retry = _RetryWithoutStream(model, options, error, is_async=False)
+        return retry.publish(generate(model, *arguments, **retry.options))
 
     return extended
 
@@ -99,8 +103,8 @@ def _awaiting(generate: Any) -> Any:
         try:
             return await generate(model, *arguments, **options)
         except Exception as error:
-            again = _Repetition(model, options, error, is_async=True)
-        return again.shown(await generate(model, *arguments, **again.options))
+            retry = _RetryWithoutStream(model, options, error, is_async=True)
+        return retry.publish(await generate(model, *arguments, **retry.options))
 
     return extended
 

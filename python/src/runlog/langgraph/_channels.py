@@ -17,7 +17,7 @@ Channel = BaseChannel[Any, Any, Any]
 _PARTIAL = {"DeltaChannel", "TranscriptChannel"}  # by name, because older versions lack them
 
 
-class _Whole(Channel):
+class _WholeValueChannel(Channel):
     """Works like another channel, but has the `checkpoint` of BaseChannel, which returns the value."""
 
     def __init__(self, inner: Channel) -> None:
@@ -32,11 +32,11 @@ class _Whole(Channel):
     def UpdateType(self) -> Any:
         return self._inner.UpdateType
 
-    def copy(self) -> "_Whole":
-        return _Whole(self._inner.copy())
+    def copy(self) -> "_WholeValueChannel":
+        return _WholeValueChannel(self._inner.copy())
 
-    def from_checkpoint(self, checkpoint: Any) -> "_Whole":
-        return _Whole(self._inner.from_checkpoint(checkpoint))
+    def from_checkpoint(self, checkpoint: Any) -> "_WholeValueChannel":
+        return _WholeValueChannel(self._inner.from_checkpoint(checkpoint))
 
     def get(self) -> Any:
         return self._inner.get()
@@ -53,7 +53,7 @@ class _Whole(Channel):
 
 def with_whole_values(channels: Mapping[str, Channel]) -> dict[str, Channel]:
     """Returns the channels of a running graph in a form whose checkpoints have their values."""
-    return {name: _Whole(one) if _is_partial(one) else one for name, one in channels.items()}
+    return {name: _WholeValueChannel(one) if _is_partial(one) else one for name, one in channels.items()}
 
 
 def stores_its_value(channel: object) -> bool:
@@ -61,7 +61,7 @@ def stores_its_value(channel: object) -> bool:
     return isinstance(channel, BinaryOperatorAggregate | LastValue) or _is_partial(channel)
 
 
-def goes_by_ids(channel: object) -> bool:
+def replaces_by_id(channel: object) -> bool:
     """Reports whether a channel keeps its messages, and replaces the one whose id it gets again."""
     if not isinstance(channel, BaseChannel) or not _is_partial(channel):
         return getattr(channel, "operator", None) is add_messages

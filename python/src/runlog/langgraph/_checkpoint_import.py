@@ -15,7 +15,7 @@ from langgraph.pregel import Pregel
 from .._api_types import JsonObject
 from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
-from ._checkpoint_import_messages import read_turns, said_in
+from ._checkpoint_import_messages import chat_messages_in, read_turns
 from ._checkpoint_import_overlap import overlap_of
 from ._checkpointer import Saver
 from ._private_api import ERROR, INTERRUPT, PREVIOUS, RESUME, is_transcript_pointer
@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 _FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
 _COVERED = "runlog_covered"  # in the metadata of the copy
-_DELTAS = "00000000-0000-0000-0000-000000000000"  # the id of a checkpoint before the copy
+_DELTA_PARENT_ID = "00000000-0000-0000-0000-000000000000"  # the id of a checkpoint before the copy
 _UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)  # an outage must fail the run
 
 
@@ -58,10 +58,10 @@ class OldChat:
             return
         first_input = await read_first_messages(store.execution.nodes, held_run.thread_id, held_run.retry_timeout)
         old = await read_turns(self._history(newest, conversation))
-        kept = await asyncio.to_thread(overlap_of, old, conversation, first_input)
-        if not kept.turns:
+        overlap = await asyncio.to_thread(overlap_of, old, conversation, first_input)
+        if not overlap.turns:
             return
-        root = newest if kept.turns == len(old.ends) else await self._at(old.ends[kept.turns - 1])
+        root = newest if overlap.turns == len(old.ends) else await self._checkpoint_at(old.ends[overlap.turns - 1])
         if not root:  # the app has just deleted the chat
             return
         if root is newest and any(channel == INTERRUPT for _, channel, _ in root.pending_writes or ()):
@@ -70,7 +70,7 @@ class OldChat:
                 "The chat has an open interrupt in the graph's own checkpointer. "
                 "Resume it without runlog, with graph.ainvoke(Command(resume=...), config). Then retry this run.",
             )
-        metadata = cast(CheckpointMetadata, {**root.metadata, _COVERED: kept.covered})
+        metadata = cast(CheckpointMetadata, {**root.metadata, _COVERED: overlap.covered})
         operations = await self._operations(saver, "", root._replace(metadata=metadata))
         for namespace in await self._subgraphs():
             saved = await self._newest(namespace)
@@ -86,8 +86,8 @@ class OldChat:
         """Yields a checkpoint with its messages. Its ancestors follow, unless an id shows that nothing was edited."""
         messages = await self._messages(saved)
         yield saved, messages
-        stored, shown = said_in(messages), said_in(conversation[:-1])
-        if stored and shown and stored[-1].id == shown[-1].id:
+        stored, logged = chat_messages_in(messages), chat_messages_in(conversation[:-1])
+        if stored and logged and stored[-1].id == logged[-1].id:
             return
         with suppress(*_UNDECODABLE):  # the history ends there, as if it were pruned
             while parent := await self._parent(saved):
@@ -98,19 +98,19 @@ class OldChat:
     async def _messages(self, saved: CheckpointTuple) -> Any:
         values = saved.checkpoint["channel_values"]
         if "messages" in saved.checkpoint["channel_versions"] and not isinstance(values.get("messages"), list):
-            values = await self._state(saved)
+            values = await self._state_values(saved)
         return values.get("messages", values.get(PREVIOUS))
 
-    async def _at(self, place: RunnableConfig) -> CheckpointTuple | None:
-        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, self._config_of(place))
+    async def _checkpoint_at(self, location: RunnableConfig) -> CheckpointTuple | None:
+        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, self._config_of(location))
 
     async def _parent(self, saved: CheckpointTuple) -> CheckpointTuple | None:
-        parent = await self._at(saved.parent_config) if saved.parent_config else None
+        parent = await self._checkpoint_at(saved.parent_config) if saved.parent_config else None
         # A shallow checkpointer returns its only checkpoint for each id.
         return parent if parent and parent.checkpoint["id"] != saved.checkpoint["id"] else None
 
     async def _newest(self, namespace: str) -> CheckpointTuple | None:
-        return await self._at({"configurable": {"checkpoint_ns": namespace}})
+        return await self._checkpoint_at({"configurable": {"checkpoint_ns": namespace}})
 
     async def _subgraphs(self) -> list[str]:
         """Returns the namespaces of the subgraphs with `checkpointer=True`. The others have the id of a task.
@@ -131,28 +131,32 @@ class OldChat:
         return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
 
     async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
-        place, id = [saver.store.execution.held_run.thread_id, namespace], saved.checkpoint["id"]
+        thread_and_namespace, id = [saver.store.execution.held_run.thread_id, namespace], saved.checkpoint["id"]
 
         def copy(
             id: str, parent_id: str | None, values: JsonObject, writes: Sequence[PendingWrite]
         ) -> Iterator[Operation]:
             body = [{**saved.checkpoint, **_numbered(saved.checkpoint), "id": id, "channel_values": {}}, saved.metadata]
             dumped = {channel: saver.dump(value) for channel, value in values.items()}
-            yield ["checkpoint", *place, id, parent_id, saver.dump(body), dumped]
+            yield ["checkpoint", *thread_and_namespace, id, parent_id, saver.dump(body), dumped]
             for index, (task_id, channel, value) in enumerate(writes):
                 if channel not in (ERROR, INTERRUPT, RESUME):
-                    yield ["writes", *place, id, task_id, [[index, channel, saver.dump(value)]]]
+                    yield ["writes", *thread_and_namespace, id, task_id, [[index, channel, saver.dump(value)]]]
 
         values = await self._with_transcripts(saved, saved.checkpoint["channel_values"])
         pending = saved.pending_writes or []
         if not namespace:
-            return [*copy(id, None, await self._state(saved) | values, pending)]
+            return [*copy(id, None, await self._state_values(saved) | values, pending)]
         # The channels of a subgraph can be unknown until it runs. It then computes a DeltaChannel from this parent.
         seeds, deltas = await self._deltas(saved)
-        parent = [*copy(_DELTAS, None, await self._with_transcripts(saved, seeds), deltas)] if seeds or deltas else []
-        return [*parent, *copy(id, _DELTAS if parent else None, values, pending)]
+        parent = (
+            [*copy(_DELTA_PARENT_ID, None, await self._with_transcripts(saved, seeds), deltas)]
+            if seeds or deltas
+            else []
+        )
+        return [*parent, *copy(id, _DELTA_PARENT_ID if parent else None, values, pending)]
 
-    async def _state(self, saved: CheckpointTuple) -> JsonObject:
+    async def _state_values(self, saved: CheckpointTuple) -> JsonObject:
         """Reads a checkpoint of the outer graph through its channels, which compute the values that it lacks."""
         state = (await _read(self._graph.aget_state, self._graph.get_state, self._config_of(saved.config))).values
         written = saved.checkpoint["channel_versions"]
@@ -181,8 +185,8 @@ class OldChat:
                 whole[channel] = [entry.value for entry in transcript.entries]
         return whole
 
-    def _config_of(self, place: RunnableConfig) -> RunnableConfig:
-        return {"configurable": self._settings | place["configurable"]}
+    def _config_of(self, location: RunnableConfig) -> RunnableConfig:
+        return {"configurable": self._settings | location["configurable"]}
 
 
 async def covered_by_copy(saver: Saver) -> set[str]:

@@ -10,23 +10,23 @@ from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import CheckpointTuple
 from langgraph.constants import START
 
-from ._message_lookup import calls_in, member_of, messages_in
+from ._message_lookup import calls_in, field_of, messages_in
 from ._private_api import RESUME
 
 _ROLES = {"human": "user", "user": "user", "ai": "assistant", "assistant": "assistant"}
 
 
-class Said(NamedTuple):
+class ChatMessage(NamedTuple):
     """A message of a user or an assistant."""
 
     id: str | None
     role: str
     text: str
-    is_asked: bool
+    is_user_input: bool
     """Whether it is a user message that no node has made up."""
     turn: int = 0
 
-    def reads_like(self, other: "Said") -> bool:
+    def reads_like(self, other: "ChatMessage") -> bool:
         """Compares without the ids."""
         return self.role == other.role and self.text == other.text
 
@@ -34,7 +34,7 @@ class Said(NamedTuple):
 class OldTurns(NamedTuple):
     """A chat from its oldest checkpoint on. Each input and each `update_state` begins a turn."""
 
-    messages: list[Said]
+    messages: list[ChatMessage]
     ends: list[RunnableConfig]
     """The last checkpoint of each turn."""
     is_complete: bool
@@ -44,24 +44,24 @@ class OldTurns(NamedTuple):
 @dataclass
 class _Turn:
     end: RunnableConfig
-    added: list[Said] = field(default_factory=list)
+    added: list[ChatMessage] = field(default_factory=list)
     inputs: Counter[str] = field(default_factory=Counter)
 
-    def messages(self, number: int) -> Iterator[Said]:
+    def messages(self, number: int) -> Iterator[ChatMessage]:
         """The first message need not be in the input, because a node can make it from a template."""
         unused = self.inputs.copy()
         for at, one in enumerate(self.added):
-            yield one._replace(turn=number, is_asked=one.role == "user" and (at == 0 or unused[one.text] > 0))
+            yield one._replace(turn=number, is_user_input=one.role == "user" and (at == 0 or unused[one.text] > 0))
             unused[one.text] -= one.role == "user"
 
 
 async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) -> OldTurns:
     """Takes at least one checkpoint with its messages, the newest first."""
     saved, value = await anext(checkpoints)
-    newest = state = said_in(value)
+    newest = state = chat_messages_in(value)
     turns, final = [_Turn(saved.config)], {one.id: one for one in state if one.id}
     async for parent, value in checkpoints:
-        before = [final.setdefault(one.id, one) if one.id else one for one in said_in(value)]
+        before = [final.setdefault(one.id, one) if one.id else one for one in chat_messages_in(value)]
         turns[-1].added[:0] = _added(before, state)
         if not _has_known_inputs(saved, parent):
             turns[-1].inputs.update(one.text for one in turns[-1].added)
@@ -80,33 +80,33 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
     return OldTurns(messages, [turn.end for turn in turns], is_complete)
 
 
-def said_in(value: Any) -> list[Said]:
+def chat_messages_in(value: Any) -> list[ChatMessage]:
     """Takes messages of LangChain or AG-UI."""
     return [
-        Said(member_of(one, "id"), role, _text_of(one), is_asked=role == "user")
+        ChatMessage(field_of(one, "id"), role, _text_of(one), is_user_input=role == "user")
         for one in messages_in(value)
-        if (role := _ROLES.get(member_of(one, "role") or member_of(one, "type")))
+        if (role := _ROLES.get(field_of(one, "role") or field_of(one, "type")))
     ]
 
 
 def _text_of(message: Any) -> str:
     """An answer without text is known by its first call."""
-    text = member_of(message, "content") or ""
+    text = field_of(message, "content") or ""
     if isinstance(text, list):
         text = "".join(part if isinstance(part, str) else part.get("text") or "" for part in text)
-    calls = calls_in(message) or [call["id"] for call in member_of(message, "toolCalls") or ()]
+    calls = calls_in(message) or [call["id"] for call in field_of(message, "toolCalls") or ()]
     return str(text).strip() or next(iter(calls), "")
 
 
-def _added(before: list[Said], after: list[Said]) -> list[Said]:
+def _added(before: list[ChatMessage], after: list[ChatMessage]) -> list[ChatMessage]:
     """Returns the messages that a step has appended. It can also have trimmed some, and not all have ids."""
     ids = {one.id for one in before if one.id}
-    known = max((at for at, one in enumerate(after, 1) if one.id in ids), default=0)
-    for count in range(min(len(before), len(after)), known, -1):
+    shared_end = max((at for at, one in enumerate(after, 1) if one.id in ids), default=0)
+    for count in range(min(len(before), len(after)), shared_end, -1):
         pairs = zip(before[-count:], after, strict=False)
         if all(old.id == new.id if old.id and new.id else old.reads_like(new) for old, new in pairs):
             return after[count:]
-    return after[known:]
+    return after[shared_end:]
 
 
 def _has_known_inputs(saved: CheckpointTuple, parent: CheckpointTuple) -> bool:
@@ -130,5 +130,5 @@ def _texts_in(value: Any) -> Iterator[str]:
     elif isinstance(value, list | tuple | dict):
         for item in value.values() if isinstance(value, dict) else value:
             yield from _texts_in(item)
-    elif messages := member_of(value, "messages"):  # a dataclass or a Pydantic model
+    elif messages := field_of(value, "messages"):  # a dataclass or a Pydantic model
         yield from _texts_in(messages)

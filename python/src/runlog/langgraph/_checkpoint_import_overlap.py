@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from ._checkpoint_import_messages import OldTurns, Said, said_in
+from ._checkpoint_import_messages import ChatMessage, OldTurns, chat_messages_in
 
-_PAIR = 3  # a pair outweighs a user message that both sides skip because they have different texts for it
+_PAIR_SCORE = 3  # a pair outweighs a user message that both sides skip because they have different texts for it
 
 _UNCLEAR = (
     "The imported messages fit no single place of the chat in the graph's own checkpointer, so they may hide an edit. "
@@ -27,35 +27,38 @@ class Overlap(NamedTuple):
 
 
 class _Match(NamedTuple):
-    """A sequence of pairs. It ends after `shown` messages of the conversation and `stored` ones of the old chat."""
+    """A sequence of pairs. It ends after `logged` messages of the conversation and `stored` ones of the old chat."""
 
     score: int = 0
     has_reply: bool = False
-    has_question: bool = False
-    shown: int = 0
+    has_user_input: bool = False
+    logged: int = 0
     stored: int = 0
 
 
 def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: Sequence[JsonObject]) -> Overlap:
     """Both lists end with a new message. Raises if the place is unclear or has no checkpoint."""
-    shown, new_ids = said_in(conversation[:-1]), {one["id"] for one in conversation[-1:] if one["role"] == "user"}
+    logged, new_ids = (
+        chat_messages_in(conversation[:-1]),
+        {one["id"] for one in conversation[-1:] if one["role"] == "user"},
+    )
     end = next((at for at, one in enumerate(old.messages) if one.id in new_ids), len(old.messages))
     stored, repeats_id = old.messages[:end], end < len(old.messages)
     # Each possible place of the first replaced message, with the number of shown messages before it.
-    cuts = {_next_asked(stored, one.stored): one.shown for one in _matches(stored, shown, old.is_complete)}
+    cuts = {_next_user_input(stored, one.stored): one.logged for one in _matches(stored, logged, old.is_complete)}
     if repeats_id and (end in cuts or not cuts):
         cuts = {end: cuts.get(end, 0)}
     if not cuts:
-        if stored and not old.is_complete and any(a.is_asked and not b.is_asked for a, b in pairwise(shown)):
+        if stored and not old.is_complete and any(a.is_user_input and not b.is_user_input for a, b in pairwise(logged)):
             raise _error(_UNCLEAR)
-        cuts = dict.fromkeys(_starts(old, said_in(first_input[:-1])) or [end], 0)
+        cuts = dict.fromkeys(_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
     if len(cuts) > 1:
         raise _error(_UNCLEAR)
     cut, count = cuts.popitem()
-    return _before(old, cut, shown[:count])
+    return _before(old, cut, logged[:count])
 
 
-def _before(old: OldTurns, cut: int, covered: list[Said]) -> Overlap:
+def _before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
     """Goes back to the start of a message's turn. The graph gets the other user messages of that turn again."""
     turns = old.messages[cut].turn if cut < len(old.messages) else len(old.ends)
     undone = [one for one in old.messages[:cut] if one.turn == turns]
@@ -67,50 +70,54 @@ def _before(old: OldTurns, cut: int, covered: list[Said]) -> Overlap:
     return Overlap(turns, [one.id for one in covered if one.id])
 
 
-def _starts(old: OldTurns, imported: list[Said]) -> list[int]:
+def _starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
     """Returns where an import can begin. A branch that has none of its messages replaces the first one."""
     if not _matches(old.messages, imported, old.is_complete):
         return []
-    stored, shown = old.messages[::-1], imported[::-1]
-    return [len(stored) - one.stored for one in _by_ids(stored, shown) or _by_texts(stored, shown)]
+    stored, logged = old.messages[::-1], imported[::-1]
+    return [len(stored) - one.stored for one in _by_ids(stored, logged) or _by_texts(stored, logged)]
 
 
-def _matches(stored: list[Said], shown: list[Said], is_complete: bool) -> list[_Match]:
+def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: bool) -> list[_Match]:
     """Returns the matches that show an import. A question alone does not: a user can say "yes" again in a new turn."""
-    if found := _by_ids(stored, shown):
+    if found := _by_ids(stored, logged):
         return found
-    found = [one for one in _by_texts(stored, shown) if one.has_reply or one.stored == len(stored)]
+    found = [one for one in _by_texts(stored, logged) if one.has_reply or one.stored == len(stored)]
     for one in found:  # different questions can have the same reply
-        if not one.has_question and (not is_complete or _next_asked(stored, one.stored) < len(stored)):
+        if not one.has_user_input and (not is_complete or _next_user_input(stored, one.stored) < len(stored)):
             raise _error(_UNCLEAR)
     return found
 
 
-def _by_ids(stored: list[Said], shown: list[Said]) -> list[_Match]:
+def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
     """Pairs the last shared id, and the equal texts right after it, because an app can keep the ids of one role."""
-    places, found = {one.id: at for at, one in enumerate(stored, 1)}, list[_Match]()
-    for count, one in enumerate(shown, 1):
-        if one.id in places:
-            found = [_Match(shown=count, stored=places[one.id])]
-        elif found and not any(skipped.is_asked for skipped in shown[found[0].shown : count - 1]):
+    positions, found = {one.id: at for at, one in enumerate(stored, 1)}, list[_Match]()
+    for count, one in enumerate(logged, 1):
+        if one.id in positions:
+            found = [_Match(logged=count, stored=positions[one.id])]
+        elif found and not any(skipped.is_user_input for skipped in logged[found[0].logged : count - 1]):
             start = found[0].stored
-            near = enumerate(stored[start : _next_asked(stored, start) + 1], start + 1)
-            found = [_Match(shown=count, stored=at) for at, old in near if old.reads_like(one)][:1] or found
+            near = enumerate(stored[start : _next_user_input(stored, start) + 1], start + 1)
+            found = [_Match(logged=count, stored=at) for at, old in near if old.reads_like(one)][:1] or found
     return found
 
 
-def _by_texts(stored: list[Said], shown: list[Said]) -> list[_Match]:
+def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
     """Returns all best local alignments (Smith-Waterman). Only a skipped message of the user costs a point."""
     none, best = _Match(), list[_Match]()
     above = [none] * (len(stored) + 1)
-    for count, one in enumerate(shown, 1):
+    for count, one in enumerate(logged, 1):
         row = [none]
         for at, old in enumerate(stored, 1):
             paired = none
             if old.reads_like(one):
                 last, is_reply = above[at - 1], one.role == "assistant"
                 paired = _Match(
-                    last.score + _PAIR, last.has_reply or is_reply, last.has_question or old.is_asked, count, at
+                    last.score + _PAIR_SCORE,
+                    last.has_reply or is_reply,
+                    last.has_user_input or old.is_user_input,
+                    count,
+                    at,
                 )
                 if not best or paired.score > best[0].score:
                     best = [paired]
@@ -121,14 +128,14 @@ def _by_texts(stored: list[Said], shown: list[Said]) -> list[_Match]:
     return best
 
 
-def _skipping(match: _Match, message: Said) -> _Match:
-    if not match.score or not message.is_asked:
+def _skipping(match: _Match, message: ChatMessage) -> _Match:
+    if not match.score or not message.is_user_input:
         return match
     return match._replace(score=match.score - 1) if match.score > 1 else _Match()
 
 
-def _next_asked(stored: list[Said], start: int) -> int:
-    return next((at for at in range(start, len(stored)) if stored[at].is_asked), len(stored))
+def _next_user_input(stored: list[ChatMessage], start: int) -> int:
+    return next((at for at in range(start, len(stored)) if stored[at].is_user_input), len(stored))
 
 
 def _error(cause: str) -> RunlogError:

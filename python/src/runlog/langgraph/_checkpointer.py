@@ -20,8 +20,8 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.constants import START
 
 from .._runtime._threads import running_loop
-from ._drain import Draining
-from ._live_events import Display, Output
+from ._drain import DrainHandler
+from ._live_events import LiveEvents, ReaderUpdate
 from ._private_api import (
     ERROR,
     INTERRUPT,
@@ -31,31 +31,33 @@ from ._private_api import (
     plain_value,
     waits_for_checkpoints,
 )
-from ._record_format import Operation, Stored, Value
-from ._rejected_attachments import Rejected
+from ._record_format import Operation, SerializedValue, StoredValue
+from ._rejected_attachments import RejectedAttachments
 from ._removed_nodes import divergence
-from ._runtime_context import Contexts
-from ._side_effect_notes import insert_untold, told_by
-from ._state_store import Store
-from ._steering import LateMessages
+from ._runtime_context import RuntimeContexts
+from ._side_effect_notes import insert_taken_back, settle_operations
+from ._state_store import StateStore
+from ._steering import SteeringMessages
 from ._threads import wait_for
-from ._untracked_values import Limits, without_shell
+from ._untracked_values import LimitCounters, without_shell
 from ._write_order import WriteOrder
 
 
 class Saver(BaseCheckpointSaver[int]):
     """A checkpointer whose checkpoints are step records of one run. It reads those of the run's branch from memory."""
 
-    def __init__(self, store: Store, display: Display | None = None, serde: SerializerProtocol | None = None) -> None:
+    def __init__(
+        self, store: StateStore, live_events: LiveEvents | None = None, serde: SerializerProtocol | None = None
+    ) -> None:
         super().__init__(serde=serde)
-        self.store, self._display = store, display
-        self.contexts: Contexts | None = None
-        self.draining: Draining | None = None
-        self.limits: Limits | None = None
-        self.late: LateMessages | None = None
+        self.store, self._live_events = store, live_events
+        self.contexts: RuntimeContexts | None = None
+        self.drain: DrainHandler | None = None
+        self.limit_counters: LimitCounters | None = None
+        self.steering: SteeringMessages | None = None
         self.invocation: list[Any] = []
         """The operation `invoke`, without the ids of messages."""
-        self.rejected = Rejected()
+        self.rejected = RejectedAttachments()
         self.write_order = WriteOrder()
         self.has_cache = False
         self.opened: set[str] = set()
@@ -71,22 +73,22 @@ class Saver(BaseCheckpointSaver[int]):
         self.serde = super().with_allowlist(extra_allowlist).serde
         return self
 
-    def dump(self, value: Any) -> Value:
+    def dump(self, value: Any) -> SerializedValue:
         """Serializes a value for an operation."""
         try:
-            return Value(*self.serde.dumps_typed(value))
+            return SerializedValue(*self.serde.dumps_typed(value))
         except TypeError:
-            return Value(*self.serde.dumps_typed(without_shell(value)))
+            return SerializedValue(*self.serde.dumps_typed(without_shell(value)))
 
-    def load(self, stored: Stored) -> Any:
+    def load(self, stored: StoredValue) -> Any:
         """Returns a new copy of a stored value."""
-        return self.rejected.leave_out(plain_value(self.serde.loads_typed(self.store.format.join(stored))))
+        return self.rejected.replace_in(plain_value(self.serde.loads_typed(self.store.format.join(stored))))
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
         held_run, step = self.store.execution.held_run, None
         continues = held_run.lease_number > 1 or held_run.is_retry
-        for change in reversed(self.store.history) if self._display and continues else ():
+        for change in reversed(self.store.history) if self._live_events and continues else ():
             for operation in reversed(change.operations) if change.run_id == held_run.run_id else ():
                 if operation[:3] == ["checkpoint", held_run.thread_id, namespace]:
                     metadata = self.load(operation[5])[1]
@@ -97,7 +99,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
         """Reports whether an outer graph has made a step since a subgraph's newest checkpoint. An update is no step."""
-        thread, _ = _place_of(config)
+        thread, _ = _thread_and_namespace(config)
         for namespace, id in config["configurable"].get("checkpoint_map", {}).items():
             if newest.get("parents", {}).get(namespace, id) != id:
                 outer = self.store.state.checkpoints[thread, namespace].get(id)
@@ -129,9 +131,9 @@ class Saver(BaseCheckpointSaver[int]):
         raise error
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        if not self._display:  # without `invoke`, nothing else keeps a check from running the nodes
+        if not self._live_events:  # without `invoke`, nothing else keeps a check from running the nodes
             await self.store.execution.end_check()
-        thread, namespace = _place_of(config)
+        thread, namespace = _thread_and_namespace(config)
         self.opened.add(namespace)
         if self.contexts:
             self.contexts.restore(namespace, context_of(config))
@@ -139,12 +141,14 @@ class Saver(BaseCheckpointSaver[int]):
         if id is None or id not in self.store.state.checkpoints[thread, namespace]:
             return None
         found = self._tuple(thread, namespace, id)
-        if self._display and id == self.store.state.newest_checkpoint(thread, namespace):
-            writes = [*self._without_new_answers(id, found.pending_writes or [])]
-            self._display.note(namespace, found.checkpoint["channel_values"])
+        if self._live_events and id == self.store.state.newest_checkpoint(thread, namespace):
+            writes = [*self._without_new_decisions(id, found.pending_writes or [])]
+            self._live_events.record_state(namespace, found.checkpoint["channel_values"])
             for _, channel, value in writes:
-                self._display.note_writes(namespace, [(channel, value)])
-            found = found._replace(pending_writes=writes + (self.limits.writes(namespace) if self.limits else []))
+                self._live_events.record_writes(namespace, [(channel, value)])
+            found = found._replace(
+                pending_writes=writes + (self.limit_counters.writes(namespace) if self.limit_counters else [])
+            )
         return found
 
     async def alist(
@@ -155,8 +159,10 @@ class Saver(BaseCheckpointSaver[int]):
         before: RunnableConfig | None = None,
         limit: int | None = None,
     ) -> AsyncIterator[CheckpointTuple]:
-        places = self._places(config["configurable"] if config else {}, get_checkpoint_id(before) if before else None)
-        found = (self._tuple(*place) for place in places)
+        keys = self._checkpoint_keys(
+            config["configurable"] if config else {}, get_checkpoint_id(before) if before else None
+        )
+        found = (self._tuple(*key) for key in keys)
         wanted = (filter or {}).items()
         matching = (one for one in found if all(one.metadata.get(name) == value for name, value in wanted))
         for one in itertools.islice(matching, None if limit is None else max(limit, 0)):
@@ -169,54 +175,62 @@ class Saver(BaseCheckpointSaver[int]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        thread, namespace = _place_of(config)
+        thread, namespace = _thread_and_namespace(config)
         checkpoint = checkpoint.copy()
         checkpoint["channel_values"] = {name: plain_value(one) for name, one in checkpoint["channel_values"].items()}
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
-        told = self._tell(namespace, checkpoint) if self._display else []
-        late = await self.late.add(namespace, parent_id, checkpoint) if self.late and parent_id else []
-        unversioned = ["messages"] if late or namespace in self._edited else []
+        restored = self._insert_taken_back(namespace, checkpoint) if self._live_events else []
+        steering_ids = await self.steering.add(namespace, parent_id, checkpoint) if self.steering and parent_id else []
+        unversioned = ["messages"] if steering_ids or namespace in self._edited else []
         self._edited.discard(namespace)
-        kept = parent.values.keys() - {*new_versions, *told, *unversioned} if parent else set()
-        changed = {channel: value for channel, value in checkpoint["channel_values"].items() if channel not in kept}
-        output = self._output_of(namespace, changed, may_be_cached=metadata.get("source") == "loop" and not told)
+        unchanged = parent.values.keys() - {*new_versions, *restored, *unversioned} if parent else set()
+        changed = {
+            channel: value for channel, value in checkpoint["channel_values"].items() if channel not in unchanged
+        }
+        update = self._update_for_checkpoint(
+            namespace, changed, may_be_cached=metadata.get("source") == "loop" and not restored
+        )
         values = {
-            channel: parent.values[channel] if parent and channel in kept else self.dump(value)
+            channel: parent.values[channel] if parent and channel in unchanged else self.dump(value)
             for channel, value in checkpoint["channel_values"].items()
         }
         body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
         operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
-        operations += [["told", namespace, channel] for channel in told]
-        operations += [[*self.invocation, late]] if late else []
-        await self.store.commit(operations, output.events, corrections=output.corrections)
+        operations += [["told", namespace, channel] for channel in restored]
+        operations += [[*self.invocation, steering_ids]] if steering_ids else []
+        await self.store.commit(operations, update.events, corrections=update.corrections)
         return _config(thread, namespace, checkpoint["id"])
 
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        namespace = _place_of(config)[1]
+        namespace = _thread_and_namespace(config)[1]
         ends_step = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
-        output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
+        update = (
+            self._live_events.of_writes(namespace, writes, task_id, task_path) if self._live_events else ReaderUpdate()
+        )
         dumped = [
             [WRITES_IDX_MAP.get(channel, index), channel, self.dump(value)]
             for index, (channel, value) in enumerate(writes)
         ]
-        operations: list[Operation] = [["writes", *_place_of(config), get_checkpoint_id(config), task_id, dumped]]
+        operations: list[Operation] = [
+            ["writes", *_thread_and_namespace(config), get_checkpoint_id(config), task_id, dumped]
+        ]
         for channel, value in writes:
             if channel == INTERRUPT and isinstance(value, list | tuple):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
-        operations += told_by(writes, self.store.state.effects)
+        operations += settle_operations(writes, self.store.state.effects)
         operations += self.contexts.end_node(task_id, writes) if self.contexts else []
-        corrections = [one._replace(begun=frozenset(self.store.state.effects)) for one in output.corrections]
-        counters = self.limits.take(namespace, task_id) if self.limits else []
+        corrections = [one._replace(started_calls=frozenset(self.store.state.effects)) for one in update.corrections]
+        counters = self.limit_counters.take_unstored(namespace, task_id) if self.limit_counters else []
         await self.store.commit(
-            operations, output.events, corrections=corrections, counters=counters, expects_checkpoint=ends_step
+            operations, update.events, corrections=corrections, counters=counters, expects_checkpoint=ends_step
         )
-        if self.draining:
-            self.draining.stored(task_id)
+        if self.drain:
+            self.drain.writes_stored(task_id)
 
     async def adelete_thread(self, thread_id: str) -> None:
         """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""
@@ -235,7 +249,7 @@ class Saver(BaseCheckpointSaver[int]):
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
         if waits_for_checkpoints(config):  # with another durability, the writes can come later or never
-            self.write_order.wait(_place_of(config)[1], metadata["step"])
+            self.write_order.wait(_thread_and_namespace(config)[1], metadata["step"])
         return wait_for(
             self.store.execution.held_run.loop, lambda: self.aput(config, checkpoint, metadata, new_versions)
         )
@@ -250,39 +264,39 @@ class Saver(BaseCheckpointSaver[int]):
 
     def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
         """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""
-        edited = self._display.edited_in_place(task_id) if self._display else []
+        edited = self._live_events.edited_in_place(task_id) if self._live_events else []
         if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
             return writes
         self._edited.add(namespace)
         return [*writes, ("messages", edited)]
 
-    def _output_of(self, namespace: str, values: dict[str, Any], *, may_be_cached: bool) -> Output:
-        if self._display and self.has_cache and may_be_cached:
-            return self._display.of_cached(namespace, values)
-        if self._display:
-            self._display.note(namespace, values)
-        return Output()
+    def _update_for_checkpoint(self, namespace: str, values: dict[str, Any], *, may_be_cached: bool) -> ReaderUpdate:
+        if self._live_events and self.has_cache and may_be_cached:
+            return self._live_events.of_cached(namespace, values)
+        if self._live_events:
+            self._live_events.record_state(namespace, values)
+        return ReaderUpdate()
 
-    def _without_new_answers(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
+    def _without_new_decisions(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
         """A node that fails keeps its newest answer. It gets that answer again, and would use it for two questions."""
-        answers = self.store.state.node_answers
+        resume_values = self.store.state.node_resume_values
         for task_id, channel, value in writes:
-            if channel != RESUME or (checkpoint_id, task_id) not in answers:
+            if channel != RESUME or (checkpoint_id, task_id) not in resume_values:
                 yield task_id, channel, value
-            elif stored := answers[checkpoint_id, task_id]:
+            elif stored := resume_values[checkpoint_id, task_id]:
                 yield task_id, channel, self.load(stored)
 
-    def _tell(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
+    def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
         """Adds the messages that were taken back, and returns the changed channels. They use the checkpoint's lists."""
         return [
             channel
-            for (place, channel), (last_id, untold) in self.store.state.untold.items()
-            if place == namespace
+            for (its_namespace, channel), (last_id, taken_back_messages) in self.store.state.taken_back_messages.items()
+            if its_namespace == namespace
             and isinstance(messages := checkpoint["channel_values"].get(channel), list)
-            and insert_untold(messages, last_id, self.load(untold))
+            and insert_taken_back(messages, last_id, self.load(taken_back_messages))
         ]
 
-    def _places(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
+    def _checkpoint_keys(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
         for (thread, namespace), checkpoints in [*self.store.state.checkpoints.items()]:
             if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
                 continue
@@ -305,7 +319,7 @@ class Saver(BaseCheckpointSaver[int]):
         )
 
 
-def _place_of(config: RunnableConfig) -> tuple[str, str]:
+def _thread_and_namespace(config: RunnableConfig) -> tuple[str, str]:
     return str(config["configurable"]["thread_id"]), config["configurable"].get("checkpoint_ns", "")
 
 

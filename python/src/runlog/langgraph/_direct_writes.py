@@ -18,15 +18,15 @@ _WRITES = "runlog.writes"
 
 def watch_writes(config: RunnableConfig) -> Writes:
     """Changes the config of a call, and returns a list that gets its writes."""
-    send, seen = writer_in(config), Writes()
+    send, recorded = writer_in(config), Writes()
 
     def write(writes: Writes) -> None:
         # `interrupt()` would store the call's answers as those of the node, and the node's next question would get one.
-        seen.extend(kept := [one for one in writes if one[0] != RESUME])
+        recorded.extend(kept := [one for one in writes if one[0] != RESUME])
         send(kept)
 
     set_writer(config, write)
-    return seen
+    return recorded
 
 
 def with_writes(result: Any, writes: Writes) -> Any:

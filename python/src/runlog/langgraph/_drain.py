@@ -9,10 +9,10 @@ from langchain_core.callbacks import BaseCallbackHandler
 
 from .._steps._execution import Execution
 from ._live_events import node_namespace
-from ._runtime_context import Contexts
+from ._runtime_context import RuntimeContexts
 
 
-class Draining(BaseCallbackHandler):
+class DrainHandler(BaseCallbackHandler):
     """For a drain, a node is a step: a running node finishes and is stored, and no new node begins.
 
     A node can contain a whole agent, as a subgraph or as steps. The drain stops inside such a node, unless the node
@@ -21,7 +21,7 @@ class Draining(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, execution: Execution, contexts: Contexts, stored_graphs: set[str]) -> None:
+    def __init__(self, execution: Execution, contexts: RuntimeContexts, stored_graphs: set[str]) -> None:
         """`stored_graphs` has the namespaces of the graphs that use the run's checkpointer."""
         self._execution, self._contexts, self._stored_graphs = execution, contexts, stored_graphs
         self._must_finish: dict[str, bool] = {}  # for the namespace of each running node
@@ -76,7 +76,7 @@ class Draining(BaseCallbackHandler):
         """Reports whether a running node is around a place. Each node can be around an unknown place."""
         return node in (self._around(namespace) or self._must_finish)
 
-    def stored(self, task_id: str) -> None:
+    def writes_stored(self, task_id: str) -> None:
         """Notes that the writes of a node are stored. With an empty id, it ends all nodes."""
         for namespace in [*self._must_finish]:
             if namespace.endswith(task_id):

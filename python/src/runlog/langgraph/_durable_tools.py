@@ -45,16 +45,16 @@ from .._step import Attempt
 from .._steps._scope import Framework, current_framework, escape
 from ._checkpointer import Saver
 from ._direct_writes import Writes, replay, watch_writes, with_writes
-from ._drain import Draining
+from ._drain import DrainHandler
 from ._handler_group import handlers_in
 from ._human_in_the_loop import edit_of
-from ._interrupt_isolation import interrupt_id, own_interrupt
-from ._live_events import Display, node_namespace
+from ._interrupt_isolation import interrupt_id, interrupt_of_call
+from ._live_events import LiveEvents, node_namespace
 from ._message_lookup import results_in
 from ._private_api import checkpointer_of, renumber
 from ._record_format import Operation
-from ._resume_values import Answers
-from ._runtime_context import Contexts
+from ._resume_values import Decisions
+from ._runtime_context import RuntimeContexts
 from ._tool_call_recovery import EarlierCalls
 
 Result = ToolMessage | Command[Any]
@@ -78,13 +78,13 @@ class _Call:
     key: str
     """What it is known by in all runs."""
     task: asyncio.Task[Any]
-    is_withheld: bool
+    is_hidden: bool
     """Whether it is part of a private reply. Readers then get neither the call nor its outcome."""
     writes: Writes = field(default_factory=list)
 
     @property
-    def shown_id(self) -> str | None:
-        return None if self.is_withheld else self.id
+    def published_id(self) -> str | None:
+        return None if self.is_hidden else self.id
 
     async def run(self) -> Result:
         """Needs a task of its own. Later middleware gets the call's config, and so its answers."""
@@ -96,8 +96,8 @@ class _Call:
         return result
 
     def error(self, content: str) -> ToolMessage:
-        asked = self.request.tool_call
-        return ToolMessage(content, tool_call_id=asked["id"] or "", name=asked["name"], status="error")
+        tool_call = self.request.tool_call
+        return ToolMessage(content, tool_call_id=tool_call["id"] or "", name=tool_call["name"], status="error")
 
 
 class ToolCalls(BaseCallbackHandler):
@@ -109,25 +109,25 @@ class ToolCalls(BaseCallbackHandler):
     def __init__(
         self,
         saver: Saver,
-        display: Display,
-        contexts: Contexts,
-        draining: Draining,
+        live_events: LiveEvents,
+        contexts: RuntimeContexts,
+        drain: DrainHandler,
         earlier: EarlierCalls,
-        answers: Answers,
+        decisions: Decisions,
         timeout: float | None,
     ) -> None:
-        self.asking: dict[str, str | None] = {}
+        self.interrupt_calls: dict[str, str | None] = {}
         """The id of the tool call for each interrupt."""
-        self._saver, self._display, self._answers, self._timeout = saver, display, answers, timeout
+        self._saver, self._live_events, self._decisions, self._timeout = saver, live_events, decisions, timeout
         self._store, self._execution = saver.store, saver.store.execution
-        self._contexts, self._draining, self._earlier = contexts, draining, earlier
+        self._contexts, self._drain, self._earlier = contexts, drain, earlier
         self.loop = self._execution.held_run.loop
         self._framework = Framework(
-            self._place,
+            self._current_namespace,
             pauses=(GraphBubbleUp,),
-            cut_off=lambda: draining.cut_off(self._place()),
-            encloses=lambda node: draining.encloses(node, self._place()),
-            can_release=lambda: draining.can_cut_off(self._place()),
+            cut_off=lambda: drain.cut_off(self._current_namespace()),
+            encloses=lambda node: drain.encloses(node, self._current_namespace()),
+            can_release=lambda: drain.can_cut_off(self._current_namespace()),
         )
         self._fatal: Exception | None = None
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
@@ -163,7 +163,7 @@ class ToolCalls(BaseCallbackHandler):
         if self._fatal:
             raise self._fatal
 
-    def questions(self, namespace: str) -> GraphInterrupt | None:
+    def interrupts_of(self, namespace: str) -> GraphInterrupt | None:
         """Returns the interrupts of all calls of a node. A person gets them together."""
         interrupts = self._interrupts.get(namespace)
         return GraphInterrupt(tuple(interrupts.values())) if interrupts else None
@@ -186,19 +186,19 @@ class ToolCalls(BaseCallbackHandler):
             await open_steps.reject(rejection)
         key = self._identify(request.tool_call, edit, namespace)
         graph = namespace.rpartition("|")[0]
-        is_withheld = self._display.is_call_withheld(graph, call_id)
-        call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_withheld)
+        is_hidden = self._live_events.is_call_hidden(graph, call_id)
+        call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
         try:
             with open_steps.running(self._step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
                     result = await self._result(call)
-        except GraphInterrupt as own:
+        except GraphInterrupt as interrupt:
             await self._wait(namespace)
-            raise self.questions(namespace) or own from None
+            raise self.interrupts_of(namespace) or interrupt from None
         except Exception:
             self._uses[namespace][call.key.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
             raise
-        self._display.note_results(graph, results_in(result))
+        self._live_events.record_results(graph, results_in(result))
         return result
 
     async def finish(self) -> None:
@@ -222,7 +222,7 @@ class ToolCalls(BaseCallbackHandler):
         await self.finish()
         while self._unfinished:
             _, (call, attempt) = self._unfinished.popitem()
-            await self._execution.store_timeout(attempt, call.shown_id, repeat=call.repeat)
+            await self._execution.store_timeout(attempt, call.published_id, repeat=call.repeat)
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
@@ -235,9 +235,9 @@ class ToolCalls(BaseCallbackHandler):
         """With `handle_tool_errors=True`, a ToolNode takes an interrupt from its wrapper for an error of the tool."""
         if namespace := self._nodes.pop(run_id, None):
             self.check()
-            if questions := self.questions(namespace):
-                raise questions
-            self._earlier.replace_refusals(outputs)
+            if interrupts := self.interrupts_of(namespace):
+                raise interrupts
+            self._earlier.replace_rejections(outputs)
             self._earlier.remove_edit_notices(outputs)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
@@ -257,7 +257,7 @@ class ToolCalls(BaseCallbackHandler):
                     f"{around[-1].request.tool_call['name']}. Give that agent durable_tools, too"
                 )
 
-    def _place(self) -> str:
+    def _current_namespace(self) -> str:
         """A new host skips finished nodes, so the names of steps count only inside their node."""
         try:
             return str(get_config()["configurable"]["checkpoint_ns"])
@@ -272,13 +272,13 @@ class ToolCalls(BaseCallbackHandler):
         graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
-    def _identify(self, asked: ToolCall, edit: JsonObject | None, namespace: str) -> str:
+    def _identify(self, tool_call: ToolCall, edit: JsonObject | None, namespace: str) -> str:
         """Returns the key of a call. A node can use an id twice, or for other arguments next time."""
-        state, place = self._store.state, f"{namespace} {asked['id'] and logged_id(asked['id'])}"
-        call = f"{place} {_checksum(asked)}"
+        state, prefix = self._store.state, f"{namespace} {tool_call['id'] and logged_id(tool_call['id'])}"
+        call = f"{prefix} {_checksum(tool_call)}"
         # An older package can have begun the call without knowing of its edit.
-        if edit and f"{call} 1" not in {*state.tools_in_progress, *state.tool_results, *state.tool_answers}:
-            call = f"{place} {_checksum(edit)}"
+        if edit and f"{call} 1" not in {*state.tools_in_progress, *state.tool_results, *state.tool_resume_values}:
+            call = f"{prefix} {_checksum(edit)}"
         self._uses[namespace][call] += 1
         return f"{call} {self._uses[namespace][call]}"
 
@@ -306,8 +306,8 @@ class ToolCalls(BaseCallbackHandler):
             await self._store_result(call, result, self._result_events(call, result), record)
             return result
 
-        await self._execution.admit(lambda: self._draining.cut_off(call.namespace))
-        self._draining.let_finish(call.namespace)
+        await self._execution.admit(lambda: self._drain.cut_off(call.namespace))
+        self._drain.let_finish(call.namespace)
         self._earlier.continue_as(name, call.id)
         attempt = self._execution.new_attempt(name)
         gate, probe = self._execution.gate, self._execution.held_run.probe
@@ -338,43 +338,43 @@ class ToolCalls(BaseCallbackHandler):
         return result
 
     async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
-        shown = self._result_events(call, result)
-        outcome: JsonObject = {"result": "text"} if shown else {"value": None}
-        if self._earlier.is_refused(call.key, repeat=call.repeat):  # the node takes a success for final
+        result_events = self._result_events(call, result)
+        outcome: JsonObject = {"result": "text"} if result_events else {"value": None}
+        if self._earlier.is_denied(call.key, repeat=call.repeat):  # the node takes a success for final
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
             outcome = timeout_fields(attempt.timeout, repeat=call.repeat)
         ends = attempt.failure_events() if attempt.timeout else attempt.success_events()
         record = {"step": attempt.name, **outcome, **attempt.measures()}
-        await self._store_result(call, result, [*ends, *shown], record, changes)
+        await self._store_result(call, result, [*ends, *result_events], record, changes)
 
     async def _begin(self, name: str, call: _Call) -> None:
-        if not call.is_withheld:
+        if not call.is_hidden:
             self._execution.begun_calls.add(call.id)
-        if self._store.answers():
-            has_asked = call.key in self._store.state.tool_questions
-            if corrections := self._display.of_earlier_call(call.id, call.edit, has_asked=has_asked):
+        if self._store.decisions():
+            has_interrupted = call.key in self._store.state.tool_interrupts
+            if corrections := self._live_events.of_earlier_call(call.id, call.edit, has_interrupted=has_interrupted):
                 await self._store.commit([], corrections=corrections)
         record, held_run = {"begin": name}, self._execution.held_run
-        if self._store.answers():  # a run with another answer needs the call and its key
+        if self._store.decisions():  # a run with another answer needs the call and its key
             record |= {"call": call.key} | ({"firstRunId": held_run.first_run_id} if held_run.is_retry else {})
         operations = [] if call.repeat else [["tool_begin", call.key]]
         operations += [["settle", call.id]] if call.id in self._store.state.effects else []
         if operations:
             await self._store.commit(operations, record=self._execution.with_host(record))
         else:
-            await self._execution.begin(record, call.shown_id, may_defer=call.repeat)
+            await self._execution.begin(record, call.published_id, may_defer=call.repeat)
 
     def _result_events(self, call: _Call, result: Result) -> list[JsonObject]:
-        own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
-        return self._display.result_events(call.namespace.rpartition("|")[0], own[0]) if own else []
+        results = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
+        return self._live_events.result_events(call.namespace.rpartition("|")[0], results[0]) if results else []
 
     async def _execute(self, attempt: Attempt, call: _Call) -> Result:
-        earlier = self._store.state.tool_answers.get(call.key)
-        answers = self._saver.load(earlier) if earlier else []
-        if (own_id := interrupt_id(call.key)) in self._answers:
-            answers.append(self._answers[own_id])
-        number = renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
+        earlier = self._store.state.tool_resume_values.get(call.key)
+        resume_values = self._saver.load(earlier) if earlier else []
+        if (own_id := interrupt_id(call.key)) in self._decisions:
+            resume_values.append(self._decisions[own_id])
+        number = renumber(call.request.runtime.config, resume_values, first_subgraph=int(own_id[:12], 16))
         call.writes = watch_writes(call.request.runtime.config)
         held_run, open_steps = self._execution.held_run, self._execution.open_steps
         try:
@@ -389,16 +389,18 @@ class ToolCalls(BaseCallbackHandler):
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 check_pause(attempt.name, self._execution.journal.begun)
-                asked = [own_interrupt(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]]
-                ids = [interrupt.id for interrupt in asked]
-                await self._store.commit([["tool_pause", call.key, self._saver.dump(answers)], ["ask", ids]])
-                self._answers.pop(own_id, None)
-                self._interrupts[call.namespace].update(zip(ids, asked, strict=True))
-                self.asking.update(dict.fromkeys(ids, call.shown_id))
+                interrupts = [
+                    interrupt_of_call(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]
+                ]
+                ids = [interrupt.id for interrupt in interrupts]
+                await self._store.commit([["tool_pause", call.key, self._saver.dump(resume_values)], ["ask", ids]])
+                self._decisions.pop(own_id, None)
+                self._interrupts[call.namespace].update(zip(ids, interrupts, strict=True))
+                self.interrupt_calls.update(dict.fromkeys(ids, call.published_id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
-                members = error_fields(error, held_run.run_id)
-                self._failures[call.key] = call.shown_id, {"step": attempt.name, **members, **attempt.measures()}
+                fields = error_fields(error, held_run.run_id)
+                self._failures[call.key] = call.published_id, {"step": attempt.name, **fields, **attempt.measures()}
                 mark_failed_step(error, held_run.run_id, attempt.name)
             raise
         del self._unfinished[call.key]

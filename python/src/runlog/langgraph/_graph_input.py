@@ -42,7 +42,9 @@ def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
     return parts
 
 
-def unseen(conversation: Sequence[JsonObject], given: Collection[str], run_ids: Collection[str]) -> list[JsonObject]:
+def new_for_graph(
+    conversation: Sequence[JsonObject], given: Collection[str], run_ids: Collection[str]
+) -> list[JsonObject]:
     """Returns the messages that the graph has not got: new ones of the user, and answers that it has not written.
 
     Such answers were imported, or come from another agent. `run_ids` has the runs of the graph.
@@ -52,20 +54,20 @@ def unseen(conversation: Sequence[JsonObject], given: Collection[str], run_ids: 
         message
         for n, message in enumerate(conversation)
         if message["id"] not in given
-        and (message["role"] == "user" or (_is_reply(message) and n > last and not writer_of(message, run_ids)))
+        and (message["role"] == "user" or (_is_reply(message) and n > last and not writing_run_of(message, run_ids)))
     ]
 
 
-def is_subagents(message: JsonObject) -> bool:
+def is_from_subagent(message: JsonObject) -> bool:
     """Reports whether a subagent has written a message of the conversation."""
     return bool(message.get("subagentRunId"))
 
 
 def _is_reply(message: JsonObject) -> bool:
-    return message["role"] == "assistant" and not is_subagents(message)
+    return message["role"] == "assistant" and not is_from_subagent(message)
 
 
-def writer_of(message: JsonObject, run_ids: Collection[str]) -> str | None:
+def writing_run_of(message: JsonObject, run_ids: Collection[str]) -> str | None:
     """Returns the one of some runs whose host has written an answer."""
     run_id = str(message["id"]).rsplit("-", 2)[0]
     return run_id if run_id in run_ids else None
@@ -87,18 +89,18 @@ def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], stat
         if not is_listed or one["role"] in ("system", "developer"):
             messages.append(one)
         elif one["role"] in ("user", "assistant") and one["id"] not in ids:
-            is_known = one["role"] == "assistant" and any(is_answer(one, old) for old in state)
+            is_known = one["role"] == "assistant" and any(is_same_reply(one, old) for old in state)
             messages += (
                 [] if is_known else _converted(one if at == len(input) else with_placeholders(one), conversation)
             )
     return messages
 
 
-def is_answer(message: JsonObject, answer: BaseMessage) -> bool:
+def is_same_reply(message: JsonObject, reply: BaseMessage) -> bool:
     """Reports whether an answer in the conversation is a message of the graph."""
-    calls, ids = message.get("toolCalls") or (), calls_in(answer)
+    calls, ids = message.get("toolCalls") or (), calls_in(reply)
     has_calls = bool(calls) == bool(ids) and all(is_call(one["id"], id) for one, id in zip(calls, ids, strict=False))
-    return answer.type == "ai" and has_calls and (message.get("content") or "") == answer.text
+    return reply.type == "ai" and has_calls and (message.get("content") or "") == reply.text
 
 
 def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[BaseMessage]:
@@ -127,18 +129,18 @@ def _arguments(text: str) -> JsonObject:
     return {"incomplete": text} if arguments is None else arguments
 
 
-def owed_results(state: Sequence[Any], conversation: Sequence[JsonObject]) -> list[ToolMessage]:
+def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) -> list[ToolMessage]:
     """Returns results for the calls that the last run has left open, because models reject a call without one.
 
     That run was lost, failed, was cancelled, or got a new question in place of an answer.
     """
-    answered = set()
+    with_result = set()
     for message in reversed(state):
         if isinstance(message, ToolMessage):
-            answered.add(message.tool_call_id)
+            with_result.add(message.tool_call_id)
         elif isinstance(message, AIMessage):
-            owed = [call["id"] for call in message.tool_calls if call["id"] not in answered]
-            return [result_for(call_id, conversation, MISSING_RESULT) for call_id in owed]
+            missing = [call["id"] for call in message.tool_calls if call["id"] not in with_result]
+            return [result_for(call_id, conversation, MISSING_RESULT) for call_id in missing]
         else:
             break
     return []
@@ -157,8 +159,8 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
 def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
     """Reports whether the newest call with an id has a result, and one of the calls with this id has a content."""
     results = [one for one in conversation if one["role"] == "tool" and is_call(one["toolCallId"], call_id)]
-    is_answered = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
-    return is_answered and any(result["content"] == content for result in results)
+    newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
+    return newest_has_result and any(result["content"] == content for result in results)
 
 
 def is_call(id_in_transcript: str, call_id: str | None) -> bool:
@@ -171,6 +173,6 @@ def _block(part: JsonObject) -> JsonObject:
     if part.get("type") == "text":
         return {"type": "text", "text": part["text"]}
     kind, source = source_of(part)
-    member = {"data": "base64", "url": "url", "file": "file_id"}[source["type"]]
-    block = {"type": _BLOCK_TYPES[kind], member: source["value"]}
+    field = {"data": "base64", "url": "url", "file": "file_id"}[source["type"]]
+    block = {"type": _BLOCK_TYPES[kind], field: source["value"]}
     return block | ({"mime_type": source["mimeType"]} if source.get("mimeType") else {})

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from ._private_api import INTERRUPT, RESUME
-from ._record_format import Operation, Stored
+from ._record_format import Operation, StoredValue
 
 
 @dataclass(frozen=True)
@@ -15,9 +15,9 @@ class SavedCheckpoint:
     """A checkpoint whose values are not decoded."""
 
     parent_id: str | None
-    body: Stored
+    body: StoredValue
     """The checkpoint without its values, and its metadata."""
-    values: dict[str, Stored]
+    values: dict[str, StoredValue]
 
 
 class GraphState:
@@ -26,41 +26,43 @@ class GraphState:
     def __init__(self) -> None:
         self.checkpoints: defaultdict[tuple[str, str], dict[str, SavedCheckpoint]] = defaultdict(dict)
         """By thread and namespace, in the order of the log. Ids contain a time, but the clocks of hosts can differ."""
-        self.writes: defaultdict[tuple[str, str, str], dict[tuple[str, int], tuple[str, Stored]]] = defaultdict(dict)
+        self.writes: defaultdict[tuple[str, str, str], dict[tuple[str, int], tuple[str, StoredValue]]] = defaultdict(
+            dict
+        )
         """By thread, namespace and checkpoint, and then by task and index: the channel and the value."""
         self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
         """By run and name: the checkpoint that was the newest when the invocation began."""
         self.deleted_threads: set[str] = set()
         self.given_messages: set[str] = set()
         """The ids of the user's messages that were part of an input."""
-        self.asked_in: dict[str, str] = {}
+        self.raised_in: dict[str, str] = {}
         """For each interrupt, the last run that has raised it."""
-        self.passed: set[str] = set()
+        self.superseded_interrupts: set[str] = set()
         """The interrupts after which their node has raised one with another id."""
         self.paused_in: dict[tuple[str, str], str] = {}
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
-        self.tool_results: dict[str, Stored] = {}
-        self.results_of_step: list[tuple[str, Stored]] = []
+        self.tool_results: dict[str, StoredValue] = {}
+        self.results_of_step: list[tuple[str, StoredValue]] = []
         """The results of the outer graph's tools since its newest checkpoint, each with the namespace of its node."""
-        self.tool_answers: dict[str, Stored] = {}
+        self.tool_resume_values: dict[str, StoredValue] = {}
         """For each call that has paused, the answers that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
         """The calls that must not run again if they were cut off."""
-        self.tool_questions: dict[str, list[str]] = {}
+        self.tool_interrupts: dict[str, list[str]] = {}
         """For each call that has paused, the ids of its last interrupts."""
-        self.node_answers: dict[tuple[str, str], Stored | None] = {}
+        self.node_resume_values: dict[tuple[str, str], StoredValue | None] = {}
         """By checkpoint and task: the answers that a node had used when it paused for the last time."""
         self.effects: dict[str, JsonObject] = {}
         """By the id of the call: the members of a `BegunCall` that was taken back, until the model has been told."""
-        self.untold: dict[tuple[str, str], tuple[str, Stored]] = {}
+        self.taken_back_messages: dict[tuple[str, str], tuple[str, StoredValue]] = {}
         """By namespace and channel: the id of the last message at the question, and the messages taken back."""
-        self.shown_in: defaultdict[int, set[str]] = defaultdict(set)
+        self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
         """By the index of a change in the history: the runs of other branches that have shown its messages again."""
-        self.context_changes: defaultdict[tuple[str, str, str], list[Stored]] = defaultdict(list)
+        self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
         """By run, invocation and the namespace of the graph that has got the context."""
         self._paused_call: str | None = None  # `ask` follows its `tool_pause`
         self._paused_task: str | None = None  # or its `writes`
-        self._task_questions: dict[str, list[str]] = {}
+        self._task_interrupts: dict[str, list[str]] = {}
 
     def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
         """Returns the id of the checkpoint that was stored last."""
@@ -77,9 +79,9 @@ class GraphState:
     def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
         """Returns whether a node has raised an interrupt since the newest checkpoint of the outer graph."""
         writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})
-        return any(interrupt_id in self._task_questions.get(task_id, ()) for task_id, _ in writes)
+        return any(interrupt_id in self._task_interrupts.get(task_id, ()) for task_id, _ in writes)
 
-    def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[Stored]:
+    def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[StoredValue]:
         """Yields all that the nodes of a graph have written to a channel."""
         for id in self.checkpoints[thread_id, namespace]:
             writes = self.writes.get((thread_id, namespace, id), {}).values()
@@ -101,31 +103,31 @@ class GraphState:
                         saved[task_id, index] = channel, value
                 if any(channel == INTERRUPT for _, channel, _ in writes):
                     self.paused_in[thread, namespace], self._paused_task = run_id, task_id
-                    answers = next((value for _, channel, value in writes if channel == RESUME), None)
+                    resume_values = next((value for _, channel, value in writes if channel == RESUME), None)
                     node = checkpoint_id, task_id
-                    self.node_answers[node] = answers or self.node_answers.get(node)
+                    self.node_resume_values[node] = resume_values or self.node_resume_values.get(node)
             case ["delete_thread", thread]:
                 self.deleted_threads.add(thread)
                 for key in [key for key in self.checkpoints if key[0] == thread]:
                     del self.checkpoints[key]
-                for place in [place for place in self.writes if place[0] == thread]:
-                    del self.writes[place]
+                for writes_key in [writes_key for writes_key in self.writes if writes_key[0] == thread]:
+                    del self.writes[writes_key]
             case ["invoke", name, checkpoint_id, message_ids]:
                 self.invocations[run_id][name] = checkpoint_id
                 self.given_messages.update(message_ids)
             case ["ask", interrupt_ids]:
-                self.asked_in.update(dict.fromkeys(interrupt_ids, run_id))
+                self.raised_in.update(dict.fromkeys(interrupt_ids, run_id))
                 if paused_call:
-                    self.tool_questions[paused_call] = interrupt_ids
+                    self.tool_interrupts[paused_call] = interrupt_ids
                 if paused_task:
-                    self.passed.update(self._task_questions.get(paused_task, ()))
-                    self._task_questions[paused_task] = interrupt_ids
-                self.passed.difference_update(interrupt_ids)
+                    self.superseded_interrupts.update(self._task_interrupts.get(paused_task, ()))
+                    self._task_interrupts[paused_task] = interrupt_ids
+                self.superseded_interrupts.difference_update(interrupt_ids)
             case ["tool_begin", call]:
                 self.tools_in_progress.add(call)
-            case ["tool_pause", call, answers]:
+            case ["tool_pause", call, resume_values]:
                 self.tools_in_progress.discard(call)
-                self.tool_answers[call], self._paused_call = answers, call
+                self.tool_resume_values[call], self._paused_call = resume_values, call
             case ["tool_result", call, result]:
                 self.tools_in_progress.discard(call)
                 self.tool_results[call] = result
@@ -136,11 +138,11 @@ class GraphState:
             case ["settle", call_id]:
                 self.effects.pop(call_id, None)
             case ["untold", namespace, channel, last_id, messages]:
-                self.untold[namespace, channel] = last_id, messages
+                self.taken_back_messages[namespace, channel] = last_id, messages
             case ["told", namespace, channel]:
-                self.untold.pop((namespace, channel), None)
+                self.taken_back_messages.pop((namespace, channel), None)
             case ["shown", index]:
-                self.shown_in[index].add(run_id)
+                self.republished_in[index].add(run_id)
             case ["context", invocation, namespace, _call_id, change]:
                 self.context_changes[run_id, invocation, namespace].append(change)
             case _:

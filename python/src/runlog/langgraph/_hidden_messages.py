@@ -8,10 +8,10 @@ import hashlib
 import json
 from collections.abc import Iterable
 
-from ._message_conversion import Shown
+from ._message_conversion import VisibleMessage
 
 
-class Withheld:
+class HiddenMessages:
     """The withheld messages of a branch. Any thread may add to them."""
 
     def __init__(self) -> None:
@@ -21,10 +21,10 @@ class Withheld:
     def __bool__(self) -> bool:
         return bool(self._digests)
 
-    def __contains__(self, message: Shown) -> bool:
+    def __contains__(self, message: VisibleMessage) -> bool:
         return bool(self) and not self._digests.isdisjoint(_digests_of(message))
 
-    def add(self, message: Shown) -> None:
+    def add(self, message: VisibleMessage) -> None:
         """Withholds a message."""
         new = [digest for digest in _digests_of(message) if digest not in self._digests]
         self._digests.update(new)
@@ -39,6 +39,6 @@ class Withheld:
         return [self._unstored.pop(0) for _ in range(len(self._unstored))]
 
 
-def _digests_of(message: Shown) -> list[str]:
+def _digests_of(message: VisibleMessage) -> list[str]:
     """A call stays private if a node copies it into another message."""
     return [hashlib.sha256(json.dumps(part).encode()).hexdigest()[:16] for part in message.calls or [message]]

@@ -12,26 +12,26 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import parse_object
-from ._message_lookup import member_of
-from ._resume_values import Answers, are_equal, consent_in
+from ._message_lookup import field_of
+from ._resume_values import Decisions, are_equal, consent_in
 
 EDITS = "hitl_edited_tool_calls"
 """The channel with the `name` and `args` of each edited call, by its id."""
 
 
-def edit_of(request: ToolCallRequest, answers: Answers) -> JsonObject | None:
+def edit_of(request: ToolCallRequest, decisions: Decisions) -> JsonObject | None:
     """Returns the `name` and `args` that a reviewer has given a call. What other middleware changes can be secret."""
     call = request.tool_call
-    edits: dict[str | None, JsonObject] = member_of(request.state, EDITS) or {}
+    edits: dict[str | None, JsonObject] = field_of(request.state, EDITS) or {}
     action = {"name": call["name"], "args": call["args"]}
-    is_edited_per_call = any(member_of(answer, "edited_action") == action for answer in answers.values())
+    is_edited_per_call = any(field_of(payload, "edited_action") == action for payload in decisions.values())
     return action if is_edited_per_call else edits.get(call["id"])
 
 
 def review_in(interrupt: JsonObject) -> JsonObject | None:
     """Returns the request if the middleware has raised an interrupt. Its calls are in `message`."""
-    question = parse_object(str(interrupt.get("message"))) or {}
-    return question if _is_about_all_calls(question) or _is_about_one_call(question) else None
+    request = parse_object(str(interrupt.get("message"))) or {}
+    return request if _is_about_all_calls(request) or _is_about_one_call(request) else None
 
 
 def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
@@ -69,17 +69,17 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
     return payload | {"decisions": decisions}  # a node with the same form of request can read `approved`
 
 
-def refusal_for(question: Any, answer: Any) -> Any:
+def rejection_for(request: Any, payload: Any) -> Any:
     """Returns what a question gets after a cancel or a refusal. The middleware reads only its own forms."""
-    if not isinstance(question, dict):
-        return answer
-    if _is_about_all_calls(question):
-        if consent_in({"decisions": member_of(answer, "decisions")}) is False:
-            return answer  # its rejections can have messages
-        return {"decisions": [{"type": "reject"} for _ in question["action_requests"]]}
-    if _is_about_one_call(question):
-        return answer if member_of(answer, "type") == "reject" else {"type": "reject"}
-    return answer
+    if not isinstance(request, dict):
+        return payload
+    if _is_about_all_calls(request):
+        if consent_in({"decisions": field_of(payload, "decisions")}) is False:
+            return payload  # its rejections can have messages
+        return {"decisions": [{"type": "reject"} for _ in request["action_requests"]]}
+    if _is_about_one_call(request):
+        return payload if field_of(payload, "type") == "reject" else {"type": "reject"}
+    return payload
 
 
 def _has_form_of_langchain(payload: JsonObject) -> bool:
@@ -127,10 +127,10 @@ def _edit_not_supported(interrupt_id: str, why: str) -> RunlogError:
     return RunlogError("edit_not_supported", f"{cause} Approve without them, or send LangChain's decisions.")
 
 
-def _is_about_all_calls(question: JsonObject) -> bool:
-    return question.keys() >= {"action_requests", "review_configs"}
+def _is_about_all_calls(request: JsonObject) -> bool:
+    return request.keys() >= {"action_requests", "review_configs"}
 
 
-def _is_about_one_call(question: JsonObject) -> bool:
-    has_fields = question.keys() >= {"tool_call_id", "name", "args", "description"}
-    return has_fields and question.get("type") == "tool_approval"
+def _is_about_one_call(request: JsonObject) -> bool:
+    has_fields = request.keys() >= {"tool_call_id", "name", "args", "description"}
+    return has_fields and request.get("type") == "tool_approval"

@@ -16,13 +16,13 @@ def interrupt_id(call: str) -> str:
     return hashlib.sha256(call.encode()).hexdigest()[:32]
 
 
-def own_interrupt(interrupt: Interrupt, namespace: str, number: int, call: str) -> Interrupt:
+def interrupt_of_call(interrupt: Interrupt, namespace: str, number: int, call: str) -> Interrupt:
     """Gives an interrupt the id of its call in place of that of its node. An interrupt of a subgraph keeps its id.
 
     Since LangGraph 1.2.20, the id of a node's later interrupts also depends on their `number`.
     """
-    if all(interrupt.id != Interrupt.from_ns(None, place).id for place in (namespace, f"{namespace}|{number}")):
+    if all(interrupt.id != Interrupt.from_ns(None, name).id for name in (namespace, f"{namespace}|{number}")):
         return interrupt
-    own = copy.copy(interrupt)
-    own.id = interrupt_id(call)
-    return own
+    renamed = copy.copy(interrupt)
+    renamed.id = interrupt_id(call)
+    return renamed

@@ -26,33 +26,33 @@ from .._rejected_attachments import read_rejected
 from .._run import Run
 from .._runtime._user_functions import uninterrupted
 from .._warnings import warn_once
-from ._broken_streams import Streams
-from ._channels import goes_by_ids, stores_its_value
+from ._broken_streams import StreamEndCheck
+from ._channels import replaces_by_id, stores_its_value
 from ._checkpoint_import import OldChat, covered_by_copy
 from ._checkpointer import Saver
-from ._drain import Draining
+from ._drain import DrainHandler
 from ._durable_tools import ToolCalls
-from ._graph_input import from_conversation, is_call, is_subagents, owed_results, unseen, without_known
+from ._graph_input import from_conversation, is_call, is_from_subagent, missing_results, new_for_graph, without_known
 from ._handler_group import HandlerGroup
-from ._human_in_the_loop import refusal_for
-from ._live_events import Display
-from ._message_conversion import progress_event, question_text, result_for_caller
+from ._human_in_the_loop import rejection_for
+from ._live_events import LiveEvents
+from ._message_conversion import interrupt_text, progress_event, result_for_caller
 from ._partial_replies import stopped_replies
 from ._pending_writes import keep_writes
 from ._private_api import INTERRUPT, allowed_classes, streaming_handler
-from ._rejected_attachments import Rejected
-from ._reopened_interrupts import Reopening
-from ._resume_values import Answers
-from ._runtime_context import Contexts
+from ._rejected_attachments import RejectedAttachments
+from ._reopened_interrupts import ReopenedInterrupts
+from ._resume_values import Decisions
+from ._runtime_context import RuntimeContexts
 from ._stale_decisions import check_decisions
-from ._state_store import Store
-from ._steering import LateMessages
-from ._subagents import Graph, Workers, graphs_down_to, is_workers, without_workers
-from ._token_usage import Usage
+from ._state_store import StateStore
+from ._steering import SteeringMessages
+from ._subagents import Graph, Subgraphs, graphs_down_to, is_from_worker, without_workers
+from ._token_usage import UsageRecorder
 from ._tool_call_recovery import EarlierCalls
 from ._tool_node import check_durable, check_names
-from ._unsaved_replies import Asides
-from ._untracked_values import Limits
+from ._unsaved_replies import UnsavedReplies
+from ._untracked_values import LimitCounters
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
@@ -125,9 +125,9 @@ async def invoke(
         raise RuntimeError("a run can invoke only one graph at a time. Inside a node, use the subgraph's ainvoke")
     store.invoking = True
     try:
-        late, has_cache = LateMessages(store, steer=steer), any(one.cache is not None for one in graphs)
-        usage = Usage(store, stores_instructions=stores)
-        invocation = _Invocation(run, graph, config, name, late, usage, has_cache, needs, timeout, streams_custom)
+        steering, has_cache = SteeringMessages(store, steer=steer), any(one.cache is not None for one in graphs)
+        usage = UsageRecorder(store, stores_instructions=stores)
+        invocation = _Invocation(run, graph, config, name, steering, usage, has_cache, needs, timeout, streams_custom)
         state = await invocation.run(input, _coerced(context, graph.context_schema), model, old_chat)
     finally:
         store.invoking = False
@@ -166,8 +166,8 @@ def _coerced(context: Any, schema: Any) -> Any:
     return schema(**context) if is_class and isinstance(context, dict) else context
 
 
-async def _store_of(run: Run[Any]) -> Store:
-    store = run._execution.shared(Store)
+async def _store_of(run: Run[Any]) -> StateStore:
+    store = run._execution.shared(StateStore)
     await store.load()
     return store
 
@@ -178,88 +178,98 @@ class _Invocation:
     _graph: Graph
     _config: RunnableConfig | None
     _name: str
-    _late: LateMessages
-    _usage: Usage
+    _steering: SteeringMessages
+    _usage: UsageRecorder
     _has_cache: bool
     _needs: JsonObject
     _timeout: float | None
     _streams_custom: bool
 
     def __post_init__(self) -> None:
-        store = self._store = self._run._execution.shared(Store)
+        store = self._store = self._run._execution.shared(StateStore)
         graph, name = self._graph, self._name
         self._execution, held_run = store.execution, store.execution.held_run
         self._run_id, self._thread_id = held_run.run_id, held_run.thread_id
-        self._asides = Asides(store.execution, store.own_runs)
-        self._display = Display(store.execution, self._asides, Workers(graph), store.withheld)
+        self._unsaved_replies = UnsavedReplies(store.execution, store.own_runs)
+        self._live_events = LiveEvents(store.execution, self._unsaved_replies, Subgraphs(graph), store.hidden_messages)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
-        self._saver = Saver(store, self._display, serde)
+        self._saver = Saver(store, self._live_events, serde)
         if classes := {cls for one in _with_subgraphs(graph) for cls in allowed_classes(one)}:
             self._saver.with_allowlist(classes)
-        self._contexts = self._saver.contexts = Contexts(self._saver, name)
-        self._draining = self._saver.draining = Draining(store.execution, self._contexts, self._saver.opened)
-        self._limits = self._saver.limits = Limits(store, name)
-        self._saver.late, self._saver.has_cache = self._late, self._has_cache
+        self._contexts = self._saver.contexts = RuntimeContexts(self._saver, name)
+        self._drain = self._saver.drain = DrainHandler(store.execution, self._contexts, self._saver.opened)
+        self._limit_counters = self._saver.limit_counters = LimitCounters(store, name)
+        self._saver.steering, self._saver.has_cache = self._steering, self._has_cache
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(self._config, {"configurable": {"thread_id": held_run.thread_id}})
 
     async def run(self, input: Any, context: Any, model: str | None, old_chat: OldChat | None) -> dict[str, Any]:
         if old_chat:
             await old_chat.copy_to(self._saver, self._conversation)
-        self._saver.rejected = Rejected(await read_rejected(self._execution, self._conversation, model))
+        self._saver.rejected = RejectedAttachments(await read_rejected(self._execution, self._conversation, model))
         try:
             return await self._run_graph(input, context)
         finally:
             self._usage.store_rest()
 
-    async def _run_graph(self, wanted: Any, context: Any) -> dict[str, Any]:
+    async def _run_graph(self, host_input: Any, context: Any) -> dict[str, Any]:
         name, run_id = self._name, self._run_id
-        begun = self._store.state.invocations[run_id]
-        names = [*begun]
-        reopening = await Reopening.read(self._saver) if names[:1] in ([], [name]) and self._store.answers() else None
+        invocations = self._store.state.invocations[run_id]
+        names = [*invocations]
+        reopened = (
+            await ReopenedInterrupts.read(self._saver)
+            if names[:1] in ([], [name]) and self._store.decisions()
+            else None
+        )
         is_finished = name in names[:-1]  # an earlier host has begun the next invocation
         has_messages = bool(self._run._input.get("messages"))
-        if not begun and not await check_decisions(self._graph, self._store, reopening, has_messages=has_messages):
+        if not invocations and not await check_decisions(self._graph, self._store, reopened, has_messages=has_messages):
             return await self._values(None)
-        if reopening:
-            reopening = reopening if is_finished else await reopening.prepare(self._display)
-            self._contexts.run_ids = reopening.run_ids
+        if reopened:
+            reopened = reopened if is_finished else await reopened.prepare(self._live_events)
+            self._contexts.run_ids = reopened.run_ids
         if is_finished:
             self._contexts.restore("", context)
-            return await self._values(begun[names[names.index(name) + 1]])
+            return await self._values(invocations[names[names.index(name) + 1]])
 
         if "messages" in self._graph.channels:
-            await self._asides.take_over()
-        answers: Answers = {}
+            await self._unsaved_replies.take_over()
+        decisions: Decisions = {}
         input: Any = None
         given: list[str] = []
-        if reopening:
-            answers = await self._unused_answers()
-            input = Command(resume=dict(answers)) if answers else None
-            if "messages" in self._graph.channels and (wanted is None or _has_messages(wanted)):
-                self._late.waiting = [message for message in self._unseen() if message["role"] == "user"]
-        elif name not in begun:
-            input, given = await self._first_input(wanted)
-        if (name in begun or reopening) and not self._late.waiting:  # otherwise a new turn gives the reply
+        if reopened:
+            decisions = await self._unused_decisions()
+            input = Command(resume=dict(decisions)) if decisions else None
+            if "messages" in self._graph.channels and (host_input is None or _has_messages(host_input)):
+                self._steering.waiting = [message for message in self._new_for_graph() if message["role"] == "user"]
+        elif name not in invocations:
+            input, given = await self._first_input(host_input)
+        if (name in invocations or reopened) and not self._steering.waiting:  # otherwise a new turn gives the reply
             await self._check_nodes()
         self._execution.owes_graph = False
         await self._execution.end_check()
-        begun = self._store.state.invocations[run_id]
-        self._saver.invocation = ["invoke", name, begun.get(name, self._newest())]
-        if name not in begun:
+        invocations = self._store.state.invocations[run_id]
+        self._saver.invocation = ["invoke", name, invocations.get(name, self._newest())]
+        if name not in invocations:
             self._store.with_next.append([*self._saver.invocation, given])
-            if reopening:  # later runs find the tools of this run only if it has a state
+            if reopened:  # later runs find the tools of this run only if it has a state
                 await self._store.commit([])
-        earlier = EarlierCalls(self._saver, self._display, self._contexts, reopening.calls().open if reopening else {})
-        calls = ToolCalls(self._saver, self._display, self._contexts, self._draining, earlier, answers, self._timeout)
+        earlier = EarlierCalls(
+            self._saver, self._live_events, self._contexts, reopened.calls().open if reopened else {}
+        )
+        calls = ToolCalls(
+            self._saver, self._live_events, self._contexts, self._drain, earlier, decisions, self._timeout
+        )
         is_paused = await self._stream(input, calls, context)
-        if self._late.waiting and not is_paused:  # it has not been the model's turn, so the messages start a new one
-            self._late.waiting = []
-            input, given = await self._first_input(wanted)
+        if (
+            self._steering.waiting and not is_paused
+        ):  # it has not been the model's turn, so the messages start a new one
+            self._steering.waiting = []
+            input, given = await self._first_input(host_input)
             self._store.with_next.append([*self._saver.invocation, given])
             await self._stream(input, calls, context)
-        self._saver.limits = None  # the counters are not part of the state
-        if corrections := await self._asides.finish():
+        self._saver.limit_counters = None  # the counters are not part of the state
+        if corrections := await self._unsaved_replies.finish():
             await self._store.commit([], corrections=corrections)
         return await self._values(None)
 
@@ -273,61 +283,61 @@ class _Invocation:
                 graph = [self._graph, *subgraphs][-1]
                 self._saver.check_nodes(saved, graph.nodes, graph.channels)
 
-    async def _unused_answers(self) -> Answers:
-        answers: Answers = {}
-        for id, answer in self._store.resume_values().items():
+    async def _unused_decisions(self) -> Decisions:
+        decisions: Decisions = {}
+        for id, decision in self._store.resume_values().items():
             # If the node has used this answer and has raised the next interrupt, but no person has seen that one, the
             # answer must not count for it. That interrupt has the same id, or LangGraph accepts the first id for it.
-            if id in self._store.state.passed:
+            if id in self._store.state.superseded_interrupts:
                 continue
-            asker = await find_run(
+            interrupted_run = await find_run(
                 self._execution.nodes,
-                self._store.state.asked_in[id],
+                self._store.state.raised_in[id],
                 retry_timeout=self._execution.held_run.retry_timeout,
             )
-            if asker and asker["status"] == "waiting":
-                answers[id] = answer
-        if refused := {id for id, answer in answers.items() if answer is None or denies(answer)}:
-            asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
-            answers |= {one.id: refusal_for(one.value, answers[one.id]) for one in asked if one.id in refused}
-        return answers
+            if interrupted_run and interrupted_run["status"] == "waiting":
+                decisions[id] = decision
+        if denied := {id for id, decision in decisions.items() if decision is None or denies(decision)}:
+            interrupts = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
+            decisions |= {one.id: rejection_for(one.value, decisions[one.id]) for one in interrupts if one.id in denied}
+        return decisions
 
     @property
     def _conversation(self) -> list[JsonObject]:
         """All messages of the branch. The agent can trim `run.messages`, but the graph's state keeps the old ones."""
         return cast(list[JsonObject], self._execution.branch["messages"])
 
-    def _unseen(self) -> list[JsonObject]:
-        return unseen(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
+    def _new_for_graph(self) -> list[JsonObject]:
+        return new_for_graph(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
         """Returns the input that starts the graph, and the ids of the conversation's messages that it has got then."""
         if input is None and "messages" not in self._graph.channels:
             raise ValueError("the graph's state has no `messages`, so invoke needs an input")
-        new, conversation = self._unseen(), self._run.messages
+        new, conversation = self._new_for_graph(), self._run.messages
         if input is None or _has_messages(input):
             newest = self._newest()
             state = await self._values(newest) if newest else {}
             old = state["messages"] if _has_messages(state) else []  # an entrypoint can have any result, or none yet
             is_copied = not any(self._store.state.invocations.values())
-            owed = owed_results(old, self._conversation)
-            stopped = [] if owed else await stopped_replies(self._store, conversation, old)
+            missing = missing_results(old, self._conversation)
+            stopped = [] if missing else await stopped_replies(self._store, conversation, old)
             lacking = {message["id"] for message in (*new, *stopped)}
             if is_copied:  # readers may not have the calls of the old chat, so they get no results
                 lacking -= await covered_by_copy(self._saver) if newest else set()
             else:
-                owed = await self._shown(owed)
-                finished = {result.tool_call_id for result in owed if result.status != "error"}
+                missing = await self._publish_missing_results(missing)
+                finished = {result.tool_call_id for result in missing if result.status != "error"}
                 await keep_writes(self._saver, self._graph.channels, finished)
             if input is None:
-                untold = [one for one in conversation if one["id"] in lacking]
-                input, messages = {}, from_conversation(untold, conversation)
-            elif goes_by_ids(self._graph.channels.get("messages")):
-                messages = without_known(without_workers(input["messages"], old, is_workers), conversation, old)
+                missed = [one for one in conversation if one["id"] in lacking]
+                input, messages = {}, from_conversation(missed, conversation)
+            elif replaces_by_id(self._graph.channels.get("messages")):
+                messages = without_known(without_workers(input["messages"], old, is_from_worker), conversation, old)
             else:  # such a state can forget a worker's reply that has been in the chat
-                messages = without_workers(input["messages"], old, is_subagents)
-            input = {**input, "messages": [*owed, *self._saver.rejected.without(messages)]}
-            await self._close_subgraphs({result.tool_call_id for result in owed})
+                messages = without_workers(input["messages"], old, is_from_subagent)
+            input = {**input, "messages": [*missing, *self._saver.rejected.replace_in_copy(messages)]}
+            await self._close_subgraphs({result.tool_call_id for result in missing})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])
         return input, [message["id"] for message in new]
@@ -344,39 +354,41 @@ class _Invocation:
             if not namespace or "messages" not in saved.values or state.paused_in[thread_id, namespace] not in last_run:
                 continue
             messages = self._saver.load(saved.values["messages"])
-            owed = owed_results(messages, self._conversation) if isinstance(messages, list) else []
-            if owed := await self._shown([result for result in owed if result.tool_call_id not in closed]):
-                for result in owed:
+            missing = missing_results(messages, self._conversation) if isinstance(messages, list) else []
+            if missing := await self._publish_missing_results(
+                [result for result in missing if result.tool_call_id not in closed]
+            ):
+                for result in missing:
                     result.id = str(uuid.uuid4())
                     closed.add(result.tool_call_id)
-                values = saved.values | {"messages": self._saver.dump([*messages, *owed])}
+                values = saved.values | {"messages": self._saver.dump([*messages, *missing])}
                 await self._store.commit(
                     [["checkpoint", thread_id, namespace, checkpoint_id, saved.parent_id, saved.body, values]]
                 )
 
-    async def _shown(self, owed: list[ToolMessage]) -> list[ToolMessage]:
+    async def _publish_missing_results(self, missing: list[ToolMessage]) -> list[ToolMessage]:
         """Shows the results that readers lack. A call that was cut off keeps no result from an earlier answer."""
         execution, events = self._execution, []
-        begun = (await Reopening.read(self._saver)).calls().open if owed else {}
+        started = (await ReopenedInterrupts.read(self._saver)).calls().open if missing else {}
         calls = [call for message in self._conversation for call in message.get("toolCalls") or ()]
-        for result in owed:
-            call = begun.get(call_id := logged_id(result.tool_call_id))
+        for result in missing:
+            call = started.get(call_id := logged_id(result.tool_call_id))
             if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != MISSING_RESULT:
                 continue
-            is_shown = any(is_call(one["id"], call_id) for one in calls)  # that of a private reply is not
-            if is_shown and not execution.calls.get(call_id):
+            is_published = any(is_call(one["id"], call_id) for one in calls)  # that of a private reply is not
+            if is_published and not execution.calls.get(call_id):
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:
             await execution.commit(events)
-        return owed
+        return missing
 
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""
-        nodes = (self._display, calls, self._contexts, self._usage, self._limits, self._saver.write_order)
+        nodes = (self._live_events, calls, self._contexts, self._usage, self._limit_counters, self._saver.write_order)
         # A node that a drain holds back has not begun for the later handlers.
-        handlers = [self._draining, HandlerGroup(*nodes, Streams(self._display)), streaming_handler()]
+        handlers = [self._drain, HandlerGroup(*nodes, StreamEndCheck(self._live_events)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
         modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
         parts = self._graph.astream(
@@ -393,10 +405,10 @@ class _Invocation:
             with calls.as_current():
                 async for part in parts:
                     if part["type"] == "custom":
-                        self._show_progress(part["data"])
+                        self._publish_progress(part["data"])
                     elif part["type"] == "updates" and not part["ns"]:
                         for interrupt in part["data"].get(INTERRUPT, ()):
-                            self._ask(interrupt, calls.asking.get(interrupt.id))
+                            self._add_interrupt(interrupt, calls.interrupt_calls.get(interrupt.id))
                             is_paused = True
         except asyncio.CancelledError:
             if not self._execution.open_steps.rejection(self._execution.scopes.attempt()):
@@ -409,24 +421,24 @@ class _Invocation:
             await calls.finish()
             return is_paused
         finally:
-            self._draining.stored("")
-            self._display.withdraw()
+            self._drain.writes_stored("")
+            self._live_events.withdraw()
 
-    def _show_progress(self, value: Any) -> None:
+    def _publish_progress(self, value: Any) -> None:
         try:
             self._execution.writer.stream_or_drop(progress_event(value))
         except (TypeError, ValueError, RecursionError) as error:
             warn_once("stream_custom drops a value that has no JSON form: %s", type(error).__name__)
 
-    def _ask(self, interrupt: Interrupt, call_id: str | None) -> None:
-        asked = {"id": interrupt.id, "reason": "input_required", "message": question_text(interrupt.value)}
-        asked |= {"toolCallId": call_id} if call_id else {}
-        self._execution.add_note({"interrupt": with_metadata(asked, self._needs)})
+    def _add_interrupt(self, interrupt: Interrupt, call_id: str | None) -> None:
+        fields = {"id": interrupt.id, "reason": "input_required", "message": interrupt_text(interrupt.value)}
+        fields |= {"toolCallId": call_id} if call_id else {}
+        self._execution.add_note({"interrupt": with_metadata(fields, self._needs)})
 
     def _newest(self) -> str | None:
         return self._store.state.newest_checkpoint(self._thread_id)
 
     async def _values(self, checkpoint_id: str | None) -> dict[str, Any]:
-        place = {"thread_id": self._thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
-        values: dict[str, Any] = (await self._graph.aget_state({"configurable": place})).values
+        settings = {"thread_id": self._thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
+        values: dict[str, Any] = (await self._graph.aget_state({"configurable": settings})).values
         return values

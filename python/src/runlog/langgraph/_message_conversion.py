@@ -33,7 +33,7 @@ class Call(NamedTuple):
         return call_events(message_id, self.id, self.name, self.arguments, metadata)
 
 
-class Shown(NamedTuple):
+class VisibleMessage(NamedTuple):
     """A copy of the visible parts of a message. Nodes can change the message itself in place."""
 
     role: str
@@ -43,18 +43,20 @@ class Shown(NamedTuple):
     """The call whose result the message is."""
 
 
-def shown_of(message: BaseMessage) -> Shown:
+def visible_form(message: BaseMessage) -> VisibleMessage:
     """Returns what readers see of a message."""
     if isinstance(message, AIMessage):
         made: list[Any] = [*message.tool_calls, *message.invalid_tool_calls]
         calls = (Call(call["id"], call["name"], text_of(call["args"] or {})) for call in made)
-        return Shown("assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name))
+        return VisibleMessage(
+            "assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name)
+        )
     if isinstance(message, ToolMessage):
-        return Shown("tool", text_of(message.content), call_id=logged_id(message.tool_call_id))
-    return Shown("user" if message.type == "human" else message.type, text_of(message.content))
+        return VisibleMessage("tool", text_of(message.content), call_id=logged_id(message.tool_call_id))
+    return VisibleMessage("user" if message.type == "human" else message.type, text_of(message.content))
 
 
-def name_calls(message: BaseMessage) -> None:
+def ensure_call_ids(message: BaseMessage) -> None:
     """Gives an id to each call that has none, or that has the id of another call of its message.
 
     Otherwise nobody could say to which call a result or an approval belongs.
@@ -66,7 +68,7 @@ def name_calls(message: BaseMessage) -> None:
         used.add(call["id"])
 
 
-def question_text(value: Any) -> str:
+def interrupt_text(value: Any) -> str:
     """Returns the value of an interrupt as text."""
     return value if isinstance(value, str) else json.dumps(_as_json(value), ensure_ascii=False)
 

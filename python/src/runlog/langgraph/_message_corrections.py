@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import WITHDRAWN, call_events, text_start, to_bytes, withdrawal_events
-from ._graph_input import is_call, is_subagents, parts_of, writer_of
-from ._message_conversion import Call, Shown
+from ._graph_input import is_call, is_from_subagent, parts_of, writing_run_of
+from ._message_conversion import Call, VisibleMessage
 
 _MAX_SNAPSHOT_BYTES = 8 << 20
 _MAX_DELTA_CHARACTERS = 100_000
@@ -21,13 +21,13 @@ class Correction(NamedTuple):
 
     id: str
     """Its id in the graph."""
-    before: Shown
+    before: VisibleMessage
     later: int
     """The number of equal messages after it."""
-    after: Shown | None
+    after: VisibleMessage | None
     content: Any = None
     """The new content, in LangChain's form."""
-    begun: frozenset[str] = frozenset()
+    started_calls: frozenset[str] = frozenset()
     """The calls that a failed run has begun. They keep the arguments that their tools got."""
     is_of_subagent: bool = False
     """Whether it concerns only a subagent's message in this run. That of an earlier run is not worth a snapshot."""
@@ -48,17 +48,17 @@ def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> 
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
     found = [one for one in reversed(transcript) if one["role"] == before.role and _is_same(one, before)]
     if correction.is_of_subagent:
-        found = [one for one in found if is_subagents(one) and writer_of(one, [run_id])]
+        found = [one for one in found if is_from_subagent(one) and writing_run_of(one, [run_id])]
     return found[correction.later] if correction.later < len(found) else None
 
 
-def _is_same(message: JsonObject, shown: Shown) -> bool:
-    if (message.get("content") or "") != shown.text:
+def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
+    if (message.get("content") or "") != visible.text:
         return False
-    if shown.role == "tool":
-        return is_call(message["toolCallId"], shown.call_id)
+    if visible.role == "tool":
+        return is_call(message["toolCallId"], visible.call_id)
     calls = message.get("toolCalls") or ()
-    return any(is_call(one["id"], call.id) for one in calls for call in shown.calls) or not (calls or shown.calls)
+    return any(is_call(one["id"], call.id) for one in calls for call in visible.calls) or not (calls or visible.calls)
 
 
 class _Edit:
@@ -99,7 +99,7 @@ class _Edit:
     def _set_calls(self, message: JsonObject, correction: Correction) -> None:
         after = correction.after.calls if correction.after else ()
         old, new = [call.id for call in correction.before.calls], {call.id: call for call in after}
-        for id in (id for id in old if id not in correction.begun):
+        for id in (id for id in old if id not in correction.started_calls):
             if found := next((one for one in message.get("toolCalls") or () if is_call(one["id"], id)), None):
                 self._set_call(message, found, id, new.get(id))
         for call in after:
@@ -131,8 +131,8 @@ class _Edit:
         if text == (message.get("content") or ""):
             return
         had_text, message["content"] = bool(message.get("content")), text
-        keeps_place = not text or message.get("toolCalls") or message is self._transcript[-1]
-        if not message["id"].startswith(f"{self._run_id}-") or not keeps_place or len(text) > _MAX_DELTA_CHARACTERS:
+        keeps_position = not text or message.get("toolCalls") or message is self._transcript[-1]
+        if not message["id"].startswith(f"{self._run_id}-") or not keeps_position or len(text) > _MAX_DELTA_CHARACTERS:
             self._needs_snapshot = True
             return
         id = {"messageId": message["id"]}

@@ -14,24 +14,24 @@ from langgraph.types import Overwrite
 
 from .._api_types import JsonObject
 from .._call_ids import logged_id
-from ._hidden_messages import Withheld
+from ._hidden_messages import HiddenMessages
 from ._human_in_the_loop import EDITS
-from ._message_conversion import Shown, shown_of, text_of
+from ._message_conversion import VisibleMessage, text_of, visible_form
 from ._message_corrections import Correction
-from ._subagents import Workers
+from ._subagents import Subgraphs
 
 Key = str | int
 """The id of a message, or the identity of a dictionary or tuple that has none."""
 
-Lists = dict[str, dict[Key, Shown]]
+MessagesByChannel = dict[str, dict[Key, VisibleMessage]]
 """The messages of a state, by channel."""
 
-_EMPTY_ANSWER = Shown("assistant", "")
+_EMPTY_REPLY = VisibleMessage("assistant", "")
 
 
 @dataclass
 class _Entry:
-    shown: Shown
+    visible: VisibleMessage
     namespace: str
     channel: str
     is_in_chat: bool
@@ -48,7 +48,7 @@ class _Entry:
         return not graph or self.graph.startswith(f"{graph}|")
 
 
-class Written(NamedTuple):
+class WrittenMessage(NamedTuple):
     """A message that readers lack, and where a node has written it."""
 
     message: BaseMessage
@@ -60,73 +60,76 @@ class Written(NamedTuple):
 class Changes:
     """What some writes mean for readers."""
 
-    new: list[Written] = field(default_factory=list)
+    new: list[WrittenMessage] = field(default_factory=list)
     corrections: list[Correction] = field(default_factory=list)
 
 
-class Known:
+class MessageTracker:
     """The messages that were shown or withheld, or were in the state before. `namespace` is always that of a graph."""
 
-    def __init__(self, workers: Workers, withheld: Withheld) -> None:
-        self._workers, self._withheld = workers, withheld
+    def __init__(self, subgraphs: Subgraphs, hidden_messages: HiddenMessages) -> None:
+        self._subgraphs, self._hidden_messages = subgraphs, hidden_messages
         self._entries: dict[Key, _Entry] = {}
         self._converted: set[Key] = set()
 
     def __contains__(self, message: object) -> bool:
         return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
 
-    def note(self, namespace: str, values: dict[str, Any], *, is_checkpoint: bool) -> Lists:
+    def record_state(self, namespace: str, values: dict[str, Any], *, is_checkpoint: bool) -> MessagesByChannel:
         """Notes that the messages of a state are not new. A `Send` can give a node other `messages` than the chat."""
-        lists: Lists = {}
+        lists: MessagesByChannel = {}
         for channel, value, is_chat in self._channels(namespace, values.items()):
-            shown: dict[Key, Shown] = {}
-            has_users_message = False
+            visible: dict[Key, VisibleMessage] = {}
+            has_user_message = False
             for key, message, item in self._messages(channel, value):
                 if not (entry := self._entries.get(key)):
-                    entry = self._entries[key] = _Entry(shown_of(message), namespace, channel, is_chat, item)
+                    entry = self._entries[key] = _Entry(visible_form(message), namespace, channel, is_chat, item)
                 entry.is_in_chat |= is_chat and is_checkpoint
-                has_users_message |= entry.is_in_chat and entry.shown.role == "user"
-                shown[key] = entry.shown
-            if has_users_message and value is values.get("messages"):
-                self._workers.note_users_message(namespace)
-            if shown:
-                lists[channel] = lists.get(channel, {}) | shown
+                has_user_message |= entry.is_in_chat and entry.visible.role == "user"
+                visible[key] = entry.visible
+            if has_user_message and value is values.get("messages"):
+                self._subgraphs.record_user_message(namespace)
+            if visible:
+                lists[channel] = lists.get(channel, {}) | visible
         return lists
 
-    def write(self, namespace: str, writes: Sequence[tuple[str, Any]], read: Lists, answers: set[Any]) -> Changes:
+    def write(
+        self, namespace: str, writes: Sequence[tuple[str, Any]], read: MessagesByChannel, reply_ids: set[Any]
+    ) -> Changes:
         """Notes the writes of a node that has `read` some messages.
 
-        `answers` has the ids of what its models have said. These messages are new, also if a provider uses an id again.
+        `reply_ids` has the ids of what its models have said. These messages are new, also if a provider uses an id
+        again.
         """
         changes, graph, updates = Changes(), _graph(namespace), dict[Key, _Entry]()
-        subagent = self._workers.subagent_at(namespace)
+        subagent = self._subgraphs.subagent_at(namespace)
         for channel, value, is_chat in self._channels(namespace, writes):
             written = {key: (message, item) for key, message, item in self._messages(channel, value)}
             before, last = read.get(channel, {}), next(reversed(written), None)
             for key in self._retracted([*before], value, written):
-                if self._entries[key].belongs_to(graph, channel) and not self._is_withheld(self._entries[key]):
+                if self._entries[key].belongs_to(graph, channel) and not self._is_hidden(self._entries[key]):
                     changes.corrections.append(self._correction(key, None))
             for key, (message, item) in written.items():
                 if key in updates:
                     continue
-                entry, old = _Entry(shown_of(message), namespace, channel, is_chat, item), self._entries.get(key)
+                entry, old = _Entry(visible_form(message), namespace, channel, is_chat, item), self._entries.get(key)
                 is_subagents_text = old is not None and self._is_text_of_subagent(old)
-                if not old or key in answers:
-                    changes.new.append(Written(message, channel, is_chat))
-                elif is_chat and (self._is_withheld(old) or (is_subagents_text and key == last)):
-                    changes.new.append(Written(message, channel, is_chat))
-                    if _is_text(old.shown):  # it has become a reply
-                        changes.corrections.append(Correction(str(key), old.shown, 0, None, is_of_subagent=True))
-                elif self._is_withheld(old) or (is_subagents_text and not (is_chat or subagent)):
-                    self._withheld.add(entry.shown)  # the chat lacks it
+                if not old or key in reply_ids:
+                    changes.new.append(WrittenMessage(message, channel, is_chat))
+                elif is_chat and (self._is_hidden(old) or (is_subagents_text and key == last)):
+                    changes.new.append(WrittenMessage(message, channel, is_chat))
+                    if _is_text(old.visible):  # it has become a reply
+                        changes.corrections.append(Correction(str(key), old.visible, 0, None, is_of_subagent=True))
+                elif self._is_hidden(old) or (is_subagents_text and not (is_chat or subagent)):
+                    self._hidden_messages.add(entry.visible)  # the chat lacks it
                 else:
                     entry.is_in_chat = old.is_in_chat = old.is_in_chat or is_chat
                     # A node that returns what it has read does not undo the edit of a parallel node.
-                    if before.get(key) == entry.shown or not old.belongs_to(graph, channel):
+                    if before.get(key) == entry.visible or not old.belongs_to(graph, channel):
                         continue
-                    if old.shown != entry.shown and old.shown == _EMPTY_ANSWER:
-                        changes.new.append(Written(message, channel, entry.is_in_chat))
-                    elif old.shown != entry.shown:
+                    if old.visible != entry.visible and old.visible == _EMPTY_REPLY:
+                        changes.new.append(WrittenMessage(message, channel, entry.is_in_chat))
+                    elif old.visible != entry.visible:
                         changes.corrections.append(self._correction(key, message))
                 updates[key] = entry
         self._entries |= updates
@@ -140,58 +143,58 @@ class Known:
         for channel, value, _ in self._channels(namespace, values.items()):
             for key, message, item in self._messages(channel, value):
                 # A reducer makes a message with a new id from a dictionary that a node has written.
-                if key not in self._entries and (twin := self._without_id(shown_of(message))):
+                if key not in self._entries and (twin := self._without_id(visible_form(message))):
                     self._entries[key] = dataclasses.replace(self._entries[twin], item=item)
                     self._converted.add(twin)
         return self.write(namespace, [*values.items()], {}, set())
 
     def replaced_result(self, namespace: str, result: BaseMessage) -> Correction | None:
         """Returns the correction if middleware has made another message for the result that a tool has returned."""
-        shown, graph = shown_of(result), _graph(namespace)
+        visible, graph = visible_form(result), _graph(namespace)
         for key, entry in reversed(self._entries.items()):
-            if any(call.id == shown.call_id for call in entry.shown.calls):
+            if any(call.id == visible.call_id for call in entry.visible.calls):
                 break
-            if entry.shown.call_id == shown.call_id and entry.graph == graph and entry.shown != shown:
-                return None if self._is_withheld(entry) else self._correction(key, result)
+            if entry.visible.call_id == visible.call_id and entry.graph == graph and entry.visible != visible:
+                return None if self._is_hidden(entry) else self._correction(key, result)
         return None
 
     def current_call(self, call_id: str, edit: JsonObject | None) -> Correction | None:
         """Returns the correction that shows the last call with an id as the graph has it, or with a reviewer's edit."""
         for entry in reversed(self._entries.values()):
-            if call := next((call for call in entry.shown.calls if call.id == call_id), None):
-                if self._is_withheld(entry):
+            if call := next((call for call in entry.visible.calls if call.id == call_id), None):
+                if self._is_hidden(entry):
                     return None
                 if edit:
                     call = call._replace(name=edit["name"], arguments=text_of(edit["args"] or {}))
-                only_this = entry.shown._replace(calls=(call,))
+                only_this = entry.visible._replace(calls=(call,))
                 return Correction("", only_this, 0, only_this)
         return None
 
-    def is_call_withheld(self, namespace: str, call_id: str) -> bool:
+    def is_call_hidden(self, namespace: str, call_id: str) -> bool:
         """Reports whether readers lack the last call with an id. Two graphs can use the same id."""
-        if not self._withheld:
+        if not self._hidden_messages:
             return False
-        asking = [entry for entry in self._entries.values() if any(call.id == call_id for call in entry.shown.calls)]
-        asking = [entry for entry in asking if entry.namespace == namespace] or asking
-        return bool(asking) and self._is_withheld(asking[-1])
+        callers = [entry for entry in self._entries.values() if any(call.id == call_id for call in entry.visible.calls)]
+        callers = [entry for entry in callers if entry.namespace == namespace] or callers
+        return bool(callers) and self._is_hidden(callers[-1])
 
-    def _is_withheld(self, entry: _Entry) -> bool:
-        return not entry.is_in_chat and entry.shown in self._withheld
+    def _is_hidden(self, entry: _Entry) -> bool:
+        return not entry.is_in_chat and entry.visible in self._hidden_messages
 
     def _is_text_of_subagent(self, entry: _Entry) -> bool:
-        return not entry.is_in_chat and _is_text(entry.shown) and bool(self._workers.subagent_at(entry.namespace))
+        return not entry.is_in_chat and _is_text(entry.visible) and bool(self._subgraphs.subagent_at(entry.namespace))
 
-    def _without_id(self, shown: Shown) -> Key | None:
-        keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.shown == shown)
+    def _without_id(self, visible: VisibleMessage) -> Key | None:
+        keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.visible == visible)
         return next((key for key in keys if key not in self._converted), None)
 
     def _correction(self, key: Key, message: BaseMessage | None) -> Correction:
-        before = self._entries[key].shown
-        equal = [other for other, one in self._entries.items() if one.shown == before and not self._is_withheld(one)]
+        before = self._entries[key].visible
+        equal = [other for other, one in self._entries.items() if one.visible == before and not self._is_hidden(one)]
         later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
         if message is None:
             return Correction(str(key), before, later, None)
-        return Correction(str(key), before, later, shown_of(message), message.content)
+        return Correction(str(key), before, later, visible_form(message), message.content)
 
     def _retracted(self, before: list[Key], value: Any, written: Collection[Key]) -> list[Key]:
         """Returns the messages that a write takes back, as a guardrail does.
@@ -204,19 +207,19 @@ class Known:
             removed = set(before)  # type: ignore[arg-type]
         if not (gone := {key for key in before if key in removed and key not in written}):
             return []
-        roles = [self._entries[key].shown.role for key in before]
-        question = max((n for n, role in enumerate(roles) if role == "user"), default=0)
+        roles = [self._entries[key].visible.role for key in before]
+        turn_start = max((n for n, role in enumerate(roles) if role == "user"), default=0)
         first = min(before.index(key) for key in gone)
-        if first >= question and gone == set(before[first:]) and set(roles[:first]) - {"system"}:
+        if first >= turn_start and gone == set(before[first:]) and set(roles[:first]) - {"system"}:
             return before[first:]
-        if before[question] in gone:
+        if before[turn_start] in gone:
             return []
-        return [key for key in before[question:] if key in gone and _is_text(self._entries[key].shown)]
+        return [key for key in before[turn_start:] if key in gone and _is_text(self._entries[key].visible)]
 
     def _channels(self, namespace: str, values: Iterable[tuple[str, Any]]) -> Iterator[tuple[str, Any, bool]]:
         """Yields the name and the value of each channel, and whether it is the chat. `messages` comes first."""
         for channel, value in sorted(values, key=lambda item: item[0] != "messages"):
-            is_chat = self._workers.is_chat(namespace, channel)
+            is_chat = self._subgraphs.is_chat(namespace, channel)
             if isinstance(value, dict) and channel != "messages":  # a whole state, such as the input of a subgraph
                 yield from ((name, field, is_chat) for name, field in value.items() if not isinstance(field, dict))
             else:
@@ -245,8 +248,8 @@ def _graph(namespace: str) -> str:
     return re.sub(r":[^|]*", "", namespace)
 
 
-def _is_text(shown: Shown) -> bool:
-    return shown.role == "assistant" and not shown.calls
+def _is_text(visible: VisibleMessage) -> bool:
+    return visible.role == "assistant" and not visible.calls
 
 
 def _items(value: Any) -> list[Any]:

@@ -25,11 +25,11 @@ def results_in(value: Any) -> list[ToolMessage]:
     return [message for message in messages_in(value) if isinstance(message, ToolMessage)]
 
 
-def member_of(message: object, name: str) -> Any:
+def field_of(message: object, name: str) -> Any:
     """Returns a member of a message in either form, or None."""
     return message.get(name) if isinstance(message, dict) else getattr(message, name, None)
 
 
 def calls_in(message: object) -> list[str]:
     """Returns the ids of a message's tool calls."""
-    return [member_of(call, "id") for call in member_of(message, "tool_calls") or ()]
+    return [field_of(call, "id") for call in field_of(message, "tool_calls") or ()]

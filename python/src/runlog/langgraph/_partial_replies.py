@@ -8,13 +8,15 @@ from langchain_core.messages import BaseMessage
 from .._api_types import JsonObject
 from .._cluster._run_reads import find_run, read_other_events
 from .._events import WITHDRAWN
-from ._graph_input import is_answer, writer_of
-from ._state_store import Store
-from ._subagents import is_workers
-from ._unsaved_replies import is_aside
+from ._graph_input import is_same_reply, writing_run_of
+from ._state_store import StateStore
+from ._subagents import is_from_worker
+from ._unsaved_replies import is_unsaved_reply
 
 
-async def stopped_replies(store: Store, conversation: Sequence[JsonObject], state: Sequence[Any]) -> list[JsonObject]:
+async def stopped_replies(
+    store: StateStore, conversation: Sequence[JsonObject], state: Sequence[Any]
+) -> list[JsonObject]:
     """Returns the last replies of cancelled or lost runs that belong to the chat, and that its state lacks."""
     execution = store.execution
     replies = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
@@ -23,11 +25,11 @@ async def stopped_replies(store: Store, conversation: Sequence[JsonObject], stat
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
             break
-        if message["role"] != "assistant" or is_aside(message):
+        if message["role"] != "assistant" or is_unsaved_reply(message):
             continue
-        if replies and is_answer(message, replies[-1]):
+        if replies and is_same_reply(message, replies[-1]):
             break
-        if is_workers(message) or not (run_id := writer_of(message, store.run_ids)):
+        if is_from_worker(message) or not (run_id := writing_run_of(message, store.run_ids)):
             continue
         if run_id not in parallel:
             run = await find_run(execution.nodes, run_id, retry_timeout=execution.held_run.retry_timeout)
@@ -39,7 +41,7 @@ async def stopped_replies(store: Store, conversation: Sequence[JsonObject], stat
     return found
 
 
-async def _parallel_texts(store: Store, run_id: str) -> set[str]:
+async def _parallel_texts(store: StateStore, run_id: str) -> set[str]:
     """Returns the ids of the texts that the cluster has closed, if there are several. None of them is the reply then.
 
     A living host withdraws such texts. The END of a finished text has a step record behind it.

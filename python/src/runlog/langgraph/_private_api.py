@@ -107,20 +107,20 @@ def context_of(config: RunnableConfig) -> object:
     return getattr(config["configurable"].get(_names.CONFIG_KEY_RUNTIME), "context", None)
 
 
-def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) -> int:
+def renumber(config: RunnableConfig, resume_values: list[Any], first_subgraph: int) -> int:
     """Changes a config, so that the next interrupts get these answers, and subgraphs count from a number.
 
     It returns the number of the first interrupt without an answer.
     """
     node = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
-    own = dataclasses.replace(
+    scratchpad = dataclasses.replace(
         node,
-        resume=[*node.resume, *answers],
+        resume=[*node.resume, *resume_values],
         interrupt_counter=itertools.count(len(node.resume)).__next__,
         subgraph_counter=itertools.count(first_subgraph).__next__,
     )
-    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: own}
-    return len(own.resume)
+    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: scratchpad}
+    return len(scratchpad.resume)
 
 
 def writer_in(config: RunnableConfig) -> Any:
@@ -194,7 +194,7 @@ def continue_at_checkpoints(
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
         loop.channels = with_whole_values(loop.channels)
-        settings, place = loop.config["configurable"], loop.checkpoint_config["configurable"]
+        settings, checkpoint_settings = loop.config["configurable"], loop.checkpoint_config["configurable"]
         if settings.get(_names.CONFIG_KEY_RESUMING):
             is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
             settings[_names.CONFIG_KEY_RESUMING] = not is_new
@@ -206,7 +206,7 @@ def continue_at_checkpoints(
             if loop.is_nested:
                 saved = CheckpointTuple(loop.config, loop.checkpoint, {}, None, loop.checkpoint_pending_writes)
                 check_nodes(loop.checkpointer, saved, loop.nodes, loop.channels)
-            if (first := first_step(loop.checkpointer, place["checkpoint_ns"])) is not None:
+            if (first := first_step(loop.checkpointer, checkpoint_settings["checkpoint_ns"])) is not None:
                 loop.stop -= loop.step - first
         return call()
 

@@ -18,7 +18,7 @@ from ._deduplication import Pieces
 Operation = list[Any]
 """A name and its arguments. `GraphState.apply` has the list."""
 
-Stored = list[Any]
+StoredValue = list[Any]
 """A value in an operation that was read: its type for LangGraph's serializer, and the number of its piece."""
 
 _WINDOW = 1 << 15
@@ -28,7 +28,7 @@ _PIECE_BYTES_PER_RECORD = 1 << 19  # an append has room for a record of this siz
 
 
 @dataclass(frozen=True)
-class Value:
+class SerializedValue:
     """A value in an operation that will be written: the result of LangGraph's serializer."""
 
     type: str
@@ -41,7 +41,7 @@ class _Encoded(NamedTuple):
     deflater: "zlib._Compress"  # it has read `plain`
 
 
-class Format:
+class RecordFormat:
     """Encodes and decodes the texts of one branch. A text that was encoded counts only after it was decoded, too."""
 
     def __init__(self) -> None:
@@ -53,10 +53,10 @@ class Format:
         self._splitter = json.JSONEncoder(separators=(",", ":"), default=self._split_value)
 
     def split(self, operations: list[Operation]) -> str:
-        """Returns the JSON of operations, with `Stored` in place of each `Value`."""
+        """Returns the JSON of operations, with `StoredValue` in place of each `SerializedValue`."""
         return self._splitter.encode(operations)
 
-    def join(self, stored: Stored) -> tuple[str, bytes]:
+    def join(self, stored: StoredValue) -> tuple[str, bytes]:
         """Returns a value in the form that LangGraph's serializer reads."""
         return stored[0], self._pieces.join(stored[1])
 
@@ -95,7 +95,7 @@ class Format:
         self._stored_pieces += len(shapes)
         return list(operations)
 
-    def _split_value(self, value: Value) -> Stored:
+    def _split_value(self, value: SerializedValue) -> StoredValue:
         return [value.type, self._pieces.split(value.data)]
 
     def _next_pieces(self) -> int:

@@ -7,45 +7,49 @@ from typing import Any
 from .._conversation import ATTACHMENT_PLACEHOLDER, with_placeholders
 from .._rejected_attachments import RejectedMessages, attachment_name, is_attachment
 from ._graph_input import human_message
-from ._message_lookup import member_of, messages_in
+from ._message_lookup import field_of, messages_in
 
 
-class Rejected:
+class RejectedAttachments:
     """Puts notes in their place when a value is loaded. An update would not do: a reducer may only append."""
 
     def __init__(self, rejected: RejectedMessages | None = None) -> None:
-        self._ids = RejectedMessages() if rejected is None else rejected
-        conversation, files = self._ids.conversation, self._ids.files
+        self._rejected = RejectedMessages() if rejected is None else rejected
+        conversation, files = self._rejected.conversation, self._rejected.files
         self._messages = {conversation[file.index]["id"]: conversation[file.index] for file in files}
         self._suspected = {conversation[file.index]["id"] for file in files if file.was_rejected}
-        kept = [file for file in files if not file.rejection]
-        self._kept = {(conversation[file.index]["id"], name) for file in kept for name in (file.name, file.sent_as)}
+        accepted = [file for file in files if not file.rejection]
+        self._accepted = {
+            (conversation[file.index]["id"], name) for file in accepted for name in (file.name, file.sent_as)
+        }
         # A host or a reducer can make its own messages, with other ids. A file that the user has sent again stays.
-        self._names = {name for file in files for name in (file.name, file.sent_as)} - {name for _, name in self._kept}
-        self._sent_again = {file.sent_as for file in files if any(one.name == file.name for one in kept)}
+        self._names = {name for file in files for name in (file.name, file.sent_as)} - {
+            name for _, name in self._accepted
+        }
+        self._sent_again = {file.sent_as for file in files if any(one.name == file.name for one in accepted)}
 
-    def leave_out(self, value: Any) -> Any:
+    def replace_in(self, value: Any) -> Any:
         """Changes the user's messages in a value, and returns it. A model's call can name the same URL."""
         for message in messages_in(value) if self._messages else ():
-            role = member_of(message, "role") or member_of(message, "type")
-            if role in ("user", "human") and isinstance(blocks := member_of(message, "content"), list):
-                self._put_back(member_of(message, "id"), blocks)
-                for at, block in enumerate(blocks if self._ids else ()):
-                    if is_attachment(block) and self._has(member_of(message, "id"), attachment_name(block)):
+            role = field_of(message, "role") or field_of(message, "type")
+            if role in ("user", "human") and isinstance(blocks := field_of(message, "content"), list):
+                self._restore_accepted(field_of(message, "id"), blocks)
+                for at, block in enumerate(blocks if self._rejected else ()):
+                    if is_attachment(block) and self._is_rejected(field_of(message, "id"), attachment_name(block)):
                         blocks[at] = {**ATTACHMENT_PLACEHOLDER}
         return value
 
-    def without(self, messages: list[Any]) -> list[Any]:
-        """Like `leave_out`, for messages that belong to the host."""
-        if self._ids and messages and isinstance(blocks := member_of(messages[-1], "content"), list):
+    def replace_in_copy(self, messages: list[Any]) -> list[Any]:
+        """Like `replace_in`, for messages that belong to the host."""
+        if self._rejected and messages and isinstance(blocks := field_of(messages[-1], "content"), list):
             self._names -= self._sent_again & {attachment_name(block) for block in blocks if is_attachment(block)}
-        return [*self.leave_out(copy.deepcopy(messages))] if self._ids else messages
+        return [*self.replace_in(copy.deepcopy(messages))] if self._rejected else messages
 
     @cached_property
     def _originals(self) -> dict[str, Any]:
         return {id: human_message(with_placeholders(one)).content for id, one in self._messages.items()}
 
-    def _put_back(self, id: str, blocks: list[Any]) -> None:
+    def _restore_accepted(self, id: str, blocks: list[Any]) -> None:
         """A checkpoint keeps the notes of its run. A message with another id is found by its texts."""
         if ATTACHMENT_PLACEHOLDER not in blocks:
             return
@@ -53,13 +57,13 @@ class Rejected:
         alike = [key for key in alike if key in self._suspected] or alike
         original = self._originals.get(id) or (self._originals[alike[0]] if len(alike) == 1 else [])
         for at, block in enumerate(original if len(original) == len(blocks) else ()):
-            if blocks[at] == ATTACHMENT_PLACEHOLDER and not self._has(
+            if blocks[at] == ATTACHMENT_PLACEHOLDER and not self._is_rejected(
                 id if id in self._originals else alike[0], attachment_name(block)
             ):
                 blocks[at] = copy.deepcopy(block)
 
-    def _has(self, id: str, name: str) -> bool:
-        return (id, name) not in self._kept if id in self._ids else name in self._names
+    def _is_rejected(self, id: str, name: str) -> bool:
+        return (id, name) not in self._accepted if id in self._rejected else name in self._names
 
 
 def _texts_of(blocks: list[Any]) -> list[Any]:

@@ -19,93 +19,97 @@ from .._events import INTERRUPTED
 from ._checkpointer import Saver
 from ._graph_input import result_for
 from ._graph_state import GraphState
-from ._live_events import Display, Output
+from ._live_events import LiveEvents, ReaderUpdate
 from ._message_lookup import calls_in, results_in
 from ._record_format import Operation
-from ._resume_values import Answers, are_equal
-from ._unfinished_tool_calls import BegunCall, BegunCalls
+from ._resume_values import Decisions, are_equal
+from ._unfinished_tool_calls import StartedCall, StartedCalls
 
 
-class Reopening:
+class ReopenedInterrupts:
     """Compares the answers of this run with those of the failed runs before it."""
 
-    def __init__(self, saver: Saver, failed: dict[str, Answers]) -> None:
+    def __init__(self, saver: Saver, failed: dict[str, Decisions]) -> None:
         self._saver, self._store, self._failed = saver, saver.store, failed
         self._execution = saver.store.execution
-        self._answers = {**failed, self._execution.held_run.run_id: self._store.answers()}
-        self.run_ids = [*self._answers]
+        self._decisions = {**failed, self._execution.held_run.run_id: self._store.decisions()}
+        self.run_ids = [*self._decisions]
         """The runs since the question, up to this one."""
         history = self._store.history
-        self._start = next((n for n, change in enumerate(history) if change.run_id in self._answers), len(history))
-        self._asked = self._store.state_before(self._start)
-        self.checkpoint_id = self._asked.newest_checkpoint(self._execution.held_run.thread_id)
+        self._start = next((n for n, change in enumerate(history) if change.run_id in self._decisions), len(history))
+        self._state_at_interrupt = self._store.state_before(self._start)
+        self.checkpoint_id = self._state_at_interrupt.newest_checkpoint(self._execution.held_run.thread_id)
         """That of the outer graph at the question."""
 
     @classmethod
-    async def read(cls, saver: Saver) -> "Reopening":
+    async def read(cls, saver: Saver) -> "ReopenedInterrupts":
         """Asks the node for the failed runs since the last question. Usually there are none."""
         store = saver.store
-        assert store.chains is not None
+        assert store.lineage is not None
         run_ids = dict.fromkeys(change.run_id for change in store.history)
-        return cls(saver, await store.chains.failed_at_end(run_ids, store.state.asked_in))
+        return cls(saver, await store.lineage.failed_at_end(run_ids, store.state.raised_in))
 
-    async def prepare(self, display: Display) -> "Reopening":
+    async def prepare(self, live_events: LiveEvents) -> "ReopenedInterrupts":
         """Stores what the state and the readers need before the graph continues. It returns the new comparison."""
         store = self._store
-        if self._is_changed() and (run_id := await self._earlier_try()):
+        if self._is_changed() and (run_id := await self._run_with_same_decisions()):
             await store.commit([["bring_back", run_id]])
-            return await (await Reopening.read(self._saver))._continue_or_take_back(display)
-        return await self._continue_or_take_back(display)
+            return await (await ReopenedInterrupts.read(self._saver))._continue_or_take_back(live_events)
+        return await self._continue_or_take_back(live_events)
 
-    def calls(self) -> BegunCalls:
+    def calls(self) -> StartedCalls:
         """Returns the calls that have begun since the question."""
-        calls = BegunCalls(self._asked.effects, self._known(), self._saver.load)
+        calls = StartedCalls(self._state_at_interrupt.effects, self._values_at_interrupt(), self._saver.load)
         held_run = self._execution.held_run
         for change in self._store.history[self._start :]:
-            answers, own = self._answers[change.run_id], change.run_id == held_run.run_id
-            calls.read(change._replace(run_id=held_run.first_run_id) if own else change, answers, own=own)
+            decisions, own = self._decisions[change.run_id], change.run_id == held_run.run_id
+            calls.read(change._replace(run_id=held_run.first_run_id) if own else change, decisions, own=own)
         return calls
 
     def is_overtaken(self, interrupt_id: str) -> bool:
         """Returns whether the graph has had a turn without an answer since it raised an interrupt."""
         is_about_call = interrupt_id in self._store.about_calls
-        if is_about_call and not self._asked.waits_for(self._execution.held_run.thread_id, interrupt_id):
+        if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
             return True  # the run that asked can have invoked the graph again
         last_turn = self._store.history[self._start - 1].run_id
-        return self._store.state.asked_in[interrupt_id] not in (last_turn, *self.run_ids)
+        return self._store.state.raised_in[interrupt_id] not in (last_turn, *self.run_ids)
 
     def _is_changed(self) -> bool:
-        return not all(are_equal(answers, self._store.answers()) for answers in self._failed.values())
+        return not all(are_equal(decisions, self._store.decisions()) for decisions in self._failed.values())
 
-    async def _earlier_try(self) -> str | None:
+    async def _run_with_same_decisions(self) -> str | None:
         """Returns a run with the answers of this one that was taken back, unless a tool has begun since then.
 
         Nodes get new ids after the graph has gone back. Only in that run's state do their steps have the same names.
         """
         store = self._store
-        assert store.chains is not None
-        later, question = store.history, store.history[self._start - 1]
+        assert store.lineage is not None
+        later, interrupt_change = store.history, store.history[self._start - 1]
         for run_id, history in reversed([*store.taken_back.items()]):
             has_tools = any("begin" in change.record for change in later[self._start :])
-            if has_tools or len(history) <= self._start or history[self._start - 1] is not question:
+            if has_tools or len(history) <= self._start or history[self._start - 1] is not interrupt_change:
                 break
-            if are_equal(await store.chains.failed_answers(run_id, store.state.asked_in), store.answers()):
+            if are_equal(await store.lineage.failed_decisions(run_id, store.state.raised_in), store.decisions()):
                 return run_id
             later = history
         return None
 
-    async def _continue_or_take_back(self, display: Display) -> "Reopening":
+    async def _continue_or_take_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
         store = self._store
         is_new = not store.state.invocations.get(self._execution.held_run.run_id)
         unrecorded = dict(self._unrecorded()) if is_new else {}
         if self._is_changed():
-            effects = unrecorded | {call_id: asdict(begun) for call_id, begun in self.calls().asked.items()}
-            asker = store.history[self._start - 1].run_id
-            await store.commit([["take_back", asker], ["effects", effects], *self._untold()])
-            return Reopening(self._saver, {})
+            effects = unrecorded | {
+                call_id: asdict(started) for call_id, started in self.calls().before_interrupt.items()
+            }
+            interrupted_run_id = store.history[self._start - 1].run_id
+            await store.commit(
+                [["take_back", interrupted_run_id], ["effects", effects], *self._keep_taken_back_messages()]
+            )
+            return ReopenedInterrupts(self._saver, {})
         if unrecorded:
             await store.commit([["effects", unrecorded | store.state.effects]])
-        await self._show_changes_beside(display)
+        await self._publish_sibling_changes(live_events)
         return self
 
     def _paused(self, state: GraphState) -> Iterator[tuple[str, JsonObject]]:
@@ -114,37 +118,37 @@ class Reopening:
         for namespace, newest in state.paused(thread):
             yield namespace, state.checkpoints[thread, namespace][newest].values
 
-    def _known(self) -> Iterator[Any]:
+    def _values_at_interrupt(self) -> Iterator[Any]:
         """Yields values with all messages from before the question.
 
         A checkpoint lacks them if an older package has stored a DeltaChannel, or if a channel has a format of its own.
         """
         load, thread = self._saver.load, self._execution.held_run.thread_id
-        for namespace, stored in self._paused(self._asked):
+        for namespace, stored in self._paused(self._state_at_interrupt):
             yield (values := {channel: load(value) for channel, value in stored.items()})
             if not isinstance(values.get("messages"), list):
-                yield from map(load, self._asked.written(thread, namespace, "messages"))
+                yield from map(load, self._state_at_interrupt.written(thread, namespace, "messages"))
 
     def _unrecorded(self) -> Iterator[tuple[str, JsonObject]]:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
         for step in self._execution.journal.earlier.tools:
             if step.run_id not in self._store.run_ids and (outcome := step.outcome):
-                call_id, effect = step.original_id or step.call_id or "", asdict(BegunCall(step.run_id, step.name))
+                call_id, effect = step.original_id or step.call_id or "", asdict(StartedCall(step.run_id, step.name))
                 if "content" in outcome:
                     effect["result"] = self._saver.dump(ToolMessage(outcome["content"], tool_call_id=call_id))
                 yield call_id, effect | {"error": outcome.get("error")}
 
-    def _untold(self) -> Iterator[Operation]:
+    def _keep_taken_back_messages(self) -> Iterator[Operation]:
         """Keeps the messages that readers have got since the question. They can tell of further effects."""
         state, thread = self._store.state, self._execution.held_run.thread_id
         if [*self._failed][-1] not in self._execution.branch["runIds"]:
             return
-        for namespace, values in self._paused(self._asked):
+        for namespace, values in self._paused(self._state_at_interrupt):
             newest = state.checkpoints[thread, namespace].get(state.newest_checkpoint(thread, namespace) or "")
             for channel in values.keys() & (newest.values if newest else {}):
                 before = self._saver.load(values[channel])
                 if newest and _is_conversation(before) and before[-1].id:
-                    waiting = state.untold.get((namespace, channel))
+                    waiting = state.taken_back_messages.get((namespace, channel))
                     messages = [*(self._saver.load(waiting[1]) if waiting else ())]
                     messages += self._added(before, self._saver.load(newest.values[channel]))
                     if messages:
@@ -152,24 +156,24 @@ class Reopening:
 
     def _added(self, before: list[BaseMessage], after: Any) -> list[BaseMessage]:
         """Returns the model's new messages, each with the results of its calls."""
-        known, added = {message.id for message in before}, list[BaseMessage]()
+        old_ids, added = {message.id for message in before}, list[BaseMessage]()
         for index, message in enumerate(after if _is_conversation(after) else ()):
-            if message.type == "ai" and message.id not in known:
+            if message.type == "ai" and message.id not in old_ids:
                 results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
                 conversation = self._execution.branch["messages"]
                 added.append(message)
                 added += [results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)]
         return added
 
-    async def _show_changes_beside(self, display: Display) -> None:
+    async def _publish_sibling_changes(self, live_events: LiveEvents) -> None:
         """Shows the messages that the state has from runs beside the branch."""
-        branch, shown = set(self._execution.branch["runIds"]), self._store.state.shown_in
+        branch, republished_in = set(self._execution.branch["runIds"]), self._store.state.republished_in
         if branch.issuperset(self._failed):
             return
-        for namespace, values in self._paused(self._asked):
-            display.note(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
+        for namespace, values in self._paused(self._state_at_interrupt):
+            live_events.record_state(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
         for index, change in [*enumerate(self._store.history)][self._start :]:
-            is_shown, whole = not branch.isdisjoint({change.run_id, *shown.get(index, ())}), Output()
+            is_published, whole = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())}), ReaderUpdate()
             for operation in change.operations:
                 match operation:
                     case ["writes", _, namespace, _, task_id, writes]:
@@ -179,11 +183,11 @@ class Reopening:
                         written = [("messages", results_in(self._saver.load(result)))]
                     case _:
                         continue
-                if is_shown:
-                    display.note_writes(namespace, written)
+                if is_published:
+                    live_events.record_writes(namespace, written)
                 else:
-                    output = display.of_writes(namespace, written, task_id)
-                    whole = Output(whole.events + output.events, whole.corrections + output.corrections)
+                    output = live_events.of_writes(namespace, written, task_id)
+                    whole = ReaderUpdate(whole.events + output.events, whole.corrections + output.corrections)
             if whole.events or whole.corrections:
                 await self._store.commit([["shown", index]], whole.events, corrections=whole.corrections)
 

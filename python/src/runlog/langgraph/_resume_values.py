@@ -8,14 +8,14 @@ from typing import Any
 
 from .._approval_payload import denies
 
-Answers = dict[str, Any]
+Decisions = dict[str, Any]
 """What `interrupt()` returns, by the id of the interrupt."""
 
 _YES = ("approve", "accept", "edit")
 _NO = ("reject", "ignore")
 
 
-def answers_in(input: object) -> Answers:
+def decisions_in(input: object) -> Decisions:
     """Returns the answers in the input of a run."""
     resume = input.get("resume") if isinstance(input, dict) else None
     return {one["interruptId"]: one.get("payload") if one["status"] == "resolved" else None for one in resume or ()}
@@ -26,30 +26,30 @@ def are_equal(first: Any, second: Any) -> bool:
     return json.dumps(first, sort_keys=True) == json.dumps(second, sort_keys=True)
 
 
-def consent_in(answer: Any) -> bool | None:
+def consent_in(payload: Any) -> bool | None:
     """Returns whether an answer allows an action, or None if its form does not tell that."""
-    if answer is None or isinstance(answer, bool):
-        return bool(answer)
-    if isinstance(answer, str):
-        word = answer.strip().lower()
+    if payload is None or isinstance(payload, bool):
+        return bool(payload)
+    if isinstance(payload, str):
+        word = payload.strip().lower()
         return True if word in (*_YES, "yes") else False if word in (*_NO, "no") else None
-    if not isinstance(answer, dict):
+    if not isinstance(payload, dict):
         return None
-    if denies(answer):
+    if denies(payload):
         return False
-    if isinstance(decisions := answer.get("decisions"), list):
+    if isinstance(decisions := payload.get("decisions"), list):
         consents = {consent_in(decision) for decision in decisions}
         return False if consents == {False} else True if True in consents else None
     return next(
-        (consent_in(answer[name]) for name in ("approved", "type", "action") if answer.get(name) is not None), None
+        (consent_in(payload[name]) for name in ("approved", "type", "action") if payload.get(name) is not None), None
     )
 
 
-def forbids_effect(answer: Any, *, repeat: bool) -> bool:
+def forbids_effect(payload: Any, *, repeat: bool) -> bool:
     """Returns whether a tool that has got an answer counts as one that has done nothing.
 
     A plain `false` can also choose between two actions, so it is not enough for a tool that must not run twice.
     Nor is `{"approved": "false"}`, which a tool with `if answer["approved"]` takes for a yes.
     """
-    is_explicit = answer.get("approved") != "false" if isinstance(answer, dict) else answer in (None, *_NO)
-    return consent_in(answer) is False and (repeat or is_explicit)
+    is_explicit = payload.get("approved") != "false" if isinstance(payload, dict) else payload in (None, *_NO)
+    return consent_in(payload) is False and (repeat or is_explicit)

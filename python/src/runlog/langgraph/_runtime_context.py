@@ -24,16 +24,16 @@ from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
 from ._live_events import node_namespace
 from ._private_api import ERROR, INTERRUPT
-from ._record_format import Operation, Stored, Value
-from ._state_store import Store
+from ._record_format import Operation, SerializedValue, StoredValue
+from ._state_store import StateStore
 
 
 class _Saver(Protocol):
-    store: Store
+    store: StateStore
 
-    def dump(self, value: Any) -> Value: ...
+    def dump(self, value: Any) -> SerializedValue: ...
 
-    def load(self, stored: Stored) -> Any: ...
+    def load(self, stored: StoredValue) -> Any: ...
 
 
 @dataclass(eq=False)
@@ -58,7 +58,7 @@ class _Watch:
     def __post_init__(self) -> None:
         self._stored = self._seen = snapshot(self.context)
 
-    def look(self, running: set[_Work]) -> None:
+    def check_for_changes(self, running: set[_Work]) -> None:
         """Notes who may have made the changes since the last look."""
         before, self._seen = self._seen, snapshot(self.context)
         try:
@@ -77,7 +77,7 @@ class _Watch:
             return {"lost": str(error) if isinstance(error, Unstorable) else f"it raised {type(error).__name__}"}
 
 
-class Contexts(BaseCallbackHandler):
+class RuntimeContexts(BaseCallbackHandler):
     """The context objects of one invocation. A graph inside a node can have its own. Any thread may call this."""
 
     run_inline = True
@@ -131,7 +131,7 @@ class Contexts(BaseCallbackHandler):
             nodes = {self._nodes[namespace] for namespace in namespaces if namespace in self._nodes}
             if not nodes or not self._watches:
                 return True
-            self._look()
+            self._check_for_changes()
             return self._running <= nodes and all(nodes.isdisjoint(one.writers) for one in self._watches.values())
 
     @contextmanager
@@ -170,16 +170,16 @@ class Contexts(BaseCallbackHandler):
         return [*_tools.get(), *(work for outer, work in self._nodes.items() if namespace.startswith(f"{outer}|"))]
 
     def _begin(self, work: _Work) -> None:
-        self._look()
+        self._check_for_changes()
         self._running.add(work)
 
-    def _look(self) -> None:
+    def _check_for_changes(self) -> None:
         waiting = {outer for work in self._running for outer in work.outer}
         for watch in self._watches.values():
-            watch.look(self._running - waiting)
+            watch.check_for_changes(self._running - waiting)
 
     def _end(self, work: _Work, *, cut_off: bool) -> list[Operation]:
-        self._look()
+        self._check_for_changes()
         self._running = {other for other in self._running if other is not work and work not in other.outer}
         self._watches = {namespace: watch for namespace, watch in self._watches.items() if work not in watch.outer}
         operations: list[Operation] = []

@@ -9,7 +9,7 @@ from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._events import CANCELLED, INTERRUPTED
 from ._graph_input import result_for
-from ._message_lookup import calls_in, member_of, messages_in, results_in
+from ._message_lookup import calls_in, field_of, messages_in, results_in
 from ._record_format import Operation
 
 
@@ -30,40 +30,40 @@ def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[
     return stored
 
 
-def overwrite(refusal: BaseMessage | JsonObject, truth: ToolMessage) -> None:
+def overwrite(rejection: BaseMessage | JsonObject, result: ToolMessage) -> None:
     """Changes a message in place, because its node has given it to the graph already."""
     for name in ("id", "content", "status", "artifact"):
-        if isinstance(refusal, dict):
-            refusal[name] = getattr(truth, name)
+        if isinstance(rejection, dict):
+            rejection[name] = getattr(result, name)
         else:
-            setattr(refusal, name, getattr(truth, name))
+            setattr(rejection, name, getattr(result, name))
 
 
-def told_by(written: Iterable[Any], effects: dict[str, JsonObject]) -> list[Operation]:
+def settle_operations(written: Iterable[Any], effects: dict[str, JsonObject]) -> list[Operation]:
     """Returns the operations for the effects that the writes of a node tell. LangGraph has them in a deque."""
-    ids = {member_of(message, "id") for message in messages_in([*written])} if effects else set()
+    ids = {field_of(message, "id") for message in messages_in([*written])} if effects else set()
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 
-def insert_untold(messages: list[Any], last_id: str, untold: list[BaseMessage]) -> bool:
+def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: list[BaseMessage]) -> bool:
     """Inserts messages in place, behind the last message before the question and its results, if it is time for that.
 
     Until the graph has added a message, a node may still take the last one for the subject of the question.
     """
-    ids = [member_of(message, "id") for message in messages]
+    ids = [field_of(message, "id") for message in messages]
     if last_id not in ids[:-1]:
         return False
     at = ids.index(last_id) + 1
-    while at < len(messages) and member_of(messages[at], "tool_call_id"):
+    while at < len(messages) and field_of(messages[at], "tool_call_id"):
         at += 1
-    unanswered: set[str] = set()
+    open_calls: set[str] = set()
     for message in messages[:at]:
-        if not (call_id := member_of(message, "tool_call_id")):
-            unanswered = set(calls_in(message))
-        unanswered.discard(call_id)
-    if unanswered:
+        if not (call_id := field_of(message, "tool_call_id")):
+            open_calls = set(calls_in(message))
+        open_calls.discard(call_id)
+    if open_calls:
         return False
-    new = [message for message in untold if message.id is None or message.id not in ids]
+    new = [message for message in taken_back_messages if message.id is None or message.id not in ids]
     while at == len(messages) and new and new[-1].type == "ai":  # a model must not get its own text as the last one
         new.pop()
     messages[at:at] = new

@@ -8,34 +8,36 @@ from typing import Any
 from langgraph.pregel import Pregel
 
 from .._decisions import outdated_error, skipped_call_error
-from ._reopened_interrupts import Reopening
+from ._reopened_interrupts import ReopenedInterrupts
 from ._resume_values import consent_in
-from ._state_store import Store
+from ._state_store import StateStore
 
 
 async def check_decisions(
-    graph: Pregel[Any, Any, Any, Any], store: Store, reopening: Reopening | None, *, has_messages: bool
+    graph: Pregel[Any, Any, Any, Any], store: StateStore, reopened: ReopenedInterrupts | None, *, has_messages: bool
 ) -> bool:
     """Raises if the graph would ignore an approval, or all that the run brings. It stores nothing.
 
     It returns False if the run only closes older interrupts. The graph would replace its open ones by asking again.
     """
-    thread, answers = {"thread_id": store.execution.held_run.thread_id}, store.answers()
-    overtaken = {id: answers[id] for id in answers if reopening and reopening.is_overtaken(id)}
-    asked = (await graph.aget_state({"configurable": thread})).interrupts if overtaken or store.replaced else ()
-    ignored = {id: overtaken[id] for id in overtaken if all(one.id != id for one in asked)} | store.replaced
-    brings_more = has_messages or bool(answers.keys() - ignored.keys())
-    for id, answer in ignored.items():
-        if consent := consent_in(answer):
+    thread, decisions = {"thread_id": store.execution.held_run.thread_id}, store.decisions()
+    overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}
+    open_interrupts = (
+        (await graph.aget_state({"configurable": thread})).interrupts if overtaken or store.replaced else ()
+    )
+    ignored = {id: overtaken[id] for id in overtaken if all(one.id != id for one in open_interrupts)} | store.replaced
+    brings_more = has_messages or bool(decisions.keys() - ignored.keys())
+    for id, decision in ignored.items():
+        if consent := consent_in(decision):
             raise store.execution.fail(outdated_error(id))
         if consent is None and not brings_more:
             raise outdated_error(id)
     store.resume_values()  # it raises for an approval that the middleware cannot take
 
-    approved = [id for id in answers if id in store.about_calls and id not in ignored and consent_in(answers[id])]
-    if reopening and approved:
-        paused = await graph.aget_state({"configurable": thread | {"checkpoint_id": reopening.checkpoint_id}})
+    approved = [id for id in decisions if id in store.about_calls and id not in ignored and consent_in(decisions[id])]
+    if reopened and approved:
+        paused = await graph.aget_state({"configurable": thread | {"checkpoint_id": reopened.checkpoint_id}})
         if not paused.tasks:
             advice = "Invoke the graph that has asked before any other, and keep its node names."
             raise store.execution.fail(skipped_call_error(approved[0], advice))
-    return brings_more or not asked
+    return brings_more or not open_interrupts

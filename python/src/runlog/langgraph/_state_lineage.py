@@ -8,20 +8,20 @@ from .._api_types import JsonObject
 from .._cluster._run_reads import find_run, read_events, read_thread_step_records, record_content
 from .._errors import RunlogError
 from .._steps._execution import Execution
-from ._resume_values import Answers, answers_in
+from ._resume_values import Decisions, decisions_in
 
-NAME = "%graph"  # no name of a user's step begins like this, because `%` is escaped
+GRAPH_STEP = "%graph"  # no name of a user's step begins like this, because `%` is escaped
 
 Chain = dict[str, list[JsonObject]]
 """The records of graphs and of tools by run, the oldest run first."""
 
 
-def text_of(record: JsonObject) -> str:
+def encoded_operations(record: JsonObject) -> str:
     """Returns the text of `Format` in a record, or an empty string."""
-    return str(record["value"] if record.get("step", "").startswith(f"{NAME}#") else record.get("graph", ""))
+    return str(record["value"] if record.get("step", "").startswith(f"{GRAPH_STEP}#") else record.get("graph", ""))
 
 
-class Chains:
+class StateLineage:
     """The runs of a thread that have a graph's state.
 
     The first text of a run has `after`: the run on which it builds, and the number of texts of that run. So a missing
@@ -40,7 +40,7 @@ class Chains:
         """The run, and the failed runs that it retries."""
 
     @classmethod
-    async def read(cls, execution: Execution) -> "Chains":
+    async def read(cls, execution: Execution) -> "StateLineage":
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
         runs: defaultdict[str, list[JsonObject]] = defaultdict(list)
@@ -48,9 +48,11 @@ class Chains:
             execution.nodes, execution.held_run.thread_id, execution.held_run.retry_timeout
         ):
             record = record_content(stored)
-            if text_of(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
+            if encoded_operations(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
                 runs[stored["runId"]].append(record)
-        return cls(execution, {run_id: records for run_id, records in runs.items() if any(map(text_of, records))})
+        return cls(
+            execution, {run_id: records for run_id, records in runs.items() if any(map(encoded_operations, records))}
+        )
 
     def of_branch(self) -> Chain:
         """Returns the chain of the newest run of the branch that has a state."""
@@ -60,34 +62,36 @@ class Chains:
             raise _missing(missing)
         return self._ending_with(newest) if newest else {}
 
-    async def beside(self, chain: Chain, questions: Collection[str]) -> Chain | None:
+    async def of_sibling_run(self, chain: Chain, interrupt_ids: Collection[str]) -> Chain | None:
         """Returns the chain of the newest run beside the branch that has answered a question of `chain` and failed."""
         newer = [*self._runs][[*self._runs].index([*chain][-1]) + 1 :]
-        asker = [*chain][: len(chain) - len(await self.failed_at_end(chain, questions))][-1:]
+        interrupted_run = [*chain][: len(chain) - len(await self.failed_at_end(chain, interrupt_ids))][-1:]
         for run_id in reversed(newer):
-            if await self.failed_answers(run_id, questions):
+            if await self.failed_decisions(run_id, interrupt_ids):
                 other = self._ending_with(run_id)
-                if [*other][: -len(await self.failed_at_end(other, questions))][-1:] == asker:
+                if [*other][: -len(await self.failed_at_end(other, interrupt_ids))][-1:] == interrupted_run:
                     return other
         return None
 
-    async def failed_at_end(self, run_ids: Collection[str], questions: Collection[str]) -> dict[str, Answers]:
+    async def failed_at_end(self, run_ids: Collection[str], interrupt_ids: Collection[str]) -> dict[str, Decisions]:
         """Returns the answers of the last runs in a row that failed, were cancelled or were lost after an answer."""
-        failed: dict[str, Answers] = {}
+        failed: dict[str, Decisions] = {}
         for run_id in reversed([*run_ids][1:]):
             if run_id not in self.own_runs:
-                if not (answers := await self.failed_answers(run_id, questions)):
+                if not (decisions := await self.failed_decisions(run_id, interrupt_ids)):
                     break
-                failed = {run_id: answers, **failed}
+                failed = {run_id: decisions, **failed}
         return failed
 
-    async def failed_answers(self, run_id: str, questions: Collection[str]) -> Answers:
+    async def failed_decisions(self, run_id: str, interrupt_ids: Collection[str]) -> Decisions:
         """Returns the answers of a run to some questions, or none unless it has failed, was cancelled or was lost."""
         nodes, retry_timeout = self._execution.nodes, self._execution.held_run.retry_timeout
         run = await find_run(nodes, run_id, retry_timeout=retry_timeout)
         if run and run["status"] in ("failed", "cancelled", "lost"):
             async for _, started in read_events(nodes, run_id, 0, live=False, retry_timeout=retry_timeout):
-                return {id: answer for id, answer in answers_in(started.get("input")).items() if id in questions}
+                return {
+                    id: decision for id, decision in decisions_in(started.get("input")).items() if id in interrupt_ids
+                }
         return {}
 
     def _ending_with(self, newest: str) -> Chain:
@@ -96,7 +100,7 @@ class Chains:
         while link:
             run_id, count = link
             records = [] if run_id in chain else self._runs.get(run_id, [])
-            texts = [index for index, record in enumerate(records) if text_of(record)]
+            texts = [index for index, record in enumerate(records) if encoded_operations(record)]
             if len(texts) < (count or 1):
                 raise _missing(run_id)
             chain[run_id] = records[: texts[count]] if count and count < len(texts) else records

@@ -12,12 +12,12 @@ from .._errors import RunlogError
 from .._events import step_record, to_bytes
 from .._steps._execution import Execution
 from ._graph_state import GraphState
-from ._hidden_messages import Withheld
+from ._hidden_messages import HiddenMessages
 from ._human_in_the_loop import approval_for, review_in
 from ._message_corrections import Correction, correction_events
-from ._record_format import Format, Operation
-from ._resume_values import Answers, answers_in
-from ._state_lineage import NAME, Chain, Chains, text_of
+from ._record_format import Operation, RecordFormat
+from ._resume_values import Decisions, decisions_in
+from ._state_lineage import GRAPH_STEP, Chain, StateLineage, encoded_operations
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
 _MODEL_CALLS = 200  # and for so many outcomes of model calls
@@ -62,10 +62,10 @@ class _Commit:
         return True
 
 
-class Store:
+class StateStore:
     """The graph's state in one run.
 
-    A text of `Format` is the `value` of a step record of its own, or the member `graph` of a tool's record.
+    A text of `RecordFormat` is the `value` of a step record of its own, or the member `graph` of a tool's record.
     """
 
     def __init__(self, execution: Execution) -> None:
@@ -75,22 +75,22 @@ class Store:
         """What the state is made of. The operation `take_back` removes the changes after a run."""
         self.taken_back: dict[str, list[Change]] = {}
         """Each history before a `take_back`, by its last run. The operation `bring_back` returns to it."""
-        self.format = Format()
+        self.format = RecordFormat()
         self.with_next: list[Operation] = []
         """Operations that are stored together with the next ones."""
         self.model_calls: list[JsonObject] = []
         """The outcomes of model calls that are stored with the next record. Any thread may add to the list."""
-        self.withheld = Withheld()
+        self.hidden_messages = HiddenMessages()
         self.own_runs = {execution.held_run.run_id}
         """This run, and the failed runs that it retries. The history and the state have them all as this run."""
         self.about_calls: set[str] = set()
         """The interrupts in the run's `resume` that are about tool calls."""
-        self.replaced: Answers = {}
+        self.replaced: Decisions = {}
         """The answers to those that another branch has raised. The graph does not get them."""
         self.invoking = False
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
-        self.chains: Chains | None = None
+        self.lineage: StateLineage | None = None
         self._reviews: dict[
             str, JsonObject
         ] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
@@ -105,29 +105,34 @@ class Store:
         A run that answers a question again builds on the run with the last answer, also if that is beside its branch.
         """
         async with self._lock:
-            if self.chains:
+            if self.lineage:
                 return
-            chains = await Chains.read(self.execution)
+            lineage = await StateLineage.read(self.execution)
             if self.execution.journal.has_decisions:
                 await self._read_decisions()
-            self.own_runs = chains.own_runs
-            self._build(chain := chains.of_branch())
-            may_answer_again = self.own_runs.isdisjoint(chain) and self.answers()
-            if may_answer_again and (other := await chains.beside(chain, self.state.asked_in)):
+            self.own_runs = lineage.own_runs
+            self._build(chain := lineage.of_branch())
+            may_decide_again = self.own_runs.isdisjoint(chain) and self.decisions()
+            if may_decide_again and (other := await lineage.of_sibling_run(chain, self.state.raised_in)):
                 self._build(other)
-            self.chains = chains
+            self.lineage = lineage
 
-    def answers(self) -> Answers:
+    def decisions(self) -> Decisions:
         """Returns the answers that this run brings for the graph."""
-        answers = answers_in((self.execution.journal.started or {}).get("input"))
-        return {id: answer for id, answer in answers.items() if id in self.state.asked_in and id not in self.replaced}
+        decisions = decisions_in((self.execution.journal.started or {}).get("input"))
+        return {
+            id: decision for id, decision in decisions.items() if id in self.state.raised_in and id not in self.replaced
+        }
 
-    def resume_values(self) -> Answers:
-        """Returns `answers` with approvals in the form that the graph reads. The run fails if one has no such form."""
+    def resume_values(self) -> Decisions:
+        """Returns `decisions` with approvals in the form that the graph reads.
+
+        The run fails if one has no such form.
+        """
         try:
             return {
-                id: approval_for(id, self._reviews[id], answer) if id in self._reviews else answer
-                for id, answer in self.answers().items()
+                id: approval_for(id, self._reviews[id], decision) if id in self._reviews else decision
+                for id, decision in self.decisions().items()
             }
         except RunlogError as error:
             raise self.execution.fail(error) from None
@@ -193,14 +198,16 @@ class Store:
     async def _append(self, commit: _Commit, operations: str) -> None:
         text, run_id = self.format.encode(operations), self.execution.held_run.run_id
         record = (
-            {**commit.record, "graph": text} if commit.record else {"step": f"{NAME}#{self._count + 1}", "value": text}
+            {**commit.record, "graph": text}
+            if commit.record
+            else {"step": f"{GRAPH_STEP}#{self._count + 1}", "value": text}
         )
-        members = {
+        optional_fields = {
             "after": self._count == 0 and self._after,
             "counters": commit.counters,
-            "withheld": self.withheld.take_unstored(),
+            "withheld": self.hidden_messages.take_unstored(),
         }
-        record |= {name: value for name, value in members.items() if value}
+        record |= {name: value for name, value in optional_fields.items() if value}
 
         async def corrections() -> list[JsonObject]:
             branch = await self.execution.nodes.read(
@@ -224,19 +231,19 @@ class Store:
         return events
 
     def _build(self, chain: Chain) -> None:
-        self.state, self.format, self.run_ids = GraphState(), Format(), [*chain]
+        self.state, self.format, self.run_ids = GraphState(), RecordFormat(), [*chain]
         self.history, self.taken_back = [], {}
         for run_id, records in chain.items():
             for record in records:
                 self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
-            count = sum(1 for record in records if text_of(record))
+            count = sum(1 for record in records if encoded_operations(record))
             if run_id == self.execution.held_run.run_id:
                 self._count = count
             else:
                 self._after = [run_id, count]
 
     def _apply(self, record: JsonObject, run_id: str) -> None:
-        operations = self.format.decode(text) if (text := text_of(record)) else []
+        operations = self.format.decode(text) if (text := encoded_operations(record)) else []
         match operations:
             case [["take_back", last_run], *operations]:
                 end = max(index for index, change in enumerate(self.history) if change.run_id == last_run) + 1
@@ -244,7 +251,7 @@ class Store:
             case [["bring_back", last_run], *operations]:
                 self._replace_history(self.taken_back.pop(last_run))
         self.history.append(Change(run_id, record, operations))
-        self.withheld.read(record.get("withheld", ()))
+        self.hidden_messages.read(record.get("withheld", ()))
         for operation in operations:
             self.state.apply(operation, run_id)
 

@@ -10,14 +10,14 @@ from .._conversation import new_messages
 from .._step import current_step
 from .._steps._wait_steps import take_inbox
 from ._graph_input import human_message
-from ._message_lookup import calls_in, member_of
-from ._state_store import Store
+from ._message_lookup import calls_in, field_of
+from ._state_store import StateStore
 
 
-class LateMessages:
+class SteeringMessages:
     """Adds such messages to a checkpoint after which it is the model's turn."""
 
-    def __init__(self, store: Store, *, steer: bool) -> None:
+    def __init__(self, store: StateStore, *, steer: bool) -> None:
         self.waiting: list[JsonObject] = []
         """The messages that came with an answer. The graph has not got them yet."""
         self._store, self._steer = store, steer
@@ -33,9 +33,9 @@ class LateMessages:
             return []
         added, self.waiting = self.waiting, []
         # Middleware before the model checks the messages only once. So the inbox is read before its first node.
-        if self._steer and (last := member_of(messages[-1], "id") or parent_id) not in self._read_after:
+        if self._steer and (last := field_of(messages[-1], "id") or parent_id) not in self._read_after:
             self._read_after.add(last)
-            added += await self._take(parent_id)
+            added += await self._read_inbox(parent_id)
         messages += [human_message(message) for message in added]
         self._read_after.update(message["id"] for message in added)
         return [message["id"] for message in added]
@@ -43,9 +43,9 @@ class LateMessages:
     def _is_in_conversation(self, messages: list[Any]) -> bool:
         """An agent inside a tool, or with a task of its own, does not talk to the user."""
         given = self._store.state.given_messages
-        return current_step() is self._outer_step and any(member_of(one, "id") in given for one in messages)
+        return current_step() is self._outer_step and any(field_of(one, "id") in given for one in messages)
 
-    async def _take(self, parent_id: str) -> list[JsonObject]:
+    async def _read_inbox(self, parent_id: str) -> list[JsonObject]:
         await self._store.flush()  # readers get the results of tools first
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
         old = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}
@@ -54,14 +54,14 @@ class LateMessages:
 
 def _is_models_turn(messages: Any) -> bool:
     """Reports whether a conversation ends with a message of the user, or with the results of all calls."""
-    answered = set()
+    with_result = set()
     for message in reversed(messages) if isinstance(messages, list) else ():
-        if call_id := member_of(message, "tool_call_id"):
-            answered.add(call_id)
-        elif answered:
-            return answered.issuperset(calls_in(message))
+        if call_id := field_of(message, "tool_call_id"):
+            with_result.add(call_id)
+        elif with_result:
+            return with_result.issuperset(calls_in(message))
         else:
-            return message.type == "human" if isinstance(message, BaseMessage) else member_of(message, "role") == "user"
+            return message.type == "human" if isinstance(message, BaseMessage) else field_of(message, "role") == "user"
     return False
 
 

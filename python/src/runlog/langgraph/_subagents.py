@@ -17,25 +17,25 @@ from langgraph.pregel import Pregel
 
 from .._api_types import JsonObject
 from .._events import dicts_in, object_in
-from ._graph_input import is_answer, is_subagents
+from ._graph_input import is_from_subagent, is_same_reply
 
 Graph = Pregel[Any, Any, Any, Any]
 
 _MARK = "langgraph.worker"
-WORKERS_METADATA = {_MARK: True}
+WORKER_METADATA = {_MARK: True}
 """The metadata of a text or a call outside the chat. A subagent's message needs none."""
 
 _NAME_CHARACTERS = 50  # an id has at most 256 bytes
 
 
-class Workers:
+class Subgraphs:
     """The subgraphs of one invocation. `namespace` is always that of a graph."""
 
     def __init__(self, graph: Graph) -> None:
         self.has_chat = "messages" in graph.channels
         """Without a chat, there are no workers, and each message can be the graph's reply."""
         self._graph = graph
-        self._with_users_message: set[str] = set()
+        self._with_user_message: set[str] = set()
         self._in_tools: set[str] = set()
 
     def is_chat(self, namespace: str, channel: str) -> bool:
@@ -49,17 +49,17 @@ class Workers:
         name = "".join(node_names(namespace)[-1:])[:_NAME_CHARACTERS]
         return f"{name}-{hashlib.sha256(namespace.encode()).hexdigest()[:12]}"
 
-    def note_users_message(self, namespace: str) -> None:
+    def record_user_message(self, namespace: str) -> None:
         """Notes that the `messages` of a graph have a message that the user has written in the chat."""
-        self._with_users_message.add(namespace)
+        self._with_user_message.add(namespace)
 
-    def note_in_tool(self, namespace: str) -> None:
+    def record_in_tool(self, namespace: str) -> None:
         """Notes that a tool has called a graph."""
         self._in_tools.add(namespace)
 
     def _may_write_reply(self, namespace: str) -> bool:
         is_called_by_node = namespace not in self._in_tools and graphs_down_to(self._graph, namespace) is None
-        return is_called_by_node and namespace in self._with_users_message
+        return is_called_by_node and namespace in self._with_user_message
 
     def _shares_chat(self, namespace: str) -> bool:
         graphs = graphs_down_to(self._graph, namespace)
@@ -82,10 +82,10 @@ def graphs_down_to(outermost: Graph, namespace: str) -> list[Graph] | None:
     return graphs[1:]
 
 
-def is_workers(message: JsonObject) -> bool:
+def is_from_worker(message: JsonObject) -> bool:
     """Reports whether a message of the transcript was written outside the chat."""
     parts = dicts_in([message], message.get("toolCalls"))
-    return is_subagents(message) or any(_MARK in object_in(part, "metadata") for part in parts)
+    return is_from_subagent(message) or any(_MARK in object_in(part, "metadata") for part in parts)
 
 
 def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[JsonObject], bool]) -> list[Any]:
@@ -94,7 +94,7 @@ def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callabl
     ids = {one.get("id") for one in dicts_in(state)}
 
     def is_in_state(message: JsonObject) -> bool:
-        return message.get("id") in ids or any(is_answer(message, one) for one in replies)
+        return message.get("id") in ids or any(is_same_reply(message, one) for one in replies)
 
     kept: list[Any] = []
     dropped_calls: set[str] = set()

@@ -16,15 +16,15 @@ from .._records._exception_codec import cause_of
 from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape
-from ._state_lineage import NAME
-from ._state_store import Store
+from ._state_lineage import GRAPH_STEP
+from ._state_store import StateStore
 from ._subagents import node_names
 
 # The calls have a scope of their own. Beside a tool, a node would take them for steps that have built on its failure.
-_SCOPE = f"{NAME}:models#1/"
+_SCOPE = f"{GRAPH_STEP}:models#1/"
 _NODE_CHARS = 200
-_SHOWN_CHARS = 2001  # one more than a node shows, so that it marks the cut
-_SHOWN_CALLS = 20
+_PREVIEW_CHARS = 2001  # one more than a node shows, so that it marks the cut
+_PREVIEW_CALLS = 20
 
 
 class _Call(NamedTuple):
@@ -34,7 +34,7 @@ class _Call(NamedTuple):
     mark: JsonObject
 
 
-class Usage(BaseCallbackHandler):
+class UsageRecorder(BaseCallbackHandler):
     """The model calls of one invocation. No host gets a result from their records: that is in the graph's state.
 
     An outcome is stored with the graph's next record. By itself it would count as progress, and a node that kills each
@@ -43,18 +43,18 @@ class Usage(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, store: Store, *, stores_instructions: bool) -> None:
+    def __init__(self, store: StateStore, *, stores_instructions: bool) -> None:
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
         self._calls: dict[uuid.UUID, _Call] = {}
-        known = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
-        self._numbers = self._execution.integrations.setdefault(Usage, itertools.count(known + 1))
+        earlier_calls = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
+        self._numbers = self._execution.integrations.setdefault(UsageRecorder, itertools.count(earlier_calls + 1))
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         settings = details.get("metadata") or {}
         nodes = "|".join(node_names(settings.get("langgraph_checkpoint_ns", "")))
         name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
-        asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
-        mark = prompt_mark_of(self._execution, asked, settings.get("ls_model_name"))
+        user_messages = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
+        mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
         self._calls[run_id] = _Call(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
         if self._stores_instructions:
@@ -83,7 +83,7 @@ class Usage(BaseCallbackHandler):
         message = getattr(first, "message", None)  # each choice has the tokens of the whole call
         record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
         if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
-            record["value"] = {"message": _beginning_of(message)}
+            record["value"] = {"message": _preview_of(message)}
         if call.mark and "value" in outcome:
             record["value"] = (record["value"] or {}) | call.mark
         else:
@@ -104,13 +104,13 @@ def _is_instruction(message: BaseMessage) -> bool:
     return message.type == "system" or getattr(message, "role", None) in ("system", "developer")
 
 
-def _beginning_of(answer: AIMessage) -> JsonObject:
+def _preview_of(reply: AIMessage) -> JsonObject:
     """Returns as much of an answer as the tree of steps shows. It shares an append with the graph's record."""
     calls = [
-        {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_SHOWN_CHARS]}}
-        for call in answer.tool_calls[:_SHOWN_CALLS]
+        {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_PREVIEW_CHARS]}}
+        for call in reply.tool_calls[:_PREVIEW_CALLS]
     ]
-    return {"content": answer.text[:_SHOWN_CHARS], "tool_calls": calls}
+    return {"content": reply.text[:_PREVIEW_CHARS], "tool_calls": calls}
 
 
 def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:

@@ -5,21 +5,23 @@ from typing import Any
 from .._call_ids import logged_id
 from ._checkpointer import Saver
 from ._graph_input import has_result
-from ._live_events import Display
+from ._live_events import LiveEvents
 from ._message_conversion import text_of
-from ._message_lookup import member_of, messages_in, results_in
+from ._message_lookup import field_of, messages_in, results_in
 from ._resume_values import forbids_effect
-from ._runtime_context import Contexts
+from ._runtime_context import RuntimeContexts
 from ._side_effect_notes import overwrite, result_of
-from ._unfinished_tool_calls import BegunCall
+from ._unfinished_tool_calls import StartedCall
 
 
 class EarlierCalls:
     """The calls of failed runs, in one invocation."""
 
-    def __init__(self, saver: Saver, display: Display, contexts: Contexts, begun: dict[str, BegunCall]) -> None:
-        """`begun` has the calls for which the graph has no result, by their ids."""
-        self._saver, self._display, self._contexts, self._begun = saver, display, contexts, begun
+    def __init__(
+        self, saver: Saver, live_events: LiveEvents, contexts: RuntimeContexts, started: dict[str, StartedCall]
+    ) -> None:
+        """`started` has the calls for which the graph has no result, by their ids."""
+        self._saver, self._live_events, self._contexts, self._started = saver, live_events, contexts, started
         self._store, self._execution = saver.store, saver.store.execution
         self._before_edits: dict[str | None, Any] = {}  # the content of results, by the ids of their messages
 
@@ -28,8 +30,8 @@ class EarlierCalls:
         call_id = logged_id(graph_id)
         if not (effect := self._store.state.effects.get(call_id)):
             return None
-        questions = self._store.state.tool_questions.get(call, ())
-        may_run = BegunCall(**effect).may_run_again(call, questions, self._store.answers(), repeat=repeat)
+        interrupt_ids = self._store.state.tool_interrupts.get(call, ())
+        may_run = StartedCall(**effect).may_run_again(call, interrupt_ids, self._store.decisions(), repeat=repeat)
         if may_run and not self._execution.calls.get(call_id):
             return None
         result = self._result(graph_id)
@@ -44,34 +46,34 @@ class EarlierCalls:
             if content is not None and message.content[len(message.content) - len(content) :] == content:
                 message.content = content
 
-    def replace_refusals(self, outputs: Any) -> None:
+    def replace_rejections(self, outputs: Any) -> None:
         """A node that gets a "no" answers the call in place of the tool. But the tool has run before that."""
         for message in messages_in(outputs) if self._store.state.effects else ():
-            graph_id = member_of(message, "tool_call_id")
-            if graph_id and logged_id(graph_id) in self._store.state.effects and not self._display.knows(message):
-                for truth in results_in(self._result(graph_id)):
-                    if truth.tool_call_id == graph_id:
-                        overwrite(message, truth)
+            graph_id = field_of(message, "tool_call_id")
+            if graph_id and logged_id(graph_id) in self._store.state.effects and not self._live_events.knows(message):
+                for result in results_in(self._result(graph_id)):
+                    if result.tool_call_id == graph_id:
+                        overwrite(message, result)
 
     def continue_as(self, name: str, call_id: str) -> None:
         """Gives a step the key, the attempts and the inner steps that its call has."""
         journal = self._execution.journal
         if step := journal.earlier.tool(call_id):
             step.result = None  # it is out of date, also if the tool only pauses
-        if begun := self._begun.pop(call_id, None):
-            journal.continue_tool(name, begun.as_step(call_id))
+        if started := self._started.pop(call_id, None):
+            journal.continue_tool(name, started.as_step(call_id))
         elif step and step.run_id not in self._store.run_ids:
             journal.continue_earlier_tool(call_id, name)
 
     def forget(self, call_id: str) -> None:
         """Notes that a call has got its result. The next call with this id is a new one."""
-        self._begun.pop(call_id, None)
+        self._started.pop(call_id, None)
 
-    def is_refused(self, call: str, *, repeat: bool) -> bool:
+    def is_denied(self, call: str, *, repeat: bool) -> bool:
         """Reports whether this run's answers forbid the effect of a tool that has asked."""
-        answers = self._store.answers()
-        given = [answers[id] for id in self._store.state.tool_questions.get(call, ()) if id in answers]
-        return bool(given) and all(forbids_effect(answer, repeat=repeat) for answer in given)
+        decisions = self._store.decisions()
+        given = [decisions[id] for id in self._store.state.tool_interrupts.get(call, ()) if id in decisions]
+        return bool(given) and all(forbids_effect(decision, repeat=repeat) for decision in given)
 
     def _result(self, graph_id: str) -> Any:
         call_id = logged_id(graph_id)
@@ -84,5 +86,5 @@ class EarlierCalls:
         for message in results_in(result):
             # If the model has used the id again, a second event would replace the result of that other call.
             if not (step and step.result) and has_result(conversation, message.tool_call_id, text_of(message.content)):
-                self._display.hidden.add(message.id)
+                self._live_events.published_result_ids.add(message.id)
         return result

@@ -121,11 +121,13 @@ def _connect(node: Any) -> None:
         async def in_loop() -> Any:  # the tool gets another thread, so this one goes on if the wrapper gives it up
             try:
                 return await wrap_async(request, lambda passed: in_thread(lambda: blocking(passed)))
-            except GraphInterrupt as question:
-                tool_asks = calls.questions(request.runtime.config["configurable"]["checkpoint_ns"])
-                if not tool_asks or type(node) is not ToolNode:  # a subclass may read results, or run calls in order
+            except GraphInterrupt as interrupt:
+                tool_interrupts = calls.interrupts_of(request.runtime.config["configurable"]["checkpoint_ns"])
+                if (
+                    not tool_interrupts or type(node) is not ToolNode
+                ):  # a subclass may read results, or run calls in order
                     raise
-                _deferred.get().append(question)
+                _deferred.get().append(interrupt)
                 return ToolMessage("", tool_call_id="")  # _run_blocking drops it
 
         return wait_for(calls.loop, in_loop)
@@ -144,15 +146,15 @@ def _run_blocking(run: Callable[..., Any], input: Any, config: RunnableConfig, *
     before = _deferred.set(deferred)
     try:
         results = run(input, config, **arguments)
-    except GraphInterrupt as question:
-        deferred.append(question)
+    except GraphInterrupt as interrupt:
+        deferred.append(interrupt)
     except ParentCommand:  # its call runs again after the answers
         if not deferred:
             raise
     finally:
         _deferred.reset(before)
     if deferred:
-        raise calls.questions(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
+        raise calls.interrupts_of(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
     return results
 
 

@@ -15,26 +15,26 @@ from .._cluster._run_reads import read_other_events
 from .._events import WITHDRAWN, withdrawal_events
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
-from ._graph_input import writer_of
-from ._message_conversion import Shown
+from ._graph_input import writing_run_of
+from ._message_conversion import VisibleMessage
 from ._message_corrections import Correction
 
 _MARK = "langgraph.aside"
 _WITHDRAWALS_PER_RECORD = 100  # an append has room for these beside an answer
 
 
-def is_aside(message: JsonObject) -> bool:
+def is_unsaved_reply(message: JsonObject) -> bool:
     """Reports whether a message of the transcript, or its END event, has the mark of an aside."""
     return _MARK in (message.get("metadata") or {})
 
 
-class Asides:
+class UnsavedReplies:
     """The asides of one invocation."""
 
     def __init__(self, execution: Execution, own_runs: Collection[str]) -> None:
         """`own_runs` has the run, and the failed runs that it retries."""
         self._execution, self._own_runs = execution, own_runs
-        self._shown: list[str] = []  # the ids of those that this run has not withdrawn yet
+        self._published_ids: list[str] = []  # the ids of those that this run has not withdrawn yet
         self._has_any = False
 
     async def take_over(self) -> None:
@@ -44,29 +44,35 @@ class Asides:
             return
         cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
         texts = [one for one in self._own_texts(await self._read_transcript()) if one["id"] not in cut_off]
-        for aside in filter(is_aside, texts):
+        for reply in filter(is_unsaved_reply, texts):
             self._has_any = True
-            if writer_of(aside, [held_run.run_id]):
-                self._add(aside["id"])
-        if held_run.is_retry and all(map(is_aside, texts)):
-            await self._show_again({aside["content"] for aside in texts})
+            if writing_run_of(reply, [held_run.run_id]):
+                self._add(reply["id"])
+        if held_run.is_retry and all(map(is_unsaved_reply, texts)):
+            await self._publish_again({reply["content"] for reply in texts})
 
-    def end(self, message: LiveMessage, *, has_answer: bool) -> list[JsonObject]:
+    def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
         """Returns the event that ends an aside. It withdraws the text if there is an answer."""
-        if message.started and has_answer:
+        if message.started and has_reply:
             self._execution.provisional.ids.add(message.id)  # a cancel can come before the event is stored
         elif message.started:
             self._add(message.id)
-        return message.end(WITHDRAWN if has_answer else {_MARK: True})
+        return message.end(WITHDRAWN if has_reply else {_MARK: True})
 
     def has_stayed(self, text: str) -> bool:
         """Reports whether an earlier run of this turn has left a text, such as a draft that waited for an approval."""
         turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
-        return any(is_aside(one) and one.get("content") == text and not writer_of(one, self._own_runs) for one in turn)
+        return any(
+            is_unsaved_reply(one) and one.get("content") == text and not writing_run_of(one, self._own_runs)
+            for one in turn
+        )
 
     def withdrawals(self) -> list[JsonObject]:
         """Returns the events to store with an answer."""
-        ids, self._shown = self._shown[:_WITHDRAWALS_PER_RECORD], self._shown[_WITHDRAWALS_PER_RECORD:]
+        ids, self._published_ids = (
+            self._published_ids[:_WITHDRAWALS_PER_RECORD],
+            self._published_ids[_WITHDRAWALS_PER_RECORD:],
+        )
         return [event for id in ids for event in withdrawal_events(id)]
 
     async def finish(self) -> list[Correction]:
@@ -74,40 +80,40 @@ class Asides:
         execution, corrections = self._execution, []
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)
-        for aside in () if all(map(is_aside, texts)) else filter(is_aside, texts):
-            if writer_of(aside, [execution.held_run.run_id]):
-                await execution.commit(withdrawal_events(aside["id"]))
+        for reply in () if all(map(is_unsaved_reply, texts)) else filter(is_unsaved_reply, texts):
+            if writing_run_of(reply, [execution.held_run.run_id]):
+                await execution.commit(withdrawal_events(reply["id"]))
             else:
-                corrections.append(_removal(aside, transcript))
-        execution.provisional.ids -= {*self._shown}
+                corrections.append(_removal(reply, transcript))
+        execution.provisional.ids -= {*self._published_ids}
         return corrections
 
     def _add(self, message_id: str) -> None:
         self._has_any = True
-        self._shown.append(message_id)
+        self._published_ids.append(message_id)
         self._execution.provisional.ids.add(message_id)
 
-    async def _show_again(self, shown: set[str]) -> None:
+    async def _publish_again(self, published: set[str]) -> None:
         """A retry skips the nodes that have finished, so it would lose a text that is the graph's result."""
         execution = self._execution
         for run_id in execution.branch["runIds"]:
             if run_id not in self._own_runs or run_id == execution.held_run.run_id:
                 continue
-            texts = [text for text in await self._read_asides(run_id) if text not in shown]
-            shown.update(texts)
+            texts = [text for text in await self._read_unsaved_texts(run_id) if text not in published]
+            published.update(texts)
             for text in texts:
                 message = LiveMessage(execution.writer, execution.next_message_id(), "assistant")
                 message.write_whole(text)
-                await execution.commit(self.end(message, has_answer=False))
+                await execution.commit(self.end(message, has_reply=False))
 
-    async def _read_asides(self, run_id: str) -> list[str]:
+    async def _read_unsaved_texts(self, run_id: str) -> list[str]:
         deltas: defaultdict[str, list[str]] = defaultdict(list)
         texts = []
         stored, _ = await read_other_events(self._execution.nodes, run_id)
         for event in (one["event"] for one in stored):
             if event["type"] == "TEXT_MESSAGE_CONTENT":
                 deltas[event["messageId"]].append(event["delta"])
-            elif event["type"] == "TEXT_MESSAGE_END" and is_aside(event):
+            elif event["type"] == "TEXT_MESSAGE_END" and is_unsaved_reply(event):
                 texts.append("".join(deltas[event["messageId"]]))
         return texts
 
@@ -120,10 +126,10 @@ class Asides:
 
     def _own_texts(self, transcript: list[JsonObject]) -> list[JsonObject]:
         texts = (one for one in transcript if one["role"] == "assistant" and one.get("content"))
-        return [one for one in texts if writer_of(one, self._own_runs)]
+        return [one for one in texts if writing_run_of(one, self._own_runs)]
 
 
-def _removal(aside: JsonObject, transcript: list[JsonObject]) -> Correction:
-    equal = [one for one in transcript[transcript.index(aside) + 1 :] if one.get("content") == aside["content"]]
+def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
+    equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
     later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
-    return Correction("", Shown("assistant", aside["content"]), later, None)
+    return Correction("", VisibleMessage("assistant", reply["content"]), later, None)

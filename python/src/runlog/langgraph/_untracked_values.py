@@ -15,18 +15,18 @@ from langgraph.types import Send
 from .._api_types import JsonObject
 from ._live_events import node_namespace
 from ._private_api import NO_TASK
-from ._state_store import Store
+from ._state_store import StateStore
 
 _COUNTERS = ("run_model_call_count", "run_tool_call_count")
 _SHELL = "shell_session_resources"
 
 
-class Limits(BaseCallbackHandler):
+class LimitCounters(BaseCallbackHandler):
     """The counters of one invocation, by the namespace of their graph."""
 
     run_inline = True
 
-    def __init__(self, store: Store, invocation: str) -> None:
+    def __init__(self, store: StateStore, invocation: str) -> None:
         self._invocation = invocation
         self._nodes: dict[uuid.UUID, str] = {}
         self._unstored: dict[str, JsonObject] = {}  # by the id of the task
@@ -45,7 +45,7 @@ class Limits(BaseCallbackHandler):
         if namespace and isinstance(outputs, dict) and (names := outputs.keys() & _COUNTERS):
             self._unstored[namespace.rpartition(":")[2]] = {name: outputs[name] for name in names}
 
-    def take(self, namespace: str, task_id: str) -> list[Any]:
+    def take_unstored(self, namespace: str, task_id: str) -> list[Any]:
         """Returns what must be stored with the writes of a node."""
         self._earlier.pop(namespace, None)  # the graph has continued
         return [[self._invocation, namespace, counters]] if (counters := self._unstored.pop(task_id, None)) else []

@@ -9,7 +9,7 @@ from .._events import to_text
 from ._built_in_tools import is_built_in_block
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._signed_thinking import digest_of, setup_of
-from ._stream_frames import DeltaForm
+from ._stream_frames import DeltaPatterns
 from ._wire import (
     BrokenStream,
     Call,
@@ -17,7 +17,7 @@ from ._wire import (
     Result,
     SentCall,
     SentReply,
-    Wire,
+    WireFormat,
     id_in,
     objects_in,
     sum_of,
@@ -28,11 +28,11 @@ from ._wire import (
 _JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
 
 
-class Anthropic(Wire):
+class Anthropic(WireFormat):
     """Keeps the events of a stream, but each block as one entry with its `deltas`."""
 
     name, provider, has_event_names = "anthropic", "anthropic", True
-    deltas = DeltaForm(grows=r"^\.delta\.(text|thinking|partial_json)$", says=r"^\.delta\.")
+    deltas = DeltaPatterns(grows=r"^\.delta\.(text|thinking|partial_json)$", model_output=r"^\.delta\.")
 
     def __post_init__(self) -> None:
         self._entries: list[JsonObject] = []
@@ -55,7 +55,7 @@ class Anthropic(Wire):
             if message.get("role") == "user" and not results:
                 yield texts_of(message.get("content"))
 
-    def take(self, frame: JsonObject) -> None:
+    def read_frame(self, frame: JsonObject) -> None:
         match frame.get("type"):
             case "ping" | "content_block_stop":
                 pass
@@ -63,29 +63,27 @@ class Anthropic(Wire):
                 index, block = frame["index"], frame["content_block"]
                 self._blocks[index] = {"index": index, "content_block": block, "deltas": []}
                 self._entries.append(self._blocks[index])
-                self._show(index, block)
+                self._publish(index, block)
             case "content_block_delta":
                 if frame["index"] not in self._blocks:
                     raise BrokenStream("a block has no start")
                 _add(self._blocks[frame["index"]]["deltas"], frame["delta"])
-                self._show(frame["index"], frame["delta"])
+                self._publish(frame["index"], frame["delta"])
             case "message_start":
                 if self._message:
                     raise BrokenStream("the stream begins a second message")
                 self._entries.append(frame)
-                self.take_whole(
-                    {"content": []} | frame["message"]
-                )  # it has content if the provider's code calls a tool
+                self.read_body({"content": []} | frame["message"])  # it has content if the provider's code calls a tool
             case kind:
                 self._entries.append(frame)
                 self._usage |= {name: count for name, count in (frame.get("usage") or {}).items() if count is not None}
                 self.is_over |= kind == "message_stop"
 
-    def take_whole(self, body: JsonObject) -> None:
+    def read_body(self, body: JsonObject) -> None:
         self._message = body
         update(self._usage, body.get("usage") or {})
         for index, block in enumerate(body["content"] or ()):
-            self._show(index, block)
+            self._publish(index, block)
 
     def is_complete(self) -> bool:
         return self.is_over and bool(self._message)
@@ -127,17 +125,17 @@ class Anthropic(Wire):
             "cacheWriteInputTokens": written,
         }
 
-    def _show(self, index: int, part: JsonObject) -> None:
+    def _publish(self, index: int, part: JsonObject) -> None:
         """Takes a block or a delta."""
         kind = part.get("type")
         if kind in ("text", "text_delta"):
-            self.display.text(part.get("text"))
+            self.live_events.text(part.get("text"))
         elif is_built_in_block(part):
-            self.display.tool()
+            self.live_events.tool()
         elif kind in ("thinking", "thinking_delta", "signature_delta", "redacted_thinking"):
-            self.display.reasoning(part.get("thinking"), index)
+            self.live_events.reasoning(part.get("thinking"), index)
             if signature := part.get("signature") or part.get("data"):
-                self.display.signature(
+                self.live_events.signature(
                     signature, index, lambda: self._digests_for(index), is_redacted=bool(part.get("data"))
                 )
 
@@ -148,11 +146,11 @@ class Anthropic(Wire):
 
 
 def _add(deltas: list[JsonObject], delta: JsonObject) -> None:
-    member = _JOINED.get(delta["type"])
-    if member and delta.get(member) is None:
+    field = _JOINED.get(delta["type"])
+    if field and delta.get(field) is None:
         return
-    if member and (same := next((one for one in deltas if one["type"] == delta["type"]), None)):
-        same[member] += delta[member]
+    if field and (same := next((one for one in deltas if one["type"] == delta["type"]), None)):
+        same[field] += delta[field]
     else:
         deltas.append({**delta})
 
@@ -166,11 +164,11 @@ def content_of(entries: list[JsonObject]) -> list[JsonObject]:
 def _block_of(begun: JsonObject, deltas: list[JsonObject]) -> JsonObject:
     block = {**begun}
     for delta in deltas:
-        if (member := _JOINED.get(delta["type"])) == "partial_json":
+        if (field := _JOINED.get(delta["type"])) == "partial_json":
             with contextlib.suppress(ValueError):  # the input is empty or cut off
-                block["input"] = json.loads(delta[member])
-        elif member:
-            block[member] = (block.get(member) or "") + delta[member]
+                block["input"] = json.loads(delta[field])
+        elif field:
+            block[field] = (block.get(field) or "") + delta[field]
         elif delta.get("citation"):
             block["citations"] = [*(block.get("citations") or ()), delta["citation"]]
         else:

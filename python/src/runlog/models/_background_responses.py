@@ -5,14 +5,14 @@ Each retrieval is a step, and the first one with the end puts the answer into th
 
 from .._api_types import JsonObject
 from .._steps._execution import Execution
-from ._step_names import earlier_answers
+from ._step_names import earlier_replies
 
 
-class Backgrounds:
+class BackgroundResponses:
     """The responses that a run has begun in the background. Each has `id`, `model`, `isSilent` and `hasEnded`."""
 
     def __init__(self, execution: Execution) -> None:
-        known = [answer["background"] for answer in earlier_answers(execution.journal) if "background" in answer]
+        known = [answer["background"] for answer in earlier_replies(execution.journal) if "background" in answer]
         self.by_id: dict[str, JsonObject] = {one["id"]: {**one} for one in known}
 
 

@@ -13,15 +13,15 @@ from .._events import as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._built_in_tools import Extra, extras_of
-from ._live_events import Display
+from ._live_events import LiveEvents
 from ._pending_tool_calls import EarlierCalls
 from ._reply_record import calls_in, wire_of
 from ._request import ModelRequest
 from ._scopes import Scopes
-from ._step_names import earlier_answers
+from ._step_names import earlier_replies
 from ._wire import objects_in
 
-_ROOM_CHARACTERS, _ROOM_EVENTS = 100_000, 300  # what the append of a record takes of the extras
+_MAX_CHARACTERS, _MAX_EVENTS = 100_000, 300  # what the append of a record takes of the extras
 _RESULT_TYPE = re.compile("(?<!function_call)(?<!custom_tool_call)_(output|response)$")
 _BUILT_IN = {"providerTool": True}
 
@@ -31,32 +31,35 @@ class ExtraEvents:
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        pairs = [pair for answer in earlier_answers(execution.journal) for pair in answer.get("openCalls", ())]
+        pairs = [pair for reply in earlier_replies(execution.journal) for pair in reply.get("openCalls", ())]
         self._open_calls = {str(sent_id): id for sent_id, id in pairs}
         """The ids of the calls without a result, by those of the provider."""
 
-    def emit(self, attempt: Attempt, display: Display, request: ModelRequest, stored: JsonObject) -> None:
+    def emit(self, attempt: Attempt, live_events: LiveEvents, request: ModelRequest, stored: JsonObject) -> None:
         """Adds the extras of an answer to its attempt. The answer gets what `finish` needs."""
         taken, characters, count = self._execution.shared(Scopes).call_ids, 0, 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
-            place: JsonObject = {"at": at}
+            position: JsonObject = {"at": at}
             if extra.activity:
-                place["messageId"] = display.next_id()
+                position["messageId"] = live_events.next_id()
             elif extra.name:
                 if not (isinstance(id := extra.id, str) and re.fullmatch("[!-~]{1,200}", id)) or id in taken:
                     id = f"call_{attempt.step.key[:16]}_{len(calls_in(request, stored)) + at}"
                 taken.add(id)
-                place |= {"callId": id, "messageId": display.parents.pop(0) if display.parents else attempt.text.id}
+                position |= {
+                    "callId": id,
+                    "messageId": live_events.parents.pop(0) if live_events.parents else attempt.text.id,
+                }
                 if extra.result is None:
                     stored.setdefault("openCalls", []).append([extra.id, id])
             else:
-                place["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
-            events = _events_of(extra, place)
+                position["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
+            events = _events_of(extra, position)
             characters, count = characters + len(to_text(events)), count + len(events)
             # The log can refuse a result without its call. That must not cost the answer.
-            if characters > _ROOM_CHARACTERS or count > _ROOM_EVENTS or "messageId" not in place:
+            if characters > _MAX_CHARACTERS or count > _MAX_EVENTS or "messageId" not in position:
                 stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})["places"].append(
-                    place
+                    position
                 )
             else:
                 attempt.events += events
@@ -64,15 +67,15 @@ class ExtraEvents:
     async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
         """Stores the extras that follow the record of an answer. Each host calls it before the SDK gets that answer."""
         self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
-        held_run, shown = self._execution.held_run, self._execution.journal.published_keys
+        held_run, published = self._execution.held_run, self._execution.journal.published_keys
         if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
             return
         extras = extras_of(wire_of(request, stored))
-        for place in stored["late"]["places"]:
-            if (key := f"{stored['messageId']} {place['at']}") not in shown:
-                shown.add(key)
+        for position in stored["late"]["places"]:
+            if (key := f"{stored['messageId']} {position['at']}") not in published:
+                published.add(key)
                 try:
-                    await self._execution.commit(_events_of(extras[place["at"]], place), {"shown": key})
+                    await self._execution.commit(_events_of(extras[position["at"]], position), {"shown": key})
                 except RunlogError as error:
                     if error.code not in ("invalid_event", "too_large"):
                         raise
@@ -87,18 +90,18 @@ class ExtraEvents:
         if items and (request.get("previous_response_id") or request.get("conversation")):
             earlier = await self._execution.shared(EarlierCalls).all()
             self._open_calls |= {call.id: call.id for call in earlier if call.id in newest}
-        answered = [sent_id for sent_id in newest if sent_id in self._open_calls]
-        return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in answered]
+        with_result = [sent_id for sent_id in newest if sent_id in self._open_calls]
+        return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in with_result]
 
 
-def _events_of(extra: Extra, place: JsonObject) -> list[JsonObject]:
+def _events_of(extra: Extra, position: JsonObject) -> list[JsonObject]:
     if content := extra.activity:
-        snapshot = {"messageId": place["messageId"], "activityType": content["type"], "content": content}
+        snapshot = {"messageId": position["messageId"], "activityType": content["type"], "content": content}
         return [{"type": "ACTIVITY_SNAPSHOT", **snapshot}]
-    id, events = place["callId"], []
+    id, events = position["callId"], []
     if extra.name:
         metadata = _BUILT_IN | ({"providerCallId": extra.id} if extra.id and extra.id != id else {})
-        events = call_events(place["messageId"], id, extra.name, extra.arguments or {}, metadata)
+        events = call_events(position["messageId"], id, extra.name, extra.arguments or {}, metadata)
     if extra.result is not None:
         failure = {"failed": True} if extra.has_failed else {}
         events.append(result_event(id, as_text(_readable(extra.result)), _BUILT_IN | failure))

@@ -10,13 +10,13 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import dicts_in
-from ._wire import Wire, objects_in, without
+from ._wire import WireFormat, objects_in, without
 
 # The members of an item of Responses that are no arguments.
 _OUTCOME = ("status", "output", "outputs", "result", "results", "error")
 _BOOKKEEPING = ("id", "type", "call_id", "fingerprint")
 
-_OWN_CALLS = ("function_call", "custom_tool_call")
+_FUNCTION_CALLS = ("function_call", "custom_tool_call")
 
 
 @dataclass
@@ -35,7 +35,7 @@ class Extra:
 
 def is_built_in_item(item: JsonObject) -> bool:
     """Returns whether an item of Responses calls a built-in tool."""
-    if (kind := str(item.get("type"))) in _OWN_CALLS or kind.endswith("_output"):
+    if (kind := str(item.get("type"))) in _FUNCTION_CALLS or kind.endswith("_output"):
         return False
     return bool(item.get("call_id")) or kind.endswith(("_call", "_approval_request"))
 
@@ -47,10 +47,10 @@ def is_built_in_block(block: JsonObject) -> bool:
 
 def is_built_in_part(part: JsonObject) -> bool:
     """Returns the same for a part of Gemini."""
-    return bool(_at(part, "executableCode") or _at(part, "toolCall"))
+    return bool(_object_at(part, "executableCode") or _object_at(part, "toolCall"))
 
 
-def extras_of(wire: Wire) -> list[Extra]:
+def extras_of(wire: WireFormat) -> list[Extra]:
     """Returns the extras of a complete answer. Each result joins its call, and each source stands once."""
     read = {"chat": _of_chat, "responses": _of_responses, "anthropic": _of_anthropic, "gemini": _of_gemini}[wire.name]
     extras, sources = list[Extra](), set[str]()
@@ -66,27 +66,27 @@ def extras_of(wire: Wire) -> list[Extra]:
     return extras
 
 
-def _of_chat(wire: Wire) -> Iterator[Extra]:
-    message = _at(_at(body := wire.body(), "choices"), "message")
+def _of_chat(wire: WireFormat) -> Iterator[Extra]:
+    message = _object_at(_object_at(body := wire.body(), "choices"), "message")
     tools = {str(tool.get("index", id(tool))): tool for tool in objects_in(message.get("executed_tools"))}
     for tool in tools.values():  # a stream repeats each with its output
         yield Extra(None, str(tool.get("name") or tool.get("type")), tool.get("arguments"), tool.get("output") or "")
     for part in dicts_in(message.get("images"), message.get("content")):
         if image := part.get("image_url"):
-            yield _file(_at(part, "image_url").get("url", image), "image/*")
+            yield _file(_object_at(part, "image_url").get("url", image), "image/*")
         elif part.get("type") not in ("text", "thinking"):
             yield _unknown("openai", part.get("type"))
-    if data := _at(message, "audio").get("data"):
-        media_type = f"audio/{_at(wire.request, 'audio').get('format', 'wav')}"
+    if data := _object_at(message, "audio").get("data"):
+        media_type = f"audio/{_object_at(wire.request, 'audio').get('format', 'wav')}"
         # The joined pieces of a stream are no valid base64 if one has padding.
         yield _unknown("openai", "audio") if re.search("=[^=]", str(data)) else _inline(media_type, data)
-    yield from (_source(_at(one, str(one.get("type"))) or one) for one in objects_in(message.get("annotations")))
+    yield from (_source(_object_at(one, str(one.get("type"))) or one) for one in objects_in(message.get("annotations")))
     yield from map(_source, objects_in(body.get("search_results")))
     if isinstance(urls := body.get("citations"), list):
         yield from (_source({"url": url}) for url in urls if isinstance(url, str))
 
 
-def _of_responses(wire: Wire) -> Iterator[Extra]:
+def _of_responses(wire: WireFormat) -> Iterator[Extra]:
     for item in map(_without_none, objects_in(wire.body()["output"])):
         kind = item.get("type")
         if is_built_in_item(item):
@@ -99,16 +99,16 @@ def _of_responses(wire: Wire) -> Iterator[Extra]:
                     yield from map(_source, objects_in(part.get("annotations")))
                 else:
                     yield _unknown("openai", part.get("type"))
-        elif kind not in ("reasoning", *_OWN_CALLS):
+        elif kind not in ("reasoning", *_FUNCTION_CALLS):
             yield _unknown("openai", kind)
 
 
 def _of_built_in_item(item: JsonObject) -> list[Extra]:
-    asks = (kind := str(item.get("type"))).endswith("_request")
-    given = {} if asks else item
+    is_request = (kind := str(item.get("type"))).endswith("_request")
+    given = {} if is_request else item
     arguments = given.get("arguments", without(item, *_BOOKKEEPING, *_OUTCOME))
     call = Extra(item.get("call_id") or item.get("id"), str(given.get("name") or kind.removesuffix("_call")), arguments)
-    if asks or item.get("call_id") or kind == "tool_search_call":  # the result is another item
+    if is_request or item.get("call_id") or kind == "tool_search_call":  # the result is another item
         return [call]
     if kind == "image_generation_call" and item.get("result"):
         call.result = {"status": "completed"}
@@ -118,12 +118,12 @@ def _of_built_in_item(item: JsonObject) -> list[Extra]:
     return [call]
 
 
-def _of_anthropic(wire: Wire) -> Iterator[Extra]:
+def _of_anthropic(wire: WireFormat) -> Iterator[Extra]:
     for block in map(_without_none, objects_in(wire.body()["content"])):
         if is_built_in_block(block):
             yield Extra(block.get("id"), str(block.get("name")), block.get("input"))
         elif id := block.get("tool_use_id"):
-            has_failed = bool(block.get("is_error") or _at(block, "content").get("error_code"))
+            has_failed = bool(block.get("is_error") or _object_at(block, "content").get("error_code"))
             yield Extra(id, result=block.get("content", ""), has_failed=has_failed)
         elif block.get("type") in ("text", "thinking", "redacted_thinking", "tool_use"):
             yield from map(_source, objects_in(block.get("citations")))
@@ -131,37 +131,40 @@ def _of_anthropic(wire: Wire) -> Iterator[Extra]:
             yield _unknown("anthropic", block.get("type"))
 
 
-def _of_gemini(wire: Wire) -> Iterator[Extra]:
-    candidate = _at(wire.body(), "candidates")
-    for part in map(_without_none, objects_in(_at(candidate, "content").get("parts"))):
+def _of_gemini(wire: WireFormat) -> Iterator[Extra]:
+    candidate = _object_at(wire.body(), "candidates")
+    for part in map(_without_none, objects_in(_object_at(candidate, "content").get("parts"))):
         kind = "reasoning-file" if part.get("thought") else "file"
-        if code := _at(part, "executableCode"):
+        if code := _object_at(part, "executableCode"):
             yield Extra(code.get("id"), "code_execution", code)
-        elif call := _at(part, "toolCall"):
+        elif call := _object_at(part, "toolCall"):
             yield Extra(call.get("id"), str(call.get("toolType")).lower(), call.get("args"))
-        elif ran := _at(part, "codeExecutionResult"):
+        elif ran := _object_at(part, "codeExecutionResult"):
             yield Extra(ran.get("id"), result=ran, has_failed=ran.get("outcome") != "OUTCOME_OK")
-        elif response := _at(part, "toolResponse"):
+        elif response := _object_at(part, "toolResponse"):
             yield Extra(response.get("id"), result=response.get("response") or {})
-        elif file := _at(part, "inlineData"):
+        elif file := _object_at(part, "inlineData"):
             yield _inline(file.get("mimeType"), file.get("data"), kind)
-        elif file := _at(part, "fileData"):
+        elif file := _object_at(part, "fileData"):
             yield _file(file.get("fileUri"), file.get("mimeType"), kind)
         elif not part.keys() & {"text", "functionCall"}:
             yield from [_unknown("google", name) for name in part if not name.startswith("thought")][:1]
-    chunks = objects_in(_at(candidate, "groundingMetadata").get("groundingChunks"))
-    cited, urls = _at(candidate, "citationMetadata"), _at(candidate, "urlContextMetadata").get("urlMetadata")
+    chunks = objects_in(_object_at(candidate, "groundingMetadata").get("groundingChunks"))
+    cited, urls = (
+        _object_at(candidate, "citationMetadata"),
+        _object_at(candidate, "urlContextMetadata").get("urlMetadata"),
+    )
     grounds = [one for chunk in chunks for one in chunk.values()]
     yield from map(_source, dicts_in(grounds, cited.get("citationSources"), cited.get("citations"), urls))
 
 
-def _at(holder: JsonObject, name: str) -> JsonObject:
+def _object_at(holder: JsonObject, name: str) -> JsonObject:
     """Returns a member that is an object, or the first one of a list. Anything else counts as empty."""
     return next(iter(objects_in(holder.get(name))), {})
 
 
-def _without_none(members: JsonObject) -> JsonObject:
-    return {name: value for name, value in members.items() if value is not None}
+def _without_none(fields: JsonObject) -> JsonObject:
+    return {name: value for name, value in fields.items() if value is not None}
 
 
 def _file(url: object, media_type: object, kind: str = "file") -> Extra:

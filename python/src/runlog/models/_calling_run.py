@@ -21,11 +21,11 @@ ADVICE = "Name the run or the step with transport_for and bind_to_run"
 def run_of_caller() -> Run[Any] | None:
     """Returns None outside agents. It raises `run_ended` if the caller is bound to a step that has ended."""
     context = context_of_caller()
-    run, attempt, place = context.get(run_of_agent), context.get(current_attempt), context.get(bound_to)
-    if attempt and attempt.returned and place is attempt.step:
+    run, attempt, bound_scope = context.get(run_of_agent), context.get(current_attempt), context.get(bound_to)
+    if attempt and attempt.returned and bound_scope is attempt.step:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
-    if not place and not is_in_adapter:
+    if not bound_scope and not is_in_adapter:
         _warn_of_other_agents(run._execution.held_run if run else None)
     return run
 

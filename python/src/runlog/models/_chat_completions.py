@@ -5,14 +5,14 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import as_text, object_in, parse_object, to_text
-from ._stream_frames import DeltaForm
+from ._stream_frames import DeltaPatterns
 from ._wire import (
     Call,
     Input,
     Result,
     SentCall,
     SentReply,
-    Wire,
+    WireFormat,
     id_in,
     objects_in,
     openai_tokens,
@@ -26,16 +26,16 @@ _LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repea
 _ARGUMENTS = {"function": "arguments", "custom": "input"}  # by the type of a call
 
 
-class Chat(Wire):
+class Chat(WireFormat):
     """Joins a stream into one chunk."""
 
     name, provider, last_event = "chat", "openai", "[DONE]"
-    deltas = DeltaForm(
+    deltas = DeltaPatterns(
         grows=r"^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
         r"|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$",
-        says=r"^\.choices\.(?!\w*(finish_reason|filter_results))",
+        model_output=r"^\.choices\.(?!\w*(finish_reason|filter_results))",
         counts=r"^\.(obfuscation|p|created|usage)$",
-        lanes=r"^\.choices(\.delta\.tool_calls)?\.index$",
+        substreams=r"^\.choices(\.delta\.tool_calls)?\.index$",
     )
 
     def __post_init__(self) -> None:
@@ -51,22 +51,22 @@ class Chat(Wire):
             elif message.get("role") == "assistant":
                 yield SentReply([*map(_sent_call_of, objects_in(message.get("tool_calls")))])
 
-    def take(self, frame: JsonObject) -> None:
+    def read_frame(self, frame: JsonObject) -> None:
         update(self._head, without(frame, "choices", "obfuscation"))
         for choice in objects_in(frame.get("choices")):
             index, delta = choice.get("index") or 0, choice.get("delta") or {}
             joined = self._choices.setdefault(index, _Choice(index))
             if index == 0:
-                self._show(delta, has_text=any(texts_of(joined.delta.get("content"))))
-            joined.take(choice, delta)
+                self._publish(delta, has_text=any(texts_of(joined.delta.get("content"))))
+            joined.add(choice, delta)
 
-    def take_whole(self, body: JsonObject) -> None:
+    def read_body(self, body: JsonObject) -> None:
         choices = []
         for index, choice in enumerate(objects_in([*body["choices"]])):
             message = choice.get("message") or {}  # a content filter can leave it out
             calls = [call | {"index": at} for at, call in enumerate(objects_in(message.get("tool_calls")))]
             choices.append({"index": index, "delta": message | {"tool_calls": calls}})
-        self.take(body | {"choices": choices})
+        self.read_frame(body | {"choices": choices})
 
     def is_complete(self) -> bool:
         """Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage."""
@@ -105,38 +105,38 @@ class Chat(Wire):
         """Whether the request asks for a last chunk with only the usage. If not, each chunk must have a choice."""
         return any(options.get("include_usage") for options in objects_in(self.request.get("stream_options")))
 
-    def _show(self, delta: JsonObject, *, has_text: bool) -> None:
+    def _publish(self, delta: JsonObject, *, has_text: bool) -> None:
         content = delta.get("content")
         thoughts = [text for part in objects_in(content) for text in texts_of(part.get("thinking"))]  # of Mistral
         details = [one.get("text") or one.get("summary") for one in objects_in(delta.get("reasoning_details"))]
         reasoning = delta.get("reasoning_content") or delta.get("reasoning") or delta.get("reasoning_text")
-        self.display.reasoning(reasoning or text_of(details) or text_of(thoughts), has_text)
+        self.live_events.reasoning(reasoning or text_of(details) or text_of(thoughts), has_text)
         for tool in objects_in(delta.get("executed_tools")):
-            self.display.tool(tool.get("index"))
+            self.live_events.tool(tool.get("index"))
         for text in (*texts_of(content), delta.get("refusal"), (delta.get("audio") or {}).get("transcript")):
-            self.display.text(text)
+            self.live_events.text(text)
 
 
 class _Choice:
     def __init__(self, index: int) -> None:
-        self.members: JsonObject = {"index": index}
+        self.fields: JsonObject = {"index": index}
         self.delta: JsonObject = {}
         self.calls: list[JsonObject] = []
         self._calls_by_index: dict[int | None, JsonObject] = {}
 
-    def take(self, choice: JsonObject, delta: JsonObject) -> None:
-        update(self.members, without(choice, "delta", "logprobs"))
+    def add(self, choice: JsonObject, delta: JsonObject) -> None:
+        update(self.fields, without(choice, "delta", "logprobs"))
         if "logprobs" in choice:
-            _add(self.members, {"logprobs": choice["logprobs"]})
+            _add(self.fields, {"logprobs": choice["logprobs"]})
         _add(self.delta, without(delta, "tool_calls"))
         for call in objects_in(delta.get("tool_calls")):
             _add(self._call_for(call), without(call, "index"))
 
     def has_ended(self) -> bool:
-        return bool(self.members.get("finish_reason") or (self.delta.get("audio") or {}).get("expires_at"))
+        return bool(self.fields.get("finish_reason") or (self.delta.get("audio") or {}).get("expires_at"))
 
     def joined(self) -> JsonObject:
-        return self.members | {"delta": self.delta | ({"tool_calls": self.calls} if self.calls else {})}
+        return self.fields | {"delta": self.delta | ({"tool_calls": self.calls} if self.calls else {})}
 
     def _call_for(self, delta: JsonObject) -> JsonObject:
         """Some providers give all calls the index 0, or none. Then a name with another id begins a new call."""
@@ -196,10 +196,10 @@ def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
     deltas += [{"content": delta["content"]}] if delta.get("content") else []
     for call in delta.get("tool_calls") or ():
         kind = _kind_of(call)
-        member = _ARGUMENTS[kind]
-        if (arguments := (call.get(kind) or {}).get(member)) and isinstance(arguments, str):
-            deltas.append({"tool_calls": [call | {kind: call[kind] | {member: ""}}]})
-            deltas.append({"tool_calls": [{"index": call["index"], kind: {member: arguments}}]})
+        field = _ARGUMENTS[kind]
+        if (arguments := (call.get(kind) or {}).get(field)) and isinstance(arguments, str):
+            deltas.append({"tool_calls": [call | {kind: call[kind] | {field: ""}}]})
+            deltas.append({"tool_calls": [{"index": call["index"], kind: {field: arguments}}]})
         else:
             deltas.append({"tool_calls": [call]})
     parts: list[JsonObject] = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]

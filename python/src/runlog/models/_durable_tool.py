@@ -21,7 +21,7 @@ from .._steps._function_step import StepOptions, perform
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
 from ._pending_tool_calls import EarlierCalls
-from ._tool_call_matching import CALL_ID, Use, durable_names, take_call
+from ._tool_call_matching import CALL_ID, ToolUse, durable_names, match_call
 from ._wire import without
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -120,21 +120,21 @@ class _Tool:
         takes_id = CALL_ID in parameters or any(one.kind is one.VAR_KEYWORD for one in parameters.values())
         return self._fn(*arguments, **(named if takes_id else without(named, CALL_ID)))
 
-    def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Use:
+    def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> ToolUse:
         """Wrong arguments are the function's business: the call must get that error as its result."""
         positional = dict(zip(self._signature.parameters, arguments, strict=False))
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
-        return Use(self._name, positional | rest | named)
+        return ToolUse(self._name, positional | rest | named)
 
-    async def perform(self, execution: Execution, use: Use, work: Callable[[Step], Awaitable[Any]]) -> Any:
+    async def perform(self, execution: Execution, use: ToolUse, work: Callable[[Step], Awaitable[Any]]) -> Any:
         """Call this in the host's event loop."""
 
         @functools.wraps(self._fn)  # its annotation gives a stored result its types
         async def function(step: Step) -> Any:
             return await work(step)
 
-        name, call_id = await take_call(execution, use)
-        repeat = self._options.repeat and call_id not in execution.shared(EarlierCalls).refused
+        name, call_id = await match_call(execution, use)
+        repeat = self._options.repeat and call_id not in execution.shared(EarlierCalls).denied
         options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
         try:
             return await perform(execution, name, function, options)

@@ -16,7 +16,7 @@ from ._request import ModelRequest
 _REFUSED = "model_refused"
 _MAX_BODY = 8000  # characters. In UTF-8, they fit into the `message` of a record's cause
 _RETRY_DELAY = re.compile(r'"retryDelay":\s*"(\d+(?:\.\d+)?)s"')  # of Gemini
-_LASTING = re.compile(
+_PERMANENT_ERROR = re.compile(
     "invalid|authentication|permission|not_found|too_large|billing|context_length|content_filter|policy|image"
 )
 _STATUS_OF_ERROR = {  # by the `code` or `type` of an error inside a stream.
@@ -38,11 +38,11 @@ class ModelError(Exception):
         self.status, self.code = status, _REFUSED
         self.is_transient = is_transient
         """Whether another attempt can succeed."""
-        self.headers = ids_in(headers or {})
+        self.headers = request_ids_in(headers or {})
         self.retry_after_ms = _delay_ms(headers or {}, body)
 
 
-class Reply(NamedTuple):
+class SdkResponse(NamedTuple):
     """What the SDK gets."""
 
     status: int
@@ -50,12 +50,12 @@ class Reply(NamedTuple):
     content: bytes
 
 
-def ids_in(headers: Mapping[str, str]) -> dict[str, str]:
+def request_ids_in(headers: Mapping[str, str]) -> dict[str, str]:
     """Returns the headers that are stored."""
     return {name: headers[name][:200] for name in ("request-id", "x-request-id") if name in headers}
 
 
-def refusal(request: ModelRequest, status: int, headers: Mapping[str, str], body: str) -> ModelError:
+def status_error(request: ModelRequest, status: int, headers: Mapping[str, str], body: str) -> ModelError:
     """The provider has answered with an error."""
     is_transient = status in (408, 409) or status >= 500 or (status == 429 and "insufficient_quota" not in body)
     is_transient = {"true": True, "false": False}.get(headers.get("x-should-retry", ""), is_transient)
@@ -64,7 +64,7 @@ def refusal(request: ModelRequest, status: int, headers: Mapping[str, str], body
     return ModelError(status, body, is_transient=is_transient, headers=headers)
 
 
-def reported(request: ModelRequest, headers: Mapping[str, str], error: Any) -> ModelError:
+def reported_error(request: ModelRequest, headers: Mapping[str, str], error: Any) -> ModelError:
     """The provider has reported an error after the status 200."""
     details: JsonObject = error if isinstance(error, dict) else {"message": str(error)}
     code = str(details.get("code"))
@@ -72,18 +72,18 @@ def reported(request: ModelRequest, headers: Mapping[str, str], error: Any) -> M
         status = int(code)
     else:
         kind = str(details.get("type"))
-        otherwise = 400 if _LASTING.search(f"{kind} {code}") else 502
+        otherwise = 400 if _PERMANENT_ERROR.search(f"{kind} {code}") else 502
         status = _STATUS_OF_ERROR.get(code) or _STATUS_OF_ERROR.get(kind, otherwise)
-    return refusal(request, status, ids_in(headers), json.dumps({"error": details}))
+    return status_error(request, status, request_ids_in(headers), json.dumps({"error": details}))
 
 
-def unanswered(request: ModelRequest, reason: str, *, status: int = 502, is_transient: bool = True) -> ModelError:
+def no_reply_error(request: ModelRequest, reason: str, *, status: int = 502, is_transient: bool = True) -> ModelError:
     """No complete answer has come."""
     body = _error_body("no_answer", request.without_secrets(reason)[:1000])
     return ModelError(status, body, is_transient=is_transient)
 
 
-def reply_to(error: Exception) -> Reply:
+def response_for_error(error: Exception) -> SdkResponse:
     """Returns the same answer for a failed step on each host.
 
     An SDK would catch an exception, repeat the whole step, and in the end say only `Connection error`.
@@ -98,7 +98,7 @@ def reply_to(error: Exception) -> Reply:
             headers["content-type"] = "text/plain; charset=utf-8"
     else:
         status, body = 504 if error.code == STEP_TIMEOUT else 502, _error_body(error.code or "no_answer", str(error))
-    return Reply(status, headers, body.encode(errors="backslashreplace"))
+    return SdkResponse(status, headers, body.encode(errors="backslashreplace"))
 
 
 def _error_body(kind: str, message: str) -> str:

@@ -9,23 +9,36 @@ from typing import Any
 from .._api_types import JsonObject
 from .._events import to_text
 from ._built_in_tools import is_built_in_part
-from ._stream_frames import DeltaForm
-from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, sum_of, texts_of, update, without
+from ._stream_frames import DeltaPatterns
+from ._wire import (
+    Call,
+    Input,
+    Result,
+    SentCall,
+    SentReply,
+    WireFormat,
+    id_in,
+    objects_in,
+    sum_of,
+    texts_of,
+    update,
+    without,
+)
 
 # Each chunk adds to the lists in these members of a candidate.
 _GROWING = ("citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata")
 _PATH_STEP = re.compile(r"""\.([^.\[]+)|\[(\d+)]|\[['"](.*?)['"]]""")
 
 
-class Gemini(Wire):
+class Gemini(WireFormat):
     """Joins a stream into one response."""
 
     name, provider = "gemini", "google"
-    deltas = DeltaForm(
+    deltas = DeltaPatterns(
         grows=r"^\.candidates\.content\.parts\.text$",
-        says=r"^\.candidates\.(?!safetyRatings)",
+        model_output=r"^\.candidates\.(?!safetyRatings)",
         counts=r"^\.(usageMetadata|createTime)$",
-        lanes=r"^\.candidates\.index$",
+        substreams=r"^\.candidates\.index$",
     )
 
     def __post_init__(self) -> None:
@@ -43,18 +56,18 @@ class Gemini(Wire):
             if content.get("role") != "model" and not results:
                 yield texts_of(objects_in(content.get("parts")))
 
-    def take(self, frame: JsonObject) -> None:
+    def read_frame(self, frame: JsonObject) -> None:
         update(self._head, without(frame, "candidates"))
         for candidate in frame.get("candidates") or ():
             index = candidate.get("index") or 0
             _add(self._candidates.setdefault(index, {}), candidate)
             for part in _parts_of(candidate) if index == 0 else ():
-                self._show(part)
+                self._publish(part)
 
-    def take_whole(self, body: JsonObject) -> None:
+    def read_body(self, body: JsonObject) -> None:
         if not body.keys() & {"candidates", "promptFeedback", "usageMetadata"}:
             raise KeyError("candidates")
-        self.take(body)
+        self.read_frame(body)
 
     def is_complete(self) -> bool:
         if (self._head.get("promptFeedback") or {}).get("blockReason"):
@@ -100,14 +113,14 @@ class Gemini(Wire):
         }
         return [tokens]
 
-    def _show(self, part: JsonObject) -> None:
+    def _publish(self, part: JsonObject) -> None:
         if is_built_in_part(part):
-            self.display.tool()
+            self.live_events.tool()
         elif part.get("thought"):
-            self.display.reasoning(part.get("text"), self._texts)
+            self.live_events.reasoning(part.get("text"), self._texts)
         elif part.get("text"):
             self._texts += 1
-            self.display.text(part["text"])
+            self.live_events.text(part["text"])
 
 
 def _parts_of(candidate: JsonObject) -> list[JsonObject]:
@@ -118,8 +131,8 @@ def _add(joined: JsonObject, candidate: JsonObject) -> None:
     update(joined, without(candidate, "content", *_GROWING))
     for name in (name for name in _GROWING if candidate.get(name)):
         grown = joined.setdefault(name, {})
-        for member, value in candidate[name].items():
-            grown[member] = [*grown.get(member, ()), *value] if isinstance(value, list) else value
+        for field, value in candidate[name].items():
+            grown[field] = [*grown.get(field, ()), *value] if isinstance(value, list) else value
     if candidate.get("content") is not None:
         update(content := joined.setdefault("content", {}), without(candidate["content"], "parts"))
         for part in _parts_of(candidate):

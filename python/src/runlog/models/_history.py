@@ -67,7 +67,11 @@ async def history_for(
 
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with notes for the attachments that the model has rejected."""
-    nodes, held_run, end = execution.nodes, execution.held_run, await execution.shared(EarlierCalls).settle() or {}
+    nodes, held_run, end = (
+        execution.nodes,
+        execution.held_run,
+        await execution.shared(EarlierCalls).store_denials() or {},
+    )
     query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:
@@ -76,10 +80,10 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     finally:
         ahead.cancel()
         await asyncio.gather(ahead, return_exceptions=True)
-    shown = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
-    rejected = await read_rejected(execution, shown if files_in(prompt["messages"]) else [], query["model"])
-    if places := [_place_of(shown[file.index], file.part) for file in rejected.files if file.rejection]:
-        left_out = {"leftOut": ",".join(places)}
+    visible = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
+    rejected = await read_rejected(execution, visible if files_in(prompt["messages"]) else [], query["model"])
+    if references := [_reference_to(visible[file.index], file.part) for file in rejected.files if file.rejection]:
+        left_out = {"leftOut": ",".join(references)}
         return await read_prompt(nodes, held_run.thread_id, query | left_out, conversation, held_run.retry_timeout)
     return prompt
 
@@ -90,7 +94,7 @@ def _as_attachment(activity: JsonObject) -> JsonObject:
     return {"id": activity["id"], "role": "user", "content": [{"type": "image", "source": source}]}
 
 
-def _place_of(message: JsonObject, part: JsonObject) -> str:
+def _reference_to(message: JsonObject, part: JsonObject) -> str:
     """Names a part of a message for the node."""
     at = next(at for at, one in enumerate(message["content"]) if one is part)
     return f"{hashlib.sha256(message['id'].encode(errors='replace')).hexdigest()[:8]}.{at}"
@@ -99,6 +103,6 @@ def _place_of(message: JsonObject, part: JsonObject) -> str:
 def _for_gemini(contents: list[JsonObject], system: str | None) -> JsonObject:
     """Google's SDK for Python sends the value of a tool as `result`. The next prompt must begin like its last one."""
     for part in (part for content in contents for part in content["parts"]):
-        if answer := part.get("functionResponse"):
-            answer["response"] = {"result": answer["response"]["output"]}
+        if result := part.get("functionResponse"):
+            result["response"] = {"result": result["response"]["output"]}
     return {"contents": contents} | ({"config": {"system_instruction": system}} if system else {})

@@ -14,7 +14,7 @@ T = TypeVar("T")
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
 
 
-class Clients:
+class HttpClients:
     """Has one client of each class for each process and event loop, because connections belong to these."""
 
     def __init__(self, transport: Any = None) -> None:
@@ -40,7 +40,7 @@ class Clients:
             await anext(client.closing)
         return client
 
-    async def use(self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
+    async def call_outside_run(self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
         """Calls a function outside the run. In Python 3.15, a connection keeps the context that has opened it.
 
         The program's own transport stays in the run, because it can need its step.
@@ -48,7 +48,7 @@ class Clients:
         work = send(*arguments)
         return await (outside_runs().run(asyncio.create_task, work) if self._transport is None else work)
 
-    def take(self, kind: str) -> list[Any]:
+    def remove(self, kind: str) -> list[Any]:
         """Returns the clients that the caller can close, and forgets them."""
         with self._lock:
             return [self._clients.pop(key) for key in [*self._clients] if key[:2] == (self._loop_for(kind), kind)]

@@ -12,14 +12,14 @@ SIGNED_WITH = "runlog.signedWith"
 """The same for the digest of the system prompt and the tools."""
 
 
-class Display:
+class LiveEvents:
     """Writes the messages of an attempt. Without one, it shows nothing. `part` tells the parts of an answer apart."""
 
     def __init__(self, attempt: Attempt | None = None) -> None:
         self._attempt = attempt
-        self._thoughts: dict[Hashable, LiveMessage] = {}
+        self._reasoning_messages: dict[Hashable, LiveMessage] = {}
         self._text_part: Hashable = None
-        self._first_id, self._messages = attempt.text.id if attempt else "", 1
+        self._first_id, self._message_count = attempt.text.id if attempt else "", 1
         self._tools: set[str] = set()
         self.parents: list[str] = []
         """The ids of the messages that have the calls of built-in tools, in their order."""
@@ -35,13 +35,13 @@ class Display:
     def reasoning(self, delta: object, part: Hashable = None) -> None:
         """Shows more reasoning."""
         if self._attempt and delta and isinstance(delta, str):
-            self._thought(self._attempt, part).write(delta)
+            self._reasoning_message(self._attempt, part).write(delta)
 
     def signature(self, value: str, part: Hashable, digests: Callable[[], JsonObject], *, is_redacted: bool) -> None:
         """Keeps what Anthropic needs to accept its thinking in later runs, where the export for Anthropic looks."""
         if not self._attempt:
             return
-        id = self._thought(self._attempt, part).id
+        id = self._reasoning_message(self._attempt, part).id
         self._attempt.end_metadata[id] = digests()
         if is_redacted:
             self._attempt.end_metadata[id]["ai-sdk"] = {"providerMetadata": {"anthropic": {"redactedData": value}}}
@@ -59,16 +59,16 @@ class Display:
 
     def next_id(self) -> str:
         """Returns the id for a message that follows all texts."""
-        self._messages += 1
-        return f"{self._first_id}-{self._messages}"
+        self._message_count += 1
+        return f"{self._first_id}-{self._message_count}"
 
     def _next_text(self, attempt: Attempt) -> None:
-        self._messages += attempt.text.started
+        self._message_count += attempt.text.started
         attempt.next_text()
 
-    def _thought(self, attempt: Attempt, part: Hashable) -> LiveMessage:
-        if (part := (part, len(self.parents))) not in self._thoughts:
+    def _reasoning_message(self, attempt: Attempt, part: Hashable) -> LiveMessage:
+        if (part := (part, len(self.parents))) not in self._reasoning_messages:
             self._next_text(attempt)  # what follows must stand after this reasoning
-            self._thoughts[part] = attempt.reasoning(len(self._thoughts))
-            self._thoughts[part].start()
-        return self._thoughts[part]
+            self._reasoning_messages[part] = attempt.reasoning(len(self._reasoning_messages))
+            self._reasoning_messages[part].start()
+        return self._reasoning_messages[part]

@@ -18,23 +18,23 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from .._steps._scope import current_framework
 from ._anthropic import Anthropic
-from ._background_responses import Backgrounds
+from ._background_responses import BackgroundResponses
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE, run_of_caller
-from ._failures import Reply
-from ._live_events import Display
+from ._failures import SdkResponse
+from ._live_events import LiveEvents
 from ._pending_tool_calls import EarlierCall, EarlierCalls
-from ._reply_record import Reception, calls_in, reply_of
+from ._reply_record import ResponseReader, calls_in, response_of
 from ._request import ModelRequest
-from ._result_pairing import Pairing, position_of
-from ._scopes import Expected, Scopes
+from ._result_pairing import ResultPairing, position_of
+from ._scopes import ExpectedCall, Scopes
 from ._signed_thinking import EarlierThinking, setup_of
 from ._tool_call_matching import let_equal_calls_begin
 from ._tool_results import results_in
 from ._unused_transport import TransportUse
 from ._wire import objects_in
 
-_PAUSE = 0.02  # before a refusal. A loop that catches it must not block the host
+_REJECTION_DELAY = 0.02  # before a refusal. A loop that catches it must not block the host
 
 
 @dataclass(frozen=True)
@@ -53,22 +53,22 @@ class Exchange:
 
     request: ModelRequest
     attempt: Attempt
-    display: Display
-    reception: Reception | None = None
+    live_events: LiveEvents
+    reader: ResponseReader | None = None
 
     @property
-    def is_news(self) -> bool:
+    def is_new_reply(self) -> bool:
         """Whether an answer has come that is shown and counted."""
-        return bool(self.reception and self.reception.is_news)
+        return bool(self.reader and self.reader.is_new_reply)
 
-    def receive(self, status: int, headers: Mapping[str, str]) -> Reception:
+    def receive(self, status: int, headers: Mapping[str, str]) -> ResponseReader:
         """Takes the head of the provider's answer."""
-        self.reception = Reception(self.request, status, headers, self.display)
-        return self.reception
+        self.reader = ResponseReader(self.request, status, headers, self.live_events)
+        return self.reader
 
 
 Send = Callable[[Exchange], Awaitable[JsonObject]]
-"""Sends the request, and returns what `Reception.stored` does."""
+"""Sends the request, and returns what `ResponseReader.stored` does."""
 
 
 def run_for_request() -> Run | None:
@@ -83,23 +83,23 @@ def run_for_request() -> Run | None:
     return run
 
 
-async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
+async def respond(run: Run, request: ModelRequest, settings: Settings, send: Send) -> SdkResponse:
     """Returns the stored answer to a request. Call this in the host's event loop."""
     execution = run._execution
     if isinstance(execution.open_steps.rejection(None), RunlogError):  # a worker can outlive its run
-        await asyncio.sleep(_PAUSE)
+        await asyncio.sleep(_REJECTION_DELAY)
         raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
     scopes = execution.shared(Scopes)
     scope, extras = scopes.current(), execution.shared(ExtraEvents)
     is_silent = request.retrieves["isSilent"] if request.retrieves else settings.is_silent or scopes.is_in_tool()
     # A call that is part of a request has a result, also if no tool has run.
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
-    pairing, results = execution.shared(Pairing), results_in(request.wire(request.body).inputs())
+    pairing, results = execution.shared(ResultPairing), results_in(request.wire(request.body).inputs())
     if not scopes.is_in_tool():  # a tool that passes the conversation on must make up results for the open calls
         await pairing.store_results(results, is_silent=is_silent)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
-    async def ask(step: Step) -> JsonObject:
+    async def call_model(step: Step) -> JsonObject:
         attempt = step._work
         attempt.is_model_call = True
         await _store_results(execution, await extras.results_in(request.body))
@@ -108,7 +108,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
             attempt.prompt_mark = prompt_mark_of(execution, prompt, request.model) or {"textOnly": True}
         if settings.stores_instructions and not request.retrieves:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
-        stored = await _get(execution, request, attempt, send, is_silent=is_silent) | attempt.prompt_mark
+        stored = await _fetch_reply(execution, request, attempt, send, is_silent=is_silent) | attempt.prompt_mark
         if results and "messageId" in stored and calls_in(request, stored):
             stored["askedAt"] = position_of(results)
         return stored | {"signedWith": setup} if setup else stored
@@ -117,40 +117,42 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         name = await scope.names.name_for(request.digests)
     except RunlogError as error:
         raise execution.fail(error) from None
-    stored = await perform(execution, name, ask, StepOptions(backoff=settings.backoff, timeout=settings.timeout))
+    stored = await perform(execution, name, call_model, StepOptions(backoff=settings.backoff, timeout=settings.timeout))
     if stored.get("signedWith") != setup:
         execution.shared(EarlierThinking).expect_stale(stored)
     await extras.finish(request, stored)
-    is_news = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
-    if is_news and (calls := {str(call.id): call for call in calls_in(request, stored)}):
+    is_new_reply = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
+    if is_new_reply and (calls := {str(call.id): call for call in calls_in(request, stored)}):
         scopes.call_ids.update(calls)
         pairing.expect(request.wire(request.body), stored, position_of(results))
         await let_equal_calls_begin(scopes, calls.values())
         sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
-        now, made = time.monotonic(), object()
-        scopes.expect([Expected(id, *call, is_silent, made, now) for id, call in zip(calls, sent, strict=True)])
-    return reply_of(request, stored)
+        now, reply_token = time.monotonic(), object()
+        scopes.expect(
+            [ExpectedCall(id, *call, is_silent, reply_token, now) for id, call in zip(calls, sent, strict=True)]
+        )
+    return response_of(request, stored)
 
 
-async def _get(
+async def _fetch_reply(
     execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool
 ) -> JsonObject:
     """Sends the request, and puts its answer into the conversation."""
     origin = {"model": request.model, "messageId": attempt.text.id}
-    exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
+    exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt))
     try:
         stored = await send(exchange)
     except BaseException:
-        if request.retrieves and exchange.is_news:
+        if request.retrieves and exchange.is_new_reply:
             request.retrieves["hasEnded"] = False
         raise
     finally:  # the tokens of an answer that breaks off count, too
-        for tokens in exchange.reception.tokens() if exchange.reception else ():
+        for tokens in exchange.reader.tokens() if exchange.reader else ():
             attempt.count(tokens)
-    if not exchange.is_news:
+    if not exchange.is_new_reply:
         if not request.retrieves:
             stored["background"] = {"id": stored["body"].get("id"), "model": request.model, "isSilent": is_silent}
-            execution.shared(Backgrounds).by_id[stored["background"]["id"]] = {**stored["background"]}
+            execution.shared(BackgroundResponses).by_id[stored["background"]["id"]] = {**stored["background"]}
         return stored
     if request.retrieves:
         stored["background"] = request.retrieves
@@ -158,7 +160,7 @@ async def _get(
     _give_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
     if is_silent:
         return stored
-    execution.shared(ExtraEvents).emit(attempt, exchange.display, request, stored)
+    execution.shared(ExtraEvents).emit(attempt, exchange.live_events, request, stored)
     for call in calls_in(request, stored):
         attempt.call(str(call.id), call.name, call.arguments)
     return stored | origin

@@ -6,8 +6,20 @@ from typing import Any
 from .._api_types import JsonObject
 from .._events import as_text, to_text
 from ._built_in_tools import is_built_in_item
-from ._stream_frames import DeltaForm
-from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, openai_tokens, text_of, texts_of
+from ._stream_frames import DeltaPatterns
+from ._wire import (
+    Call,
+    Input,
+    Result,
+    SentCall,
+    SentReply,
+    WireFormat,
+    id_in,
+    objects_in,
+    openai_tokens,
+    text_of,
+    texts_of,
+)
 
 _ENDS = ("response.completed", "response.incomplete")
 _ARGUMENTS = {"function_call": "arguments", "custom_tool_call": "input"}  # by the type of an item
@@ -20,13 +32,13 @@ _TEXTS = {  # by the type of a part: its member with the text, and the events th
 _PART_EVENTS = {"summary": "response.reasoning_summary_part", "content": "response.content_part"}
 
 
-class Responses(Wire):
+class Responses(WireFormat):
     """Keeps the last event of a stream, because it has the whole answer."""
 
     name, provider, has_event_names = "responses", "openai", True
-    deltas = DeltaForm(
+    deltas = DeltaPatterns(
         grows=r"^\.(delta|logprobs)$",
-        says=r"^\.(?!item_id$|\w+_index$)",
+        model_output=r"^\.(?!item_id$|\w+_index$)",
         counts=r"^\.(obfuscation|sequence_number)$",
         types=r"(text|refusal|arguments|input|code|command|diff)\.delta$",
     )
@@ -40,7 +52,7 @@ class Responses(Wire):
         self._response: JsonObject = {}
         self._items: dict[int, JsonObject] = {}
         self._indexes: dict[str, int] = {}  # by the id of an item
-        self._shown: dict[int, object] = {}  # the type of each item, by its index
+        self._published_types: dict[int, object] = {}  # the type of each item, by its index
 
     def continued(self) -> list[str]:
         return texts_of(self.request.get("previous_response_id"))
@@ -58,34 +70,36 @@ class Responses(Wire):
             elif item.get("role") == "assistant":
                 yield SentReply([])
 
-    def take(self, frame: JsonObject) -> None:
+    def read_frame(self, frame: JsonObject) -> None:
         kind, index = frame.get("type"), frame.get("output_index")
         if index is None:  # llama.cpp sends none
             id = frame.get("item_id") or (frame.get("item") or {}).get("id")
             index = self._indexes.setdefault(id, len(self._indexes)) if id else 0
         self._response = frame.get("response") or self._response
         if kind in ("response.output_text.delta", "response.refusal.delta"):
-            self._shown[index] = "message"
-            self.display.text(frame.get("delta"), index)
+            self._published_types[index] = "message"
+            self.live_events.text(frame.get("delta"), index)
         elif kind in ("response.reasoning_summary_text.delta", "response.reasoning_text.delta"):
-            self._shown[index] = "reasoning"
-            self.display.reasoning(frame.get("delta"), (index, frame.get("summary_index")))
+            self._published_types[index] = "reasoning"
+            self.live_events.reasoning(frame.get("delta"), (index, frame.get("summary_index")))
         elif kind == "response.output_item.done":
             self._items[index] = frame["item"]
-            self._show(index, frame["item"])
+            self._publish(index, frame["item"])
         elif is_built_in_item(frame.get("item") or {}):
-            self._show(index, frame["item"])
+            self._publish(index, frame["item"])
         elif kind in _ENDS:
             self._end, self.is_over = kind, True
             if not self._response.get("output") and (self._items or self._response.get("usage")):
                 self._response = self._response | {"output": [item for _, item in sorted(self._items.items())]}
-            streamed = [*self._shown.values()]  # at some gateways, the indexes differ from those of the stream
-            for index, item in enumerate(self._response["output"], max(self._shown, default=0) + 1):
+            streamed = [
+                *self._published_types.values()
+            ]  # at some gateways, the indexes differ from those of the stream
+            for index, item in enumerate(self._response["output"], max(self._published_types, default=0) + 1):
                 if item.get("type") not in streamed:
-                    self._show(index, item)
+                    self._publish(index, item)
 
-    def take_whole(self, body: JsonObject) -> None:
-        self.take({"type": _ENDS[0], "response": body})
+    def read_body(self, body: JsonObject) -> None:
+        self.read_frame({"type": _ENDS[0], "response": body})
 
     def joined(self) -> list[JsonObject]:
         return [{"type": self._end, "response": self._response}]
@@ -113,33 +127,33 @@ class Responses(Wire):
             return (frame.get("response") or {}).get("error") or "the response has failed"
         return frame.get("error") or (frame if frame.get("type") == "error" else None)
 
-    def _show(self, index: int, item: JsonObject) -> None:
-        if index in self._shown:
+    def _publish(self, index: int, item: JsonObject) -> None:
+        if index in self._published_types:
             return
-        self._shown[index] = item.get("type")
+        self._published_types[index] = item.get("type")
         if item.get("type") == "message":
             for part in item.get("content") or ():
-                self.display.text(part.get("text") or part.get("refusal"), index)
+                self.live_events.text(part.get("text") or part.get("refusal"), index)
         elif item.get("type") == "reasoning":
             for at, text in enumerate([*texts_of(item.get("summary")), text_of(item.get("content"))]):
-                self.display.reasoning(text, (index, at))
+                self.live_events.reasoning(text, (index, at))
         elif is_built_in_item(item):
-            self.display.tool()
+            self.live_events.tool()
 
 
 def _frames_of_item(item: JsonObject) -> Iterator[JsonObject]:
     kind = item.get("type", "")
     empty: JsonObject = {"status": "in_progress"} if item.get("status") else {}
     frames: list[JsonObject] = []
-    if member := _ARGUMENTS.get(kind):
-        empty[member] = ""
-        frames += _frames_of_text(f"response.{kind}_{member}", member, item.get(member, ""))
+    if field := _ARGUMENTS.get(kind):
+        empty[field] = ""
+        frames += _frames_of_text(f"response.{kind}_{field}", field, item.get(field, ""))
         frames[-1]["name"] = item.get("name")
     elif kind in ("message", "reasoning"):
-        for member in (member for member in _PART_EVENTS if item.get(member)):
-            empty[member] = []
-            for index, part in enumerate(item[member]):
-                frames += (frame | {f"{member}_index": index} for frame in _frames_of_part(_PART_EVENTS[member], part))
+        for field in (field for field in _PART_EVENTS if item.get(field)):
+            empty[field] = []
+            for index, part in enumerate(item[field]):
+                frames += (frame | {f"{field}_index": index} for frame in _frames_of_part(_PART_EVENTS[field], part))
     yield {"type": "response.output_item.added", "item": item | empty}
     yield from (frame | {"item_id": item.get("id")} for frame in frames)
     yield {"type": "response.output_item.done", "item": item}
@@ -147,11 +161,11 @@ def _frames_of_item(item: JsonObject) -> Iterator[JsonObject]:
 
 def _frames_of_part(events: str, part: JsonObject) -> Iterator[JsonObject]:
     if part.get("type") in _TEXTS:
-        member, text_events = _TEXTS[part["type"]]
+        field, text_events = _TEXTS[part["type"]]
         lists: JsonObject = {name: [] for name in ("annotations", "logprobs") if name in part}
-        yield {"type": f"{events}.added", "part": part | lists | {member: ""}}
+        yield {"type": f"{events}.added", "part": part | lists | {field: ""}}
         logprobs = {"logprobs": part.get("logprobs") or []} if part["type"] == "output_text" else {}
-        delta, done = _frames_of_text(text_events, member, part.get(member, ""))
+        delta, done = _frames_of_text(text_events, field, part.get(field, ""))
         yield delta | logprobs
         for index, annotation in enumerate(part.get("annotations") or ()):
             yield {"type": f"{text_events}.annotation.added", "annotation_index": index, "annotation": annotation}
@@ -161,8 +175,8 @@ def _frames_of_part(events: str, part: JsonObject) -> Iterator[JsonObject]:
     yield {"type": f"{events}.done", "part": part}
 
 
-def _frames_of_text(events: str, member: str, text: str) -> tuple[JsonObject, JsonObject]:
-    return {"type": f"{events}.delta", "delta": text}, {"type": f"{events}.done", member: text}
+def _frames_of_text(events: str, field: str, text: str) -> tuple[JsonObject, JsonObject]:
+    return {"type": f"{events}.delta", "delta": text}, {"type": f"{events}.done", field: text}
 
 
 def _call_of(item: JsonObject) -> Call:

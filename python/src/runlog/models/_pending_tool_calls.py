@@ -18,7 +18,7 @@ from .._steps._scope import escape
 from ._wire import objects_in
 
 # This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
-_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
+_INTERRUPT_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
 
 
 class EarlierCall(NamedTuple):
@@ -27,7 +27,7 @@ class EarlierCall(NamedTuple):
     id: str
     name: str
     arguments: str
-    question: str | None
+    interrupt_state: str | None
     """The state of the question about it."""
     has_begun: bool
     """In a run that did not finish. The step of its tool continues that work, or returns its result."""
@@ -47,7 +47,7 @@ class EarlierCalls:
         self._execution = execution
         self._calls: list[EarlierCall] | None = None
         self._lock = asyncio.Lock()  # parallel tools keep their order
-        self.refused: set[str] = set()
+        self.denied: set[str] = set()
         """After `all`: the calls that this run's answers refuse. A tool that has begun must not run again."""
         self.unclear: set[str] = set()
         """Those with an answer that is neither a yes nor a refusal."""
@@ -64,22 +64,22 @@ class EarlierCalls:
                     self._calls = []
             return self._calls
 
-    async def unanswered_question_about(self, call_id: str) -> str | None:
+    async def undecided_interrupt_about(self, call_id: str) -> str | None:
         """Returns the state of the question about a call with a result, unless this run answers it."""
-        answered = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
+        with_result = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
         async with self._lock:
-            asked = await self._read_questions([call_id]) if call_id in answered else []
-        state = next((state for id, state in asked if id), None)
+            interrupts = await self._read_interrupts([call_id]) if call_id in with_result else []
+        state = next((state for id, state in interrupts if id), None)
         return state if state in ("pending", "expired", "closed") else None
 
-    async def settle(self) -> JsonObject | None:
+    async def store_denials(self) -> JsonObject | None:
         """Gives the denied calls their results. If the run can have given any, it returns up to where the log has them.
 
         That is a step, because a new host would also find the results that have come later.
         """
         execution, run_id, calls = self._execution, self._execution.held_run.run_id, await self.all()
         for call in calls:
-            if call.question in ("denied", "cancelled") and not call.has_begun:
+            if call.interrupt_state in ("denied", "cancelled") and not call.has_begun:
                 await self._deny(call.id)
 
         async def position(_: Step) -> JsonObject:
@@ -103,39 +103,43 @@ class EarlierCalls:
 
     async def _read(self) -> list[EarlierCall]:
         journal, messages = self._execution.journal, objects_in(self._execution.branch["messages"])
-        answered = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
+        with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
         begun = {tool.call_id for tool in journal.earlier.tools}
-        said = enumerate(one for one in reversed(messages) if one.get("role") == "assistant")
-        made = {call.get("id", ""): (age, call) for age, one in said for call in objects_in(one.get("toolCalls"))}
-        unanswered = [id for id in made if id in begun or id not in answered]
-        asked, calls = await self._read_questions([*made]) if unanswered else [], []
-        for id in unanswered:
+        replies = enumerate(one for one in reversed(messages) if one.get("role") == "assistant")
+        made = {call.get("id", ""): (age, call) for age, one in replies for call in objects_in(one.get("toolCalls"))}
+        open_ids = [id for id in made if id in begun or id not in with_result]
+        interrupts, calls = await self._read_interrupts([*made]) if open_ids else [], []
+        for id in open_ids:
             age, call = made[id]
-            name, arguments = ((call.get("function") or {}).get(member, "") for member in ("name", "arguments"))
-            question = next((state for state in _STATES if (id, state) in asked), None)
-            calls.append(EarlierCall(id, name, arguments, question, id in begun, journal.has_decisions or age == 0))
+            name, arguments = ((call.get("function") or {}).get(field, "") for field in ("name", "arguments"))
+            interrupt_state = next((state for state in _INTERRUPT_STATES if (id, state) in interrupts), None)
+            calls.append(
+                EarlierCall(id, name, arguments, interrupt_state, id in begun, journal.has_decisions or age == 0)
+            )
         return calls
 
-    async def _read_questions(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
+    async def _read_interrupts(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
         """Returns the call and the state of each question, the newest first. A reused id names its newest call."""
         decisions, before = await read_decisions(self._execution)
-        answers, found = {one.id: one for one in decisions}, []
-        for asked in reversed(before):
-            named = logged_id(asked["interrupt"].get("toolCallId") or "")
+        by_interrupt, found = {one.id: one for one in decisions}, []
+        for entry in reversed(before):
+            named = logged_id(entry["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, without_suffix(id))), None)
-            found.append((call_id, self._note_answer(call_id or "", asked, answers.pop(asked["interruptId"], None))))
+            found.append(
+                (call_id, self._record_decision(call_id or "", entry, by_interrupt.pop(entry["interruptId"], None)))
+            )
         return found
 
-    def _note_answer(self, call_id: str, asked: JsonObject, answer: Decision | None) -> str:
+    def _record_decision(self, call_id: str, entry: JsonObject, decision: Decision | None) -> str:
         """Returns the state of a question."""
-        if not answer:
-            return str(asked["status"]) if asked["status"] in ("pending", "expired") else "closed"
-        if answer.is_cancel:
+        if not decision:
+            return str(entry["status"]) if entry["status"] in ("pending", "expired") else "closed"
+        if decision.is_cancel:
             return "cancelled"
-        if denies(payload := answer.payload):
-            self.refused.add(call_id)
+        if denies(payload := decision.payload):
+            self.denied.add(call_id)
             return "approved" if self._was_misread(call_id, payload) else "denied"
-        if not answer.approves:
+        if not decision.approves:
             self.unclear.add(call_id)
         return "approved"
 

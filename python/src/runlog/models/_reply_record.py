@@ -10,100 +10,100 @@ from typing import Any
 from .._api_types import JsonObject
 from .._errors import describe
 from ._background_responses import is_unfinished
-from ._failures import Reply, ids_in, refusal, reported, unanswered
-from ._live_events import Display
+from ._failures import SdkResponse, no_reply_error, reported_error, request_ids_in, status_error
+from ._live_events import LiveEvents
 from ._request import ModelRequest
-from ._sse import Event, Events
-from ._stream_frames import Sent, packed, unpacked
-from ._wire import BrokenStream, Call, Wire, objects_in, sum_of
+from ._sse import EventParser, ServerSentEvent
+from ._stream_frames import SentFrames, packed, unpacked
+from ._wire import BrokenStream, Call, WireFormat, objects_in, sum_of
 
 _MAX_ERROR_BYTES = 1 << 20
-_OF_ANSWERS = ("choices", "output", "content", "candidates", "usage", "usageMetadata")  # other JSON has none of these
+_REPLY_FIELDS = ("choices", "output", "content", "candidates", "usage", "usageMetadata")  # other JSON has none of these
 
 
-class Reception:
+class ResponseReader:
     """Reads one HTTP answer. Its methods raise ModelError."""
 
-    def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], display: Display) -> None:
-        self.wire = request.wire(request.body, display)
+    def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], live_events: LiveEvents) -> None:
+        self.wire = request.wire(request.body, live_events)
         self.wants_more = True
-        self.is_news = not request.retrieves
+        self.is_new_reply = not request.retrieves
         """Whether the answer is shown and counted. One from the background is, the first time that it has its end."""
-        self._sent = Sent(self.wire.deltas)
+        self._sent = SentFrames(self.wire.deltas)
         self._request, self._status, self._headers = request, status, headers
-        self._is_refusal = not 200 <= status < 300
-        self._events: Events | None = None
+        self._is_error = not 200 <= status < 300
+        self._events: EventParser | None = None
         self._content = bytearray()  # unless it consists of events
 
     def feed(self, piece: bytes) -> None:
         """Takes the next bytes of the body."""
         if not self._events:
             self._content += piece
-            if self._is_refusal:
+            if self._is_error:
                 self.wants_more = len(self._content) < _MAX_ERROR_BYTES
                 return
             # Gateways send all kinds of content types, so the first character decides.
             if self._content[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{[":
                 return
             self._begin(has_end=True)
-            self._events, piece = Events(), bytes(self._content)
+            self._events, piece = EventParser(), bytes(self._content)
         with self._reading():
-            self._take_events(self._events.feed(piece))
+            self._read_events(self._events.feed(piece))
 
     def has_enough(self) -> bool:
         """Returns whether the outcome is known, also if the connection breaks now."""
-        return self._is_refusal or self.wire.is_over
+        return self._is_error or self.wire.is_over
 
     def stored(self) -> JsonObject:
         """Returns the value of the step, when the body has ended."""
-        if self._is_refusal:
-            raise refusal(self._request, self._status, self._headers, self._content.decode(errors="replace"))
+        if self._is_error:
+            raise status_error(self._request, self._status, self._headers, self._content.decode(errors="replace"))
         with self._reading():
-            stored = {"format": self.wire.name, "headers": ids_in(self._headers), **self._answer()}
+            stored = {"format": self.wire.name, "headers": request_ids_in(self._headers), **self._content_to_store()}
             stored |= {"echoed": echoed} if (echoed := self._remove_echoes(stored)) else {}
             if (frames := stored.get("frames")) and self._sent.frames != [*self.wire.replay(frames)]:
                 stored["sent"] = packed(self._sent.frames, frames)
             # Each host must be able to read what is stored.
-            reply_of(self._request, stored)
+            response_of(self._request, stored)
             calls_in(self._request, stored)
         return stored
 
     def tokens(self) -> list[JsonObject]:
         """Returns the usage of the attempt. It is empty if the provider has not begun to answer."""
         try:
-            return [*filter(None, map(self._valid, self.wire.tokens()))] if self.is_news else []
+            return [*filter(None, map(self._valid_usage, self.wire.tokens()))] if self.is_new_reply else []
         except (AttributeError, TypeError):  # that must not cost the answer
             return []
 
-    def _valid(self, known: JsonObject) -> JsonObject:
-        total = known.get("totalTokens") or sum_of(known["inputTokens"], known["outputTokens"])
-        counts = {name: n for name, n in (known | {"totalTokens": total}).items() if type(n) is int and n >= 0}
-        model = known["model"] if known["model"] and isinstance(known["model"], str) else self._request.model
+    def _valid_usage(self, tokens: JsonObject) -> JsonObject:
+        total = tokens.get("totalTokens") or sum_of(tokens["inputTokens"], tokens["outputTokens"])
+        counts = {name: n for name, n in (tokens | {"totalTokens": total}).items() if type(n) is int and n >= 0}
+        model = tokens["model"] if tokens["model"] and isinstance(tokens["model"], str) else self._request.model
         return {"provider": self.wire.provider, "model": model, **counts} if counts else {}
 
     def _begin(self, *, has_end: bool) -> None:
         background = self._request.retrieves or {}
-        self.is_news = has_end and not background.get("hasEnded")
-        if self.is_news:
+        self.is_new_reply = has_end and not background.get("hasEnded")
+        if self.is_new_reply:
             background["hasEnded"] = True
         else:
-            self.wire.display = Display()
+            self.wire.live_events = LiveEvents()
 
-    def _answer(self) -> JsonObject:
+    def _content_to_store(self) -> JsonObject:
         if self._events:
             if not self.wire.is_over:  # a server can leave out the empty line after the last event
-                self._take_events(self._events.feed(b"\n\n"))
+                self._read_events(self._events.feed(b"\n\n"))
         elif isinstance(body := json.loads(self._content.decode("utf-8-sig", "replace")), list):
             for frame in body:
-                self._take(frame)
+                self._read_frame(frame)
         else:
-            with self._reading(is_answer=any(body.get(name) is not None for name in _OF_ANSWERS)):
+            with self._reading(is_reply=any(body.get(name) is not None for name in _REPLY_FIELDS)):
                 self._begin(has_end=not is_unfinished(self._request.body, body))
                 # The program expects a response that has failed in the background.
-                self.wire.take_whole(body if self._request.retrieves else self._checked(body))
+                self.wire.read_body(body if self._request.retrieves else self._checked(body))
             return {"body": body}
         if not self.wire.is_complete():
-            raise unanswered(self._request, "the reply of the provider has ended before it was complete")
+            raise no_reply_error(self._request, "the reply of the provider has ended before it was complete")
         return {"frames": self.wire.joined()}
 
     def _remove_echoes(self, stored: JsonObject) -> list[str]:
@@ -112,7 +112,7 @@ class Reception:
         _set_echoes([echo, *(frame.get("response") for frame in self._sent.frames)], names, {})
         return names
 
-    def _take_events(self, events: Iterable[Event]) -> None:
+    def _read_events(self, events: Iterable[ServerSentEvent]) -> None:
         for name, data in events:
             if data.startswith("[DONE]"):  # some servers keep the stream open after that
                 self.wire.is_over |= self.wire.last_event is not None
@@ -125,31 +125,31 @@ class Reception:
                     continue
                 if self.wire.has_event_names and name:
                     frame.setdefault("type", name)
-                self._take(frame)
+                self._read_frame(frame)
 
-    def _take(self, frame: JsonObject) -> None:
+    def _read_frame(self, frame: JsonObject) -> None:
         self._sent.add(self._checked(frame))
-        self.wire.take(frame)
+        self.wire.read_frame(frame)
 
     def _checked(self, frame: JsonObject) -> JsonObject:
         if error := self.wire.error_in(frame):
-            raise reported(self._request, self._headers, error)
+            raise reported_error(self._request, self._headers, error)
         return frame
 
     @contextmanager
-    def _reading(self, *, is_answer: bool = True) -> Iterator[None]:
+    def _reading(self, *, is_reply: bool = True) -> Iterator[None]:
         """An answer that is only unusual gets no further attempt. That would cost the same, and fail again."""
         try:
             yield
         except (ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
-            if is_answer and not isinstance(error, json.JSONDecodeError | BrokenStream):
+            if is_reply and not isinstance(error, json.JSONDecodeError | BrokenStream):
                 reason = f"runlog cannot read this reply in the format {self.wire.name} ({describe(error)})"
-                raise unanswered(self._request, reason, is_transient=False) from None
+                raise no_reply_error(self._request, reason, is_transient=False) from None
             reason = f"the reply is cut off, or is not in the format {self.wire.name} ({describe(error)})"
-            raise unanswered(self._request, reason) from None
+            raise no_reply_error(self._request, reason) from None
 
 
-def reply_of(request: ModelRequest, stored: JsonObject) -> Reply:
+def response_of(request: ModelRequest, stored: JsonObject) -> SdkResponse:
     """Returns the HTTP answer for the value of a step."""
     wire, stored = request.wire(request.body), copy.deepcopy(stored)
     joined, sent = stored.get("frames"), stored.get("sent")
@@ -164,10 +164,10 @@ def reply_of(request: ModelRequest, stored: JsonObject) -> Reply:
         kind = "text/event-stream; charset=utf-8"
         text = "".join(_event_of(frame, has_name=wire.has_event_names) for frame in stream)
         text += f"data: {wire.last_event}\n\n" if wire.last_event else ""
-    return Reply(200, stored["headers"] | {"content-type": kind}, text.encode())
+    return SdkResponse(200, stored["headers"] | {"content-type": kind}, text.encode())
 
 
-def wire_of(request: ModelRequest, stored: JsonObject) -> Wire:
+def wire_of(request: ModelRequest, stored: JsonObject) -> WireFormat:
     """Reads the value of a step."""
     return _read(request.wire(request.body), stored)
 
@@ -177,18 +177,18 @@ def calls_in(request: ModelRequest, stored: JsonObject) -> list[Call]:
     return [call._replace(id=id) for id, call in sent_calls_in(request.wire(request.body), stored)]
 
 
-def sent_calls_in(wire: Wire, stored: JsonObject) -> list[tuple[Any, Call]]:
+def sent_calls_in(wire: WireFormat, stored: JsonObject) -> list[tuple[Any, Call]]:
     """Returns the calls with the ids of the provider, each behind its id in the log. `wire` is an empty one."""
     calls = _read(wire, stored).calls()
     ids = stored.get("callIds") or [call.id for call in calls]
     return [(id, call._replace(name=str(call.name or "unnamed"))) for call, id in zip(calls, ids, strict=True)]
 
 
-def _read(wire: Wire, stored: JsonObject) -> Wire:
+def _read(wire: WireFormat, stored: JsonObject) -> WireFormat:
     if "body" in stored:
-        wire.take_whole(stored["body"])
+        wire.read_body(stored["body"])
     for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
-        wire.take(frame)
+        wire.read_frame(frame)
     return wire
 
 

@@ -13,9 +13,11 @@ from ._chat_completions import Chat
 from ._gemini import Gemini
 from ._openai_responses import Responses
 from ._request_digests import hash_forms
-from ._wire import Wire
+from ._wire import WireFormat
 
-_WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a path. A body must have one of the members
+_WIRES: dict[
+    str, tuple[type[WireFormat], tuple[str, ...]]
+] = {  # by the end of a path. A body must have one of the members
     "/chat/completions": (Chat, ("messages",)),
     "/responses": (Responses, ("model", "prompt", "input")),
     "/messages": (Anthropic, ("messages",)),
@@ -47,7 +49,7 @@ class Digests(NamedTuple):
 class ModelRequest:
     """A request in one of the wire formats. Its `digests` name its step."""
 
-    def __init__(self, wire: type[Wire], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
+    def __init__(self, wire: type[WireFormat], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
         self.wire, self.body = wire, body
         self.retrieves: JsonObject | None = None
         """One of the run's `Backgrounds`."""
@@ -67,7 +69,7 @@ class ModelRequest:
         return text
 
 
-def may_ask_model(request: Any) -> bool:
+def may_call_model(request: Any) -> bool:
     """Returns whether the body of a request of httpx or httpx2 is worth reading."""
     path = str(request.url.path).rstrip("/")
     if path.endswith("/count-tokens:rawPredict"):
@@ -85,32 +87,32 @@ def retrieved_id(request: Any) -> str | None:
 def retrieval(request: Any, background: JsonObject) -> ModelRequest:
     """Returns the request for a response that the run has begun in the background."""
     body = {"model": background["model"], "previous_response_id": background["id"], "background": True}
-    asked = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
-    asked.retrieves = background
-    return asked
+    parsed = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
+    parsed.retrieves = background
+    return parsed
 
 
-def is_unread(request: Any, content: bytes) -> bool:
+def is_unsupported_bedrock_call(request: Any, content: bytes) -> bool:
     """Returns whether a request that is no `model_request` asks a model on Bedrock. Embeddings use `invoke`, too."""
     found = _BEDROCK.search(request.url.path)
     return bool(found and (found[1] != "invoke" or re.search(rb'"(messages|prompt)"\s*:', content)))
 
 
 def model_request(request: Any, content: bytes) -> ModelRequest | None:
-    """Returns None if a request that `may_ask_model` has another body."""
+    """Returns None if a request that `may_call_model` has another body."""
     path = request.url.path.rstrip("/")
     if not (known := next((known for end, known in _WIRES.items() if path.endswith(end)), None)):
         return None
-    wire, members = known
+    wire, fields = known
     body = parse_object(content) or {}
-    if not body.keys() & members:
+    if not body.keys() & fields:
         return None
     if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
         return None
     return ModelRequest(wire, request.url, body, _secrets_of(request, body))
 
 
-def wire_named(name: str) -> type[Wire]:
+def wire_named(name: str) -> type[WireFormat]:
     """Returns the format of a stored reply."""
     return next(wire for wire, _ in _WIRES.values() if wire.name == name)
 

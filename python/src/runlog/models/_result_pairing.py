@@ -18,10 +18,10 @@ from .._warnings import warn_once
 from ._pending_tool_calls import EarlierCall, EarlierCalls
 from ._reply_record import sent_calls_in
 from ._request import digest, wire_named
-from ._step_names import earlier_answers
+from ._step_names import earlier_replies
 from ._tool_call_matching import durable_names
 from ._tool_results import SentResult, content_of
-from ._wire import Wire, key_of, objects_in
+from ._wire import WireFormat, key_of, objects_in
 
 _MADE_UP = "It may have taken effect all the same: check before making it again."
 """Part of each text that a node puts into a history in place of a result."""
@@ -36,7 +36,7 @@ class _Call:
     key: str
     reply: str | None
     """The same for the calls of one reply. None if readers do not see it."""
-    asked_at: str | None = None
+    request_position: str | None = None
     """The position of the request that has got this call. Another request there cannot have its result."""
     earlier: EarlierCall | None = None
     is_delivered: bool = False
@@ -55,19 +55,19 @@ def position_of(results: list[SentResult]) -> str | None:
     return digest(json.dumps([len(results), results[-1].result])) if results else None
 
 
-class Pairing:
+class ResultPairing:
     """The calls that the requests of one run can answer. Use it only in the host's event loop."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self._calls: dict[tuple[str | None, str, str], _Call] = {}
-        self._skipped = earlier_answers(execution.journal)
+        self._skipped = earlier_replies(execution.journal)
 
-    def expect(self, wire: Wire, stored: JsonObject, asked_at: str | None) -> None:
+    def expect(self, wire: WireFormat, stored: JsonObject, request_position: str | None) -> None:
         """Takes the calls of a reply that the library gets."""
         for call in _calls_in(wire, stored):
             known = self._add(call)
-            known.asked_at, known.is_delivered = asked_at, True
+            known.request_position, known.is_delivered = request_position, True
 
     async def store_results(self, results: list[SentResult], *, is_silent: bool) -> None:
         """Stores those results of a request that the conversation lacks."""
@@ -117,7 +117,7 @@ class Pairing:
         calls = _preferring(calls, lambda call: call.has_id(id))
         calls = _preferring(calls, lambda call: call.key == key)
         calls = _preferring(calls, lambda call: (call.reply is None) == is_silent)
-        calls = [call for call in calls if not call.is_paired and call.asked_at != position]
+        calls = [call for call in calls if not call.is_paired and call.request_position != position]
         calls = _preferring(calls, lambda call: call.is_delivered)
         return calls[0] if len({call.reply for call in calls}) == 1 else None
 
@@ -126,9 +126,9 @@ class Pairing:
         if call.earlier and self._is_from_history({call.id, sent.id or call.id}, content):
             return
         call.is_paired = True
-        if call.reply is None or self._has_open_question(call) or self._has_working_step(call):
+        if call.reply is None or self._has_open_interrupt(call) or self._has_working_step(call):
             return
-        is_denied = bool(call.earlier and call.earlier.question in ("denied", "cancelled"))
+        is_denied = bool(call.earlier and call.earlier.interrupt_state in ("denied", "cancelled"))
         key = f"result {call.id}"
         if not execution.calls.get(call.id) and not execution.held_run.is_read_only:
             metadata = {"denied": True} if is_denied else {"failed": True} if sent.result.has_failed else None
@@ -155,8 +155,8 @@ class Pairing:
         known = [one.get("content") for one in messages if one.get("toolCallId") in ids]
         return _MADE_UP in str(content) or content in known
 
-    def _has_open_question(self, call: _Call) -> bool:
-        if call.earlier and call.earlier.question in ("pending", "expired", "closed"):
+    def _has_open_interrupt(self, call: _Call) -> bool:
+        if call.earlier and call.earlier.interrupt_state in ("pending", "expired", "closed"):
             return True
         named = (note["interrupt"].get("toolCallId") for note in self._execution.notes if "interrupt" in note)
         return any(id and (id == call.id or call.has_id(id)) for id in named)
@@ -172,10 +172,10 @@ class Pairing:
         return call.id not in execution.begun_calls and any(name not in execution.journal.cancelled for name in begun)
 
 
-def _calls_in(wire: Wire, stored: JsonObject) -> list[_Call]:
-    reply, asked_at = stored.get("messageId"), stored.get("askedAt")
+def _calls_in(wire: WireFormat, stored: JsonObject) -> list[_Call]:
+    reply, request_position = stored.get("messageId"), stored.get("askedAt")
     return [
-        _Call(id, call.id, call.name, key_of(call.name, call.arguments), reply, asked_at)
+        _Call(id, call.id, call.name, key_of(call.name, call.arguments), reply, request_position)
         for id, call in sent_calls_in(wire, stored)
     ]
 

@@ -19,15 +19,15 @@ from .._runtime._open_steps import bound_to
 from .._runtime._threads import context_of_caller
 from .._step import Step, current_attempt
 from .._steps._scope import current_framework
-from ._http_clients import Clients
+from ._http_clients import HttpClients
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
 from ._unused_transport import TransportUse
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
-_HERE: Any = object()  # not None, which `current_step` returns outside steps
+_CALLERS_SCOPE: Any = object()  # not None, which `current_step` returns outside steps
 _STOPPED = "the run or the step of this job has stopped on this host"
-_shared_clients = Clients()
+_shared_clients = HttpClients()
 
 
 @with_checked_options
@@ -78,7 +78,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T: ...
 @overload
 @deprecated("Use bind_to_run(job, run). Behind a shared queue, the caller's context can be that of another user.")
 def bind_to_run(job: T, /) -> T: ...
-def bind_to_run(job: T, place: Run[Any] | Step | None = _HERE, /) -> T:
+def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
     """Returns a function that works in a run or a step, whichever task or thread calls it.
 
         tools = [bind_to_run(charge, run)]
@@ -86,51 +86,51 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _HERE, /) -> T:
     Inside a step, pass that step. If the run stops, the function raises a RunlogError with the code `run_ended`,
     so the worker of a queue is not cancelled.
     """
-    context = context_of_caller() if place is _HERE else _context_of(place)
+    context = context_of_caller() if place is _CALLERS_SCOPE else _context_of(place)
     if run := context.get(run_of_agent):
         run._execution.held_run.is_bound = True
-        context.run(bound_to.set, run if place is _HERE else place)
-    elif place is _HERE:
+        context.run(bound_to.set, run if place is _CALLERS_SCOPE else place)
+    elif place is _CALLERS_SCOPE:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
     if isinstance(job, DurableTransport):
         if run:
             run._execution.shared(TransportUse)
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):
-            setattr(transport, name, _bound(getattr(job, name), context, _refuse_request))
+            setattr(transport, name, _bound(getattr(job, name), context, _reject_request))
         return cast(T, transport)
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
         raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
-    return cast(T, _bound(job, context, _refuse_job))
+    return cast(T, _bound(job, context, _reject_job))
 
 
-def _context_of(place: Run[Any] | Step | None) -> Context:
+def _context_of(scope: Run[Any] | Step | None) -> Context:
     """A caller who is in that place keeps the variables that the program has set there."""
     caller = context_of_caller()
-    if place is None and not caller.get(run_of_agent):
+    if scope is None and not caller.get(run_of_agent):
         return caller
-    if isinstance(place, Run):
-        context = place._execution.held_run.context.copy()
-    elif isinstance(place, Step):
-        own, agent = place._work.context, place._work.writer.held_run.context
+    if isinstance(scope, Run):
+        context = scope._execution.held_run.context.copy()
+    elif isinstance(scope, Step):
+        own, agent = scope._work.context, scope._work.writer.held_run.context
         is_in_own_run = own.get(run_of_agent) is agent[run_of_agent]  # a shared worker can have called the step
         context = (own if is_in_own_run else agent).copy()
-        context.run(current_attempt.set, place._work)
+        context.run(current_attempt.set, scope._work)
     else:
-        raise TypeError(f"the scope of a transport or a function is a run or a step, not {type(place).__name__}")
-    is_there = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
-    return caller if is_there else context
+        raise TypeError(f"the scope of a transport or a function is a run or a step, not {type(scope).__name__}")
+    is_in_scope = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
+    return caller if is_in_scope else context
 
 
-def _bound(job: Callable[..., Any], context: Context, refuse: Callable[..., Any]) -> Callable[..., Any]:
+def _bound(job: Callable[..., Any], context: Context, reject: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(job)
     def plain(*arguments: Any, **named: Any) -> Any:
         try:
             result = context.copy().run(job, *arguments, **named)
         except asyncio.CancelledError:
-            return refuse(*arguments)
+            return reject(*arguments)
         if inspect.isawaitable(result):
-            return _awaited_in(context.copy(), result, lambda: refuse(*arguments))
+            return _awaited_in(context.copy(), result, lambda: reject(*arguments))
         return result
 
     @functools.wraps(job)
@@ -140,7 +140,7 @@ def _bound(job: Callable[..., Any], context: Context, refuse: Callable[..., Any]
     return asynchronous if inspect.iscoroutinefunction(job) else plain
 
 
-async def _awaited_in(context: Context, work: Awaitable[Any], refuse: Callable[[], Any]) -> Any:
+async def _awaited_in(context: Context, work: Awaitable[Any], reject: Callable[[], Any]) -> Any:
     task = context.run(lambda: asyncio.ensure_future(work))
     try:
         await asyncio.wait([task])
@@ -150,13 +150,13 @@ async def _awaited_in(context: Context, work: Awaitable[Any], refuse: Callable[[
         raise
     if task.cancelled():
         await let_code_run()  # a caller who belongs to the run gets its own cancel first
-        return refuse()
+        return reject()
     return task.result()
 
 
-def _refuse_job(*_: object) -> NoReturn:
+def _reject_job(*_: object) -> NoReturn:
     raise RunlogError("run_ended", _STOPPED) from None
 
 
-def _refuse_request(request: Any) -> Any:
+def _reject_request(request: Any) -> Any:
     return error_response(request, RunlogError("run_ended", _STOPPED))

@@ -9,11 +9,11 @@ from .._records._scope_history import scope_of
 from .._step import SUMMARY_STEP, Attempt
 from .._steps._execution import Execution
 from .._steps._scope import escape
-from ._step_names import Names
+from ._step_names import StepNames
 
 
 @dataclass
-class Expected:
+class ExpectedCall:
     """A call that a model has made in this run."""
 
     id: str
@@ -21,7 +21,7 @@ class Expected:
     name: str
     arguments: str
     is_silent: bool  # whether the conversation lacks it
-    answer: object = field(compare=False)  # the same for the calls of one answer
+    reply: object = field(compare=False)  # the same for the calls of one answer
     given_at: float = field(compare=False)  # when the library has got it
     may_have_run: bool = field(compare=False, default=False)
 
@@ -36,9 +36,9 @@ class Scope:
     """What this host has done in a scope."""
 
     prefix: str
-    names: Names
+    names: StepNames
     is_tool: bool
-    calls: list[Expected] = field(default_factory=list)
+    calls: list[ExpectedCall] = field(default_factory=list)
     """Those that no request has answered, from the newest answer to the oldest."""
     taken: set[str] = field(default_factory=set)
     """The steps of calls that have begun here."""
@@ -51,8 +51,8 @@ class Scopes:
         self.call_ids = {*execution.calls}
         """The ids that calls have in this run."""
         self._execution = execution
-        self._places: dict[str, str] = {}
-        self.note_begun()
+        self._scope_of_step: dict[str, str] = {}
+        self.record_begun_steps()
         self._agent = self._new("", execution.scopes.agent.replies, is_tool=False)
         self._inner: weakref.WeakKeyDictionary[Attempt, Scope] = weakref.WeakKeyDictionary()
 
@@ -76,25 +76,25 @@ class Scopes:
         """Returns whether the caller is inside a tool. A summary counts as one."""
         return any(scope.is_tool for scope in self.enclosing())
 
-    def expect(self, calls: list[Expected]) -> None:
+    def expect(self, calls: list[ExpectedCall]) -> None:
         """Takes the calls of an answer."""
         self.current().calls[:0] = calls
 
-    def note_begun(self) -> None:
+    def record_begun_steps(self) -> None:
         """Notes the scope of each step that has begun, on any host."""
         begun = self._execution.journal.begun
-        self._places |= {name.rpartition("/")[2].rpartition("#")[0]: scope_of(name) for name in begun}
+        self._scope_of_step |= {name.rpartition("/")[2].rpartition("#")[0]: scope_of(name) for name in begun}
 
     def is_free(self, step: str) -> bool:
         """Returns whether the caller may take the step of a call. A scope that this host has skipped can have it."""
         scope = self.current()
-        return step not in scope.taken and self._places.get(step, scope.prefix) == scope.prefix
+        return step not in scope.taken and self._scope_of_step.get(step, scope.prefix) == scope.prefix
 
     def take(self, step: str) -> None:
         """Notes that the caller begins the step of a call."""
         scope = self.current()
         scope.taken.add(step)
-        self._places[step] = scope.prefix
+        self._scope_of_step[step] = scope.prefix
 
     def _new(self, prefix: str, replies: Replies, *, is_tool: bool) -> Scope:
-        return Scope(prefix, Names(self._execution.journal, prefix, replies), is_tool)
+        return Scope(prefix, StepNames(self._execution.journal, prefix, replies), is_tool)

@@ -19,7 +19,7 @@ from .._steps._execution import Execution
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._wire import objects_in, text_of, without
 
-_MEMBERS = ("role", "type", "text", "source", "id", "name", "input", "tool_use_id")  # the model reads these
+_SIGNED_FIELDS = ("role", "type", "text", "source", "id", "name", "input", "tool_use_id")  # the model reads these
 
 
 class EarlierThinking:
@@ -109,7 +109,7 @@ def _with_digests(messages: Any) -> Iterator[tuple[JsonObject, str]]:
         content = block.get("content")  # of the result of a tool
         sources = [part["source"] for part in objects_in(content) if "source" in part]
         result = [text_of(content), sources, bool(block.get("is_error"))]
-        whole = _digest(whole, [*map(block.get, _MEMBERS), *result, block.get("signature"), block.get("data")])
+        whole = _digest(whole, [*map(block.get, _SIGNED_FIELDS), *result, block.get("signature"), block.get("data")])
         before_thinking = before_thinking if _is_thinking(block) else whole
         yield block, before_thinking
 

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 _LINE_END = re.compile(rb"\r\n|\r|\n")
 
 
-Event = tuple[str, str]
+ServerSentEvent = tuple[str, str]
 """A name and its data."""
 
 
-class Events:
+class EventParser:
     """Takes the bytes of one stream, in pieces of any size."""
 
     def __init__(self) -> None:
@@ -20,7 +20,7 @@ class Events:
         self._name = b""
         self._data: list[bytes] = []
 
-    def feed(self, piece: bytes) -> Iterator[Event]:
+    def feed(self, piece: bytes) -> Iterator[ServerSentEvent]:
         """Yields the events that a piece completes."""
         if not piece:
             return
@@ -29,10 +29,10 @@ class Events:
         for end in ends:
             line = bytes(self._line) + end
             self._line.clear()
-            yield from self._take(line.removeprefix(codecs.BOM_UTF8))
+            yield from self._read_line(line.removeprefix(codecs.BOM_UTF8))
         self._line += rest
 
-    def _take(self, line: bytes) -> Iterator[Event]:
+    def _read_line(self, line: bytes) -> Iterator[ServerSentEvent]:
         field, _, value = line.partition(b":")
         if field == b"data":
             self._data.append(value.removeprefix(b" "))

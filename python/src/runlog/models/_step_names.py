@@ -20,11 +20,11 @@ from .._records._scope_history import entries_of
 from .._warnings import warn_once
 from ._request import Digests
 
-PATIENCE = 1.0
+MAX_SIBLING_WAIT = 1.0
 """How many seconds a changed request leaves to its siblings, which may fit better."""
 
-_MOMENT = 0.02  # the same, when it is known that requests change in this way
-_QUESTION, _WORDS, _ALL_BUT_TIMES = 1, 2, 3  # results of `_fit`
+_SHORT_WAIT = 0.02  # the same, when it is known that requests change in this way
+_SAME_TURN, _SAME_SHAPE, _SAME_BUT_TIMES = 1, 2, 3  # results of `_fit`
 _AMBIGUOUS = (
     "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
     "host sent them. So this host cannot tell their replies apart. "
@@ -40,7 +40,7 @@ class _Recorded(NamedTuple):
     """The positions among the entries of the scope. The end of a step that was cut off is infinite."""
 
 
-class Names:
+class StepNames:
     """The model steps of one scope on one host."""
 
     def __init__(self, journal: Journal, prefix: str, replies: Replies) -> None:
@@ -53,30 +53,32 @@ class Names:
             if entry.kind == "call" and is_model_call(entry.name)
         ]
         self._waiting = Counter[Digests]()
-        self._lent: list[tuple[Digests, Digests]] = []  # a recorded request, and the changed one that has its answer
+        self._reassigned: list[
+            tuple[Digests, Digests]
+        ] = []  # a recorded request, and the changed one that has its answer
 
     async def name_for(self, request: Digests) -> str:
         """The caller must begin its step at once. It raises `steps_diverged` where it would have to guess."""
         if not any(step.digests == request for step in self._open):
             await self._let_siblings_choose(request)
-            self._check_lent(request)
+            self._check_reassigned(request)
         if candidates := self._candidates(request):
             request = self._take(request, candidates)
         return "model:" + ":".join(request[:3] if request.timeless == request.whole else request)
 
-    def _check_lent(self, request: Digests) -> None:
+    def _check_reassigned(self, request: Digests) -> None:
         """Raises if a request has the same right to an answer that another one has got, or more.
 
         Only their order could tell the two apart, and timers can reverse that. The requests of a loop differ only in
         their times, so for these it warns.
         """
         best = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
-        for owner, taker in self._lent:
-            right, likeness = _fit(taker, owner), _fit(request, taker)
-            is_rival = best <= right <= likeness
-            if _fit(request, owner) > right or (is_rival and likeness < _ALL_BUT_TIMES):
+        for recorded, changed in self._reassigned:
+            changed_fit, likeness = _fit(changed, recorded), _fit(request, changed)
+            competes = best <= changed_fit <= likeness
+            if _fit(request, recorded) > changed_fit or (competes and likeness < _SAME_BUT_TIMES):
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
-            if is_rival and likeness == _ALL_BUT_TIMES:
+            if competes and likeness == _SAME_BUT_TIMES:
                 warn_once(
                     "several requests to a model differ only in their times, so a new host has given them the stored "
                     "replies in their order. If that order can change, put each into its own step"
@@ -88,10 +90,10 @@ class Names:
         try:
             while candidates := self._candidates(request):
                 fit = _fit(request, candidates[0].digests)
-                is_usual = any(_fit(other, owner) <= fit for owner, other in self._lent)
-                if time.monotonic() - began >= (_MOMENT if is_usual else PATIENCE):
+                is_usual = any(_fit(other, recorded) <= fit for recorded, other in self._reassigned)
+                if time.monotonic() - began >= (_SHORT_WAIT if is_usual else MAX_SIBLING_WAIT):
                     return
-                await asyncio.sleep(_MOMENT)
+                await asyncio.sleep(_SHORT_WAIT)
         finally:
             self._waiting -= Counter([request])
 
@@ -109,26 +111,26 @@ class Names:
     def _least_fit(self, step: _Recorded) -> int:
         """Returns how well a request must fit a step to get its answer."""
         if step.name in self._replies.dropped:  # it can be about another dropped reply
-            return _ALL_BUT_TIMES
+            return _SAME_BUT_TIMES
         if step.name in self._replies.droppable and "retried" in self._journal.finished.get(step.name, ()):
-            return _WORDS  # in the retry of a failed step, other words are the repair
-        return _QUESTION
+            return _SAME_SHAPE  # in the retry of a failed step, other words are the repair
+        return _SAME_TURN
 
     def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
         first = candidates[0]
         if first.digests != request and any(step.end < math.inf for step in candidates):  # else no answer is at stake
             was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
-            rivals = (other for other in self._waiting if other != request)
-            if was_parallel or any(first in self._candidates(other) for other in rivals):
+            competitors = (other for other in self._waiting if other != request)
+            if was_parallel or any(first in self._candidates(other) for other in competitors):
                 if first.name in self._replies.droppable | self._replies.dropped:
                     return request
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
-            self._lent.append((first.digests, request))
+            self._reassigned.append((first.digests, request))
         self._open.remove(first)
         return first.digests
 
 
-def earlier_answers(journal: Journal) -> list[JsonObject]:
+def earlier_replies(journal: Journal) -> list[JsonObject]:
     """Returns the answers that earlier hosts have stored, also inside steps that this host skips."""
     records = journal.finished.copy().items()  # any thread may call this
     return [one["value"] for name, one in records if is_model_call(name) and "value" in one]

@@ -21,25 +21,25 @@ _MAX_CHARACTERS, _MAX_BYTES = 4_000_000, 300_000
 _Path = list[str | int]
 
 
-class DeltaForm(NamedTuple):
+class DeltaPatterns(NamedTuple):
     """Each pattern takes the path of a member of a frame, without the indexes of lists: `.choices.delta.content`."""
 
     grows: str
     """The texts that the next delta continues, and their lists of `logprobs`."""
-    says: str
+    model_output: str
     """Where the model speaks. An unknown member there makes the frame unknown."""
     counts: str = _NOTHING
     """Bookkeeping, of which only the newest value matters."""
-    lanes: str = _NOTHING
+    substreams: str = _NOTHING
     """The numbers of choices and calls, whose deltas can alternate."""
     types: str = ""
     """Takes the `type` of a frame. No other frame is a delta."""
 
 
-class Sent:
+class SentFrames:
     """Collects the frames of one stream."""
 
-    def __init__(self, form: DeltaForm) -> None:
+    def __init__(self, form: DeltaPatterns) -> None:
         self.frames: list[JsonObject] = []
         self._form = form
         self._open: dict[str, _Delta] = {}  # the delta that each lane can continue
@@ -49,45 +49,45 @@ class Sent:
         frame, delta = json.loads(json.dumps(given)), _Delta(self._form)
         if not (_fits(self._form.types, str(frame.get("type"))) and delta.read(frame, "") and delta.grown):
             self._open.clear()
-        elif (last := self._open.get(delta.lane)) and last.kind == delta.kind:
-            last.take(delta)
+        elif (last := self._open.get(delta.substream)) and last.kind == delta.kind:
+            last.append(delta)
             return
         else:
-            self._open[delta.lane] = delta
+            self._open[delta.substream] = delta
         self.frames.append(frame)
 
 
 class _Delta:
     """Two deltas have the same kind if they differ only in their slots."""
 
-    def __init__(self, form: DeltaForm) -> None:
+    def __init__(self, form: DeltaPatterns) -> None:
         self.kind: list[object] = []
-        self.lane = ""
+        self.substream = ""
         self.grown: set[str] = set()
         self._form = form
-        self._slots: list[tuple[JsonObject, str, bool]] = []  # a member, and whether it grows
+        self._variable_fields: list[tuple[JsonObject, str, bool]] = []  # a member, and whether it grows
 
     def read(self, value: Any, path: str) -> bool:
         """Returns whether a value has the known form."""
         if isinstance(value, dict):
-            return all(self._read_member(value, name, f"{path}.{name}") for name in value)
+            return all(self._read_field(value, name, f"{path}.{name}") for name in value)
         if isinstance(value, list):
             if _fits(self._form.grows, f"{path}.text"):
                 _join_parts(value)
             return all(self.read(item, path) for item in value)
         self.kind.append(value)
-        if _fits(self._form.lanes, path):
-            self.lane += f" {value}"
-        return value in (None, "") or not _fits(self._form.says, path) or _fits(_LABELS, path)
+        if _fits(self._form.substreams, path):
+            self.substream += f" {value}"
+        return value in (None, "") or not _fits(self._form.model_output, path) or _fits(_LABELS, path)
 
-    def take(self, later: "_Delta") -> None:
-        for (holder, name, grows), (other, _, _) in zip(self._slots, later._slots, strict=True):
+    def append(self, later: "_Delta") -> None:
+        for (holder, name, grows), (other, _, _) in zip(self._variable_fields, later._variable_fields, strict=True):
             if grows:
                 holder[name] += other[name]
             else:
                 holder[name] = other[name]
 
-    def _read_member(self, holder: JsonObject, name: str, path: str) -> bool:
+    def _read_field(self, holder: JsonObject, name: str, path: str) -> bool:
         value, kind = holder[name], list if ".logprobs" in path else str
         grows = bool(value) and isinstance(value, kind) and _fits(self._form.grows, path)
         self.kind.append((name, grows))
@@ -95,7 +95,7 @@ class _Delta:
             return self.read(value, path)
         if path in self.grown:
             return False
-        self._slots.append((holder, name, grows))
+        self._variable_fields.append((holder, name, grows))
         if grows:
             self.grown.add(path)
         return True
@@ -139,7 +139,7 @@ def _map_long(value: Any, path: _Path, replacement: Callable[[str, _Path], Any])
     if replaced := replacement(text, path):
         return replaced
     if isinstance(value, dict):
-        return {name: _map_long(member, [*path, name], replacement) for name, member in value.items()}
+        return {name: _map_long(field, [*path, name], replacement) for name, field in value.items()}
     if isinstance(value, list):
         return [_map_long(item, [*path, at], replacement) for at, item in enumerate(value)]
     return value

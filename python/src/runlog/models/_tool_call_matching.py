@@ -16,7 +16,7 @@ from .._values._shapes import to_json
 from .._warnings import warn_once
 from ._pending_tool_calls import EarlierCall, EarlierCalls
 from ._request import digest
-from ._scopes import Expected, Scopes
+from ._scopes import ExpectedCall, Scopes
 from ._wire import Call, key_of
 
 HEAD_START = 3.0
@@ -32,7 +32,7 @@ CALL_ID = "tool_call_id"  # a parameter in LangChain, and an attribute of the co
 _ID_ADVICE = f"Pass the id of the call as {CALL_ID}"
 
 
-class Use:
+class ToolUse:
     """One call of a tool's function."""
 
     def __init__(self, name: str, arguments: dict[str, Any]) -> None:
@@ -46,10 +46,10 @@ class Use:
                 with suppress(TypeError, ValueError):  # then it does not come from a model
                     self.arguments[parameter] = to_json(value)
         self.leaves = _leaves(self.arguments)
-        self.own_step = escape(f"call:{name}:{digest(json.dumps(self.arguments, sort_keys=True))}")
+        self.standalone_step = escape(f"call:{name}:{digest(json.dumps(self.arguments, sort_keys=True))}")
         """The name of its step if no model has asked for it."""
 
-    def distance_to(self, call: Expected | EarlierCall) -> tuple[int, int]:
+    def distance_to(self, call: ExpectedCall | EarlierCall) -> tuple[int, int]:
         """Libraries add defaults, and put arguments into objects. So what the tool lacks counts first."""
         wanted = _leaves(call.arguments)
         return (wanted - self.leaves).total(), (self.leaves - wanted).total()
@@ -66,42 +66,44 @@ async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
         await asyncio.sleep(0.005)
 
 
-async def take_call(execution: Execution, use: Use) -> Choice:
+async def match_call(execution: Execution, use: ToolUse) -> Choice:
     """It raises if the call lacks its approval, because the run that gets one would have the effect again."""
     scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
     calls = [] if scopes.is_in_tool() else await earlier.all()
     id = logged_id(use.call_id or "")
     named = next((call for call in calls if id and id in (call.id, without_suffix(call.id))), None)
     may_have_result = id and not named and id not in scopes.call_ids and not scopes.is_in_tool()
-    if may_have_result and (state := await earlier.unanswered_question_about(id)):
+    if may_have_result and (state := await earlier.undecided_interrupt_about(id)):
         raise _not_approved(id, state)  # the run with the approval has had the effect
     if calls:
-        scopes.note_begun()  # `run.tool` can have taken one
+        scopes.record_begun_steps()  # `run.tool` can have taken one
     free = [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
-    if best := _own_calls(execution, use, needs_id=named is not None):
-        return _take_own(execution, use, best)
+    if best := _calls_of_this_run(execution, use, needs_id=named is not None):
+        return _take_from_this_run(execution, use, best)
     if not named and use.call_id in execution.calls:
-        return use.own_step, None
+        return use.standalone_step, None
     fitting = [named] if named else _likeliest([call for call in free if call.name == use.name], use)
     if len({call.has_begun for call in fitting}) > 1:
         reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
         raise execution.fail(RunlogError("ambiguous_call", reason))
-    return _take_earlier(execution, use, fitting, free) if fitting else (use.own_step, None)
+    return _take_earlier(execution, use, fitting, free) if fitting else (use.standalone_step, None)
 
 
-def _take_earlier(execution: Execution, use: Use, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
+def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
     call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
     is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
-    own = _next_name(execution, use.own_step)  # commit 55acc7f4 has run the tool as this step, which must keep its key
+    own = _next_name(
+        execution, use.standalone_step
+    )  # commit 55acc7f4 has run the tool as this step, which must keep its key
     if is_new and (own in journal.begun or own in journal.earlier.others):
-        return use.own_step, None
+        return use.standalone_step, None
     if call not in free:
         advice = "To try again, use the option retry"
         raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
-    if not call.has_begun and call.question not in (None, "approved"):
-        raise _not_approved(call.id, call.question)
+    if not call.has_begun and call.interrupt_state not in (None, "approved"):
+        raise _not_approved(call.id, call.interrupt_state)
     if is_new and _differ(best):
-        return use.own_step, None
+        return use.standalone_step, None
     if is_new and call.id in execution.shared(EarlierCalls).unclear:
         advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
         warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
@@ -110,13 +112,13 @@ def _take_earlier(execution: Execution, use: Use, best: list[EarlierCall], free:
     return call.step, call.id
 
 
-def _own_calls(execution: Execution, use: Use, *, needs_id: bool) -> list[Expected]:
+def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) -> list[ExpectedCall]:
     """Returns the free calls of this run that fit best."""
     scopes, id = execution.shared(Scopes), use.call_id
     calls = [call for scope in scopes.enclosing() for call in scope.calls]
     may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().scope())
     if id and id in execution.calls and may_look_further and all(call.sent_id != id for call in calls):
-        other = Expected(id, id, use.name, "", False, None, 0)  # the model was called in another step
+        other = ExpectedCall(id, id, use.name, "", False, None, 0)  # the model was called in another step
         calls += [other] if not execution.calls[id] or _is_recorded(execution, other.step) else []
     matches = [call for call in calls if (id and call.sent_id == id) or (call.name == use.name and not needs_id)]
     if calls and not matches and not needs_id:
@@ -126,12 +128,12 @@ def _own_calls(execution: Execution, use: Use, *, needs_id: bool) -> list[Expect
     return [call for call, rank in zip(free, ranks, strict=True) if rank == min(ranks)]
 
 
-def _take_own(execution: Execution, use: Use, best: list[Expected]) -> Choice:
+def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> Choice:
     call = min(best, key=lambda one: (not _is_recorded(execution, one.step), one.may_have_run))
-    unsure = f"{use.own_step}:unsure"
-    steps = [call.step, unsure] if _shows_call(execution, use, best) else [unsure, call.step]
+    unsure = f"{use.standalone_step}:unsure"
+    steps = [call.step, unsure] if _identifies_call(execution, use, best) else [unsure, call.step]
     # The choice of an earlier host stays.
-    step = next((one for one in (*steps, use.own_step) if _is_recorded(execution, one)), steps[0])
+    step = next((one for one in (*steps, use.standalone_step) if _is_recorded(execution, one)), steps[0])
     if any(note.get("interrupt", {}).get("toolCallId") == (call.sent_id or call.id) for note in execution.notes):
         raise _not_approved(call.id, "pending")
     if step == unsure:
@@ -141,23 +143,23 @@ def _take_own(execution: Execution, use: Use, best: list[Expected]) -> Choice:
     return step, call.id if step == call.step and not call.is_silent else None
 
 
-def _shows_call(execution: Execution, use: Use, best: list[Expected]) -> bool:
+def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> bool:
     """Returns whether a use leaves no doubt. Taken calls compete, too, because a program can run a tool twice."""
     call, scopes = best[0], execution.shared(Scopes)
     if use.call_id and (use.call_id == call.sent_id or use.call_id in execution.calls):
         return use.call_id == call.sent_id and len(best) == 1
     lacking, extra = use.distance_to(call)
-    rivals = [
+    competitors = [
         one
         for one in next(scope.calls for scope in scopes.enclosing() if call in scope.calls)
-        if one.name == call.name and (one.answer is call.answer or scopes.is_free(one.step))
+        if one.name == call.name and (one.reply is call.reply or scopes.is_free(one.step))
         if (use.distance_to(one)[1] <= extra if lacking or extra else use.distance_to(one) == (0, 0))
     ]
     is_paired = execution.calls.get(call.id) and not _is_recorded(execution, call.step)
-    return not is_paired and not _differ(rivals) and all(one.answer is call.answer for one in rivals)
+    return not is_paired and not _differ(competitors) and all(one.reply is call.reply for one in competitors)
 
 
-def _differ(calls: Iterable[Expected | EarlierCall]) -> bool:
+def _differ(calls: Iterable[ExpectedCall | EarlierCall]) -> bool:
     return len({key_of(call.name, call.arguments) for call in calls}) > 1
 
 
@@ -174,18 +176,20 @@ def _not_approved(call_id: str, state: str | None) -> RunlogError:
     return RunlogError("not_approved", f"The question about the call {call_id} is {state}. {advice}.")
 
 
-def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
+def _likeliest(calls: list[EarlierCall], use: ToolUse) -> list[EarlierCall]:
     """A use needs all arguments of an earlier call, because a program can also call a tool by itself."""
     given, distances = use.leaves, {call: use.distance_to(call) for call in calls}
     fitting = [call for call in calls if distances[call][0] == 0]
     group = (
-        [call for call in fitting if call.question == "approved"]
-        or [call for call in fitting if not call.question and (call.is_due or call.has_begun)]
+        [call for call in fitting if call.interrupt_state == "approved"]
+        or [call for call in fitting if not call.interrupt_state and (call.is_due or call.has_begun)]
         or [
-            call for call in fitting if call.question not in (None, "closed") and (_leaves(call.arguments) or not given)
+            call
+            for call in fitting
+            if call.interrupt_state not in (None, "closed") and (_leaves(call.arguments) or not given)
         ]
     )
-    if not group and any(call.question == "approved" for call in calls):
+    if not group and any(call.interrupt_state == "approved" for call in calls):
         warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)
     return [call for call in group if distances[call] == min(distances[other] for other in group)]
 
@@ -203,8 +207,8 @@ def _leaves_in(value: Any, name: str) -> Iterator[tuple[str, str]]:
         with suppress(ValueError, RecursionError):
             value = json.loads(value)
     if isinstance(value, dict):
-        for member, inner in value.items():
-            yield from _leaves_in(inner, member)
+        for field, inner in value.items():
+            yield from _leaves_in(inner, field)
     elif isinstance(value, list):
         for index, inner in enumerate(value):
             yield from _leaves_in(inner, f"{name}[{index}]")

@@ -42,7 +42,7 @@ def results_in(inputs: Iterable[Input]) -> list[SentResult]:
             open_calls = [*open_calls, *input.calls] if is_same_reply else [*input.calls]
             first_newest = len(found)
         elif isinstance(input, Result):
-            call = next((one for one in open_calls if _answers(input, one)), None)
+            call = next((one for one in open_calls if _is_result_of(input, one)), None)
             if call:
                 open_calls.remove(call)
             found.append((input, call))
@@ -50,7 +50,7 @@ def results_in(inputs: Iterable[Input]) -> list[SentResult]:
     return [SentResult(result, call, at >= first_newest) for at, (result, call) in enumerate(found)]
 
 
-def _answers(result: Result, call: SentCall) -> bool:
+def _is_result_of(result: Result, call: SentCall) -> bool:
     return result.id == call.id if result.id and call.id else result.name == call.name
 
 
@@ -83,8 +83,8 @@ def _file_in(part: Any) -> JsonObject | None:
             file = object_in(part, "file") or part
             return _file("document", url=file.get("file_data") or file.get("file_url"), id=file.get("file_id"))
         case "image" | "document" as kind if (source := object_in(part, "source")).get("type") != "text":
-            places = {"data": source.get("data"), "url": source.get("url"), "id": source.get("file_id")}
-            return _file(kind, source.get("media_type"), provider="anthropic", **places)
+            sources = {"data": source.get("data"), "url": source.get("url"), "id": source.get("file_id")}
+            return _file(kind, source.get("media_type"), provider="anthropic", **sources)
     for file in objects_in([part.get(name) for name in ("inlineData", "inline_data", "fileData", "file_data")]):
         mime_type = file.get("mimeType") or file.get("mime_type")
         kind = next((one for one in ("image", "audio", "video") if str(mime_type).startswith(f"{one}/")), "document")

@@ -19,12 +19,12 @@ from .._retry import Backoff, Retry
 from .._run import Run
 from .._runtime._threads import context_of_caller, in_thread
 from .._runtime._user_functions import in_loop
-from ._background_responses import Backgrounds, is_unfinished
+from ._background_responses import BackgroundResponses, is_unfinished
 from ._calling_run import wait_for
-from ._failures import ModelError, Reply, reply_to, unanswered
-from ._http_clients import Clients
-from ._model_call import Exchange, Settings, answer, run_for_request
-from ._request import ModelRequest, is_unread, may_ask_model, model_request, retrieval, retrieved_id
+from ._failures import ModelError, SdkResponse, no_reply_error, response_for_error
+from ._http_clients import HttpClients
+from ._model_call import Exchange, Settings, respond, run_for_request
+from ._request import ModelRequest, is_unsupported_bedrock_call, may_call_model, model_request, retrieval, retrieved_id
 from ._signed_thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
@@ -61,19 +61,19 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         backoff = Backoff(given.attempts, given.delay, given.when or _is_transient)
         stores = flag_of(store_instructions, "store_instructions")
         self._settings = Settings(backoff, timeout_of(timeout), silent, stores)
-        self._clients, self._owns_clients = Clients(transport), True
+        self._clients, self._owns_clients = HttpClients(transport), True
 
     async def handle_async_request(self, request: Any) -> Any:
         """An asynchronous client calls this."""
         client = await self._clients.get_async(_package_of(request))
         try:
-            run = may_ask_model(request) and run_for_request()
-            request, asked = _read(run, request, await request.aread()) if run else (request, None)
+            run = may_call_model(request) and run_for_request()
+            request, parsed = _read(run, request, await request.aread()) if run else (request, None)
         except RunlogError as error:
             return error_response(request, error)
-        if not run or not asked:
+        if not run or not parsed:
             return await client.send(request, stream=True)
-        if _is_plain_poll(run, request, asked) and not _has_end(asked, polled := await client.send(request)):
+        if _is_plain_poll(run, request, parsed) and not _has_end(parsed, polled := await client.send(request)):
             return polled
         caller = asyncio.get_running_loop()  # the connections belong to it
 
@@ -81,13 +81,15 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             with _connected(request, exchange):
                 response = await client.send(request, stream=True, follow_redirects=True)
                 async with contextlib.aclosing(response), contextlib.aclosing(response.aiter_bytes()) as pieces:
-                    reception = exchange.receive(response.status_code, response.headers)
-                    while reception.wants_more and (piece := await anext(pieces, None)) is not None:
-                        reception.feed(piece)
-            return reception.stored()
+                    reader = exchange.receive(response.status_code, response.headers)
+                    while reader.wants_more and (piece := await anext(pieces, None)) is not None:
+                        reader.feed(piece)
+            return reader.stored()
 
         try:
-            work = answer(run, asked, self._settings, lambda one: in_loop(caller, self._clients.use(send, one)))
+            work = respond(
+                run, parsed, self._settings, lambda one: in_loop(caller, self._clients.call_outside_run(send, one))
+            )
             return _response(request, await run._on_host(work))
         except (StepFailed, RunlogError) as error:
             return error_response(request, error)
@@ -96,40 +98,40 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         """A synchronous client calls this."""
         client = self._clients.get(_package_of(request), "Client")
         try:
-            run = may_ask_model(request) and run_for_request()
-            request, asked = _read(run, request, request.read()) if run else (request, None)
+            run = may_call_model(request) and run_for_request()
+            request, parsed = _read(run, request, request.read()) if run else (request, None)
         except RunlogError as error:
             return error_response(request, error)
-        if not run or not asked:
+        if not run or not parsed:
             return client.send(request, stream=True)
-        if _is_plain_poll(run, request, asked) and not _has_end(asked, polled := client.send(request)):
+        if _is_plain_poll(run, request, parsed) and not _has_end(parsed, polled := client.send(request)):
             return polled
 
         def send(exchange: Exchange) -> JsonObject:
             with _connected(request, exchange):
                 response = client.send(request, stream=True, follow_redirects=True)
                 with contextlib.closing(response):
-                    reception, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
-                    while reception.wants_more and (piece := next(pieces, None)) is not None:
+                    reader, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
+                    while reader.wants_more and (piece := next(pieces, None)) is not None:
                         if exchange.attempt.returned:  # no cancel reaches a thread
                             raise asyncio.CancelledError
-                        reception.feed(piece)
-            return reception.stored()
+                        reader.feed(piece)
+            return reader.stored()
 
         try:
-            work = answer(run, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
+            work = respond(run, parsed, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
             return _response(request, wait_for(run, work, "A synchronous client", "Use an asynchronous one"))
         except (StepFailed, RunlogError) as error:
             return error_response(request, error)
 
     def close(self) -> None:
         """Closes the connections of synchronous clients."""
-        for client in self._clients.take("Client") if self._owns_clients else ():
+        for client in self._clients.remove("Client") if self._owns_clients else ():
             client.close()
 
     async def aclose(self) -> None:
         """Closes the connections of asynchronous clients."""
-        for client in self._clients.take("AsyncClient") if self._owns_clients else ():
+        for client in self._clients.remove("AsyncClient") if self._owns_clients else ():
             await client.aclose()
 
     def __deepcopy__(self, _: object) -> "DurableTransport":
@@ -151,7 +153,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 
 def error_response(request: Any, error: Exception) -> Any:
     """Returns an answer after which an SDK does not repeat its request."""
-    return _response(request, reply_to(error))
+    return _response(request, response_for_error(error))
 
 
 def _package_of(request: Any) -> Any:
@@ -162,13 +164,13 @@ def _package_of(request: Any) -> Any:
 def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelRequest | None]:
     """Returns the request to send, and what it asks of a model."""
     if id := retrieved_id(request):
-        background = run._execution.shared(Backgrounds).by_id.get(id)
+        background = run._execution.shared(BackgroundResponses).by_id.get(id)
         return request, retrieval(request, background) if background else None
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
-    if not (asked := model_request(request, content)):
-        if is_unread(request, content) and not context_of_caller().run(run._execution.scopes.attempt):
+    if not (parsed := model_request(request, content)):
+        if is_unsupported_bedrock_call(request, content) and not context_of_caller().run(run._execution.scopes.attempt):
             raise RunlogError(
                 "bad_request",
                 "the transport cannot store this API of Bedrock, so a new host would get another reply. "
@@ -176,8 +178,8 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
             )
         return request, None
     is_signed = request.headers.get("authorization", "").startswith("AWS4-")  # that signature covers the body
-    if is_signed or not (body := run._execution.shared(EarlierThinking).without_stale(asked.body)):
-        return request, asked
+    if is_signed or not (body := run._execution.shared(EarlierThinking).without_stale(parsed.body)):
+        return request, parsed
     outdated = ("content-length", "content-encoding", "transfer-encoding")
     headers = [(name, value) for name, value in request.headers.multi_items() if name not in outdated]
     content = json.dumps(body).encode()
@@ -185,20 +187,20 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     return request, model_request(request, content)
 
 
-def _is_plain_poll(run: Run[Any], request: Any, asked: ModelRequest) -> bool:
+def _is_plain_poll(run: Run[Any], request: Any, parsed: ModelRequest) -> bool:
     """Returns whether a retrieval becomes a step only if it finds the end.
 
     Each attempt of a step around it would otherwise get the stored "in_progress" again.
     """
-    may_go_on = asked.retrieves and not asked.retrieves.get("hasEnded") and request.url.params.get("stream") != "true"
+    may_go_on = parsed.retrieves and not parsed.retrieves.get("hasEnded") and request.url.params.get("stream") != "true"
     return bool(may_go_on and context_of_caller().run(run._execution.scopes.attempt))
 
 
-def _has_end(asked: ModelRequest, response: Any) -> bool:
-    return response.is_success and not is_unfinished(asked.body, parse_object(response.content) or {})
+def _has_end(parsed: ModelRequest, response: Any) -> bool:
+    return response.is_success and not is_unfinished(parsed.body, parse_object(response.content) or {})
 
 
-def _response(request: Any, reply: Reply) -> Any:
+def _response(request: Any, reply: SdkResponse) -> Any:
     http = _package_of(request)
     return http.Response(reply.status, headers=reply.headers, stream=http.ByteStream(reply.content))
 
@@ -212,10 +214,10 @@ def _connected(request: Any, exchange: Exchange) -> Iterator[None]:
     except ModelError:
         raise
     except Exception as error:
-        if exchange.reception and exchange.reception.has_enough():
+        if exchange.reader and exchange.reader.has_enough():
             return
         is_mistake = isinstance(error, http.UnsupportedProtocol | http.LocalProtocolError | http.TooManyRedirects)
-        raise unanswered(
+        raise no_reply_error(
             exchange.request,
             f"the request to {request.url.host} has failed with {describe(error)}",
             status=504 if isinstance(error, http.TimeoutException) else 502,

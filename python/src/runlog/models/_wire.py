@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from .._api_types import JsonObject
-from ._live_events import Display
-from ._stream_frames import DeltaForm
+from ._live_events import LiveEvents
+from ._stream_frames import DeltaPatterns
 
 
 class Call(NamedTuple):
@@ -54,12 +54,12 @@ Input = list[str] | SentReply | Result
 
 
 @dataclass
-class Wire(ABC):
+class WireFormat(ABC):
     """Reads one answer in one format. It shows the answer while it comes, and joins its deltas."""
 
     name: ClassVar[str]
     provider: ClassVar[str]
-    deltas: ClassVar[DeltaForm]
+    deltas: ClassVar[DeltaPatterns]
     has_event_names: ClassVar[bool] = False
     last_event: ClassVar[str | None] = None
     """The data of an event that follows the last frame."""
@@ -67,7 +67,7 @@ class Wire(ABC):
     """The members of a request that its answer repeats. A stream has them in `response`."""
 
     request: JsonObject
-    display: Display = field(default_factory=Display)
+    live_events: LiveEvents = field(default_factory=LiveEvents)
     is_over: bool = False
     """Whether the provider has said that no frame follows."""
 
@@ -77,13 +77,13 @@ class Wire(ABC):
 
     def turn(self) -> tuple[list[str], int]:
         """Returns the texts of the user's last message, and the number of results after it."""
-        question, results = list[str](), 0
+        user_texts, results = list[str](), 0
         for input in self.inputs():
             if isinstance(input, Result):
                 results += 1
             elif isinstance(input, list):
-                question, results = input, 0
-        return [*self.continued(), *question], results
+                user_texts, results = input, 0
+        return [*self.continued(), *user_texts], results
 
     def continued(self) -> list[str]:
         """Returns the id of the answer that the request continues, if any."""
@@ -94,11 +94,11 @@ class Wire(ABC):
         """Yields the conversation in the request."""
 
     @abstractmethod
-    def take(self, frame: JsonObject) -> None:
+    def read_frame(self, frame: JsonObject) -> None:
         """Reads the next frame of a stream."""
 
     @abstractmethod
-    def take_whole(self, body: JsonObject) -> None:
+    def read_body(self, body: JsonObject) -> None:
         """Reads an answer without a stream."""
 
     def is_complete(self) -> bool:
@@ -167,7 +167,7 @@ def update(joined: JsonObject, frame: JsonObject) -> None:
 
 def without(value: JsonObject, *names: str) -> JsonObject:
     """Returns a copy of an object that lacks some members."""
-    return {name: member for name, member in value.items() if name not in names}
+    return {name: item for name, item in value.items() if name not in names}
 
 
 def sum_of(*counts: int | None) -> int | None:
@@ -176,9 +176,9 @@ def sum_of(*counts: int | None) -> int | None:
     return sum(known) if known else None
 
 
-def openai_tokens(answer: JsonObject, input: str, output: str) -> list[JsonObject]:
+def openai_tokens(reply: JsonObject, input: str, output: str) -> list[JsonObject]:
     """Is `Wire.tokens` for both APIs of OpenAI. Each has its own words for input and output."""
-    usage = answer.get("usage") or (answer.get("x_groq") or {}).get("usage") or {}
+    usage = reply.get("usage") or (reply.get("x_groq") or {}).get("usage") or {}
     of_input, of_output = (usage.get(f"{side}_tokens_details") or {} for side in (input, output))
     read, written, total = (usage.get(f"{side}_tokens") for side in (input, output, "total"))
     if total and usage.get("prompt_audio_seconds"):  # Mistral counts audio only in the total
@@ -190,7 +190,7 @@ def openai_tokens(answer: JsonObject, input: str, output: str) -> list[JsonObjec
         *map(usage.get, ("prompt_cache_hit_tokens", "cached_tokens", "num_cached_tokens")),
     )
     tokens = {
-        "model": answer.get("model"),
+        "model": reply.get("model"),
         "inputTokens": read,
         "outputTokens": written,
         "totalTokens": total,

@@ -57,7 +57,7 @@ def _references_of(value: object) -> Iterator[object]:
         yield from _used_by(value)
     elif isinstance(value, types.MethodType):
         yield value.__func__
-        yield from _members(value.__self__, _names_in(getattr(value.__func__, "__code__", None)))
+        yield from _attributes(value.__self__, _names_in(getattr(value.__func__, "__code__", None)))
     elif isinstance(value, functools.partial):
         yield from (value.func, *value.args, *value.keywords.values())
     elif isinstance(value, list | tuple | dict):
@@ -75,12 +75,12 @@ def _used_by(function: types.FunctionType) -> Iterator[object]:
         used += [function.__globals__[name] for name in names if name in function.__globals__]
     for value in used:
         yield value
-        yield from _members(value, names)  # as in `team.clerk`
+        yield from _attributes(value, names)  # as in `team.clerk`
 
 
-def _members(holder: object, names: set[str]) -> list[object]:
-    members = getattr(holder, "__dict__", {})
-    return [members[name] for name in names if name in members]
+def _attributes(holder: object, names: set[str]) -> list[object]:
+    attributes = getattr(holder, "__dict__", {})
+    return [attributes[name] for name in names if name in attributes]
 
 
 def _names_in(code: object) -> set[str]:

@@ -19,22 +19,22 @@ from .._run import Run
 from .._step import Step
 from .._steps._function_step import perform
 from ._agent_discovery import team_of
-from ._approved_calls import check_edit, check_performed, check_shown, is_due, result_of
-from ._paused_turns import STEP, PausedTurn, PausedTurns
+from ._approved_calls import check_edit, check_performed, check_reviewed, is_due, result_of
+from ._paused_turns import APPROVALS_STEP, PausedTurn, PausedTurns
 from ._private_api import set_first_agent
 from ._reply_layout import METADATA
 from ._run_state import directory_of, dump_state, load_state, paused_tools
-from ._steering import LateMessages
+from ._steering import SteeringMessages
 
 
-class _Question(NamedTuple):
+class _ApprovalRequest(NamedTuple):
     id: str
     call_id: str
     """The call that readers see. For a tool of an inner agent, it is the call of that agent."""
     item: ToolApprovalItem
 
 
-class _Verdict(NamedTuple):
+class _Approval(NamedTuple):
     approved: bool
     always: bool = False
 
@@ -42,10 +42,10 @@ class _Verdict(NamedTuple):
 class Approvals:
     """The approvals of one call of `invoke`."""
 
-    def __init__(self, run: Run[Any], agent: Agent[Any], context: Any, late: LateMessages) -> None:
-        self._execution, self._agent, self._context, self._late = run._execution, agent, context, late
+    def __init__(self, run: Run[Any], agent: Agent[Any], context: Any, steering: SteeringMessages) -> None:
+        self._execution, self._agent, self._context, self._steering = run._execution, agent, context, steering
         self.open_calls: set[str] = set()
-        """After `answered`: the calls that have waited."""
+        """After `resume`: the calls that have waited."""
         self.denied: set[str] = set()
         """Those that a person has rejected."""
         self.call_id = ""
@@ -53,56 +53,56 @@ class Approvals:
         self._before = snapshot(context)
         self._decisions: dict[str, Decision] = {}
 
-    async def ask(self, result: RunResult, metadata: JsonObject) -> None:
+    async def raise_interrupts(self, result: RunResult, metadata: JsonObject) -> None:
         """Makes the run end as `waiting`, with one interrupt for each approval. Each gets `metadata`."""
         set_first_agent(result, directory_of(self._agent))
         state = result.to_state()
-        questions = [*_questions_of(state)]
+        requests = [*_requests_of(state)]
 
         async def store(_: Step) -> JsonObject:
-            ids = [question.id for question in questions]
-            value = {"agent": self._agent.name, "ids": ids, "state": dump_state(state), "late": self._late.placed}
+            ids = [request.id for request in requests]
+            value = {"agent": self._agent.name, "ids": ids, "state": dump_state(state), "late": self._steering.inserted}
             return value | self._changes()
 
-        await perform(self._execution, STEP, store)
-        for id, call_id, item in questions:
+        await perform(self._execution, APPROVALS_STEP, store)
+        for id, call_id, item in requests:
             call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
             details: JsonObject = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}
             details["metadata"] = {METADATA: call, **metadata}
             self._execution.add_note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
-    async def answered(self, *, context_lasts: bool) -> RunState[Any] | None:
+    async def resume(self, *, context_lasts: bool) -> RunState[Any] | None:
         """Returns the state that this run's answers continue, with their decisions.
 
         It also restores the context, unless that lasts. Such a context can have newer changes of later turns.
         """
-        if not (turn := await self._take()):
+        if not (turn := await self._take_turn()):
             return None
         if not context_lasts:
             self._restore(turn.value)
-        self._late.placed, self._decisions = turn.value["late"], turn.decisions
+        self._steering.inserted, self._decisions = turn.value["late"], turn.decisions
         self.call_id = next(iter(turn.decisions.values())).call_id
         state = await load_state(turn.value["state"], self._agent, self._context)
-        questions = [*_questions_of(state)]
-        for id, call_id, item in questions:
+        requests = [*_requests_of(state)]
+        for id, call_id, item in requests:
             if (decision := turn.decisions.get(id)) and decision.approves:
                 check_edit(self._execution, decision, item)
                 if id == call_id:
-                    await check_shown(self._execution, decision, item)
-        self.open_calls = {question.call_id for question in questions}
+                    await check_reviewed(self._execution, decision, item)
+        self.open_calls = {request.call_id for request in requests}
         # Older versions know an approval only by tool and call id. Two inner agents can have both in common.
-        alike: defaultdict[object, list[_Question]] = defaultdict(list)
-        for question in questions:
-            alike[question.item.name, question.item.call_id].append(question)
+        alike: defaultdict[object, list[_ApprovalRequest]] = defaultdict(list)
+        for request in requests:
+            alike[request.item.name, request.item.call_id].append(request)
         for group in alike.values():
-            verdicts = [self._verdict(question) for question in group]
-            if refusal := next((one for one in verdicts if one and not one.approved), None):
-                for question in group:
-                    state.reject(question.item, always_reject=refusal.always)
-                self.denied |= {question.id for question in group if question.id == question.call_id}
-            elif all(verdicts):
-                for question in group:
-                    state.approve(question.item, always_approve=all(one and one.always for one in verdicts))
+            approvals = [self._approval(request) for request in group]
+            if rejection := next((one for one in approvals if one and not one.approved), None):
+                for request in group:
+                    state.reject(request.item, always_reject=rejection.always)
+                self.denied |= {request.id for request in group if request.id == request.call_id}
+            elif all(approvals):
+                for request in group:
+                    state.approve(request.item, always_approve=all(one and one.always for one in approvals))
         return state
 
     def must_go_back(self) -> bool:
@@ -116,7 +116,7 @@ class Approvals:
     async def require_calls(self) -> None:
         """Keeps the run from ending without the approved calls of the agent's tools. A later `invoke` can run them."""
         decisions = [*self._decisions.values()]
-        for turn in await self._execution.shared(PausedTurns).left():
+        for turn in await self._execution.shared(PausedTurns).remaining():
             decisions += [one for one in turn.decisions.values() if self._has_tool_of(one)]
         self._execution.last_checks += [functools.partial(check_performed, self._execution, one) for one in decisions]
 
@@ -124,19 +124,24 @@ class Approvals:
         name, team = object_in(object_in(decision.interrupt, "metadata"), METADATA).get("tool"), team_of(self._agent)
         return any(agent.mcp_servers or any(tool.name == name for tool in agent.tools) for agent in team)
 
-    def _verdict(self, question: _Question) -> _Verdict | None:
-        verdict = _verdict_of(self._decisions[question.id]) if question.id in self._decisions else None
-        earlier = self._execution.journal.earlier.tool(question.call_id)
-        if earlier and earlier.outcome and not (verdict and verdict.approved):
-            return _Verdict(True)  # a failed run has begun the tool. Its step only returns what has happened there
-        return verdict
+    def _approval(self, request: _ApprovalRequest) -> _Approval | None:
+        approval = _approval_of(self._decisions[request.id]) if request.id in self._decisions else None
+        earlier = self._execution.journal.earlier.tool(request.call_id)
+        if earlier and earlier.outcome and not (approval and approval.approved):
+            return _Approval(True)  # a failed run has begun the tool. Its step only returns what has happened there
+        return approval
 
-    async def _take(self) -> PausedTurn | None:
+    async def _take_turn(self) -> PausedTurn | None:
         """Returns the agent's newest turn. The SDK continues only one state, so no older one may have a due call."""
-        turns = await self._execution.shared(PausedTurns).left()
+        turns = await self._execution.shared(PausedTurns).remaining()
         if not (own := [turn for turn in turns if turn.value["agent"] == self._agent.name]):
             return None
-        for older in (one for turn in own if turn.asker != own[0].asker for one in turn.decisions.values()):
+        for older in (
+            one
+            for turn in own
+            if turn.interrupted_run_id != own[0].interrupted_run_id
+            for one in turn.decisions.values()
+        ):
             if is_due(self._execution, older):
                 cause = "The approved call cannot run, because this run also answers a later turn."
                 remedy = f"Answer the interrupt {older.id} in a run of its own."
@@ -161,25 +166,25 @@ class Approvals:
             raise RunlogError("context_lost", detail) from error
 
 
-def _questions_of(state: RunState[Any]) -> Iterator[_Question]:
+def _requests_of(state: RunState[Any]) -> Iterator[_ApprovalRequest]:
     inner = [
-        _Question(logged_id(f"{call_id}/{item.call_id}"), logged_id(call_id), item)
+        _ApprovalRequest(logged_id(f"{call_id}/{item.call_id}"), logged_id(call_id), item)
         for call_id, result in paused_tools(state).items()
         for item in result.interruptions
     ]
     known = {(item.agent.name, item.call_id) for _, _, item in inner}
     for item in state.get_interruptions():
         if item.call_id and (item.agent.name, item.call_id) not in known:
-            yield _Question(logged_id(item.call_id), logged_id(item.call_id), item)
+            yield _ApprovalRequest(logged_id(item.call_id), logged_id(item.call_id), item)
     yield from inner
 
 
-def _verdict_of(decision: Decision) -> _Verdict:
+def _approval_of(decision: Decision) -> _Approval:
     match decision.payload:
         case _ if decision.is_cancel:
-            return _Verdict(False)
+            return _Approval(False)
         case bool(approved):
-            return _Verdict(approved)
+            return _Approval(approved)
         case {"approved": bool(approved), **rest}:
-            return _Verdict(approved, rest.get("always") is True)
+            return _Approval(approved, rest.get("always") is True)
     raise ValueError('the payload of an approval must be {"approved": true} or {"approved": false}')

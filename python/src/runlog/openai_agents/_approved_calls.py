@@ -35,10 +35,10 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
         raise execution.fail(_EditNotSupported("edit_not_supported", f"{cause} Approve the call as it is, or deny it."))
 
 
-async def check_shown(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
+async def check_reviewed(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
     """Raises if the approver has seen another call. A snapshot can change it before a run asks again."""
-    shown = await reviewed_call(execution, decision)
-    if shown and (shown["name"], _arguments(shown["arguments"])) != (item.name, _arguments(item.arguments)):
+    reviewed = await reviewed_call(execution, decision)
+    if reviewed and (reviewed["name"], _arguments(reviewed["arguments"])) != (item.name, _arguments(item.arguments)):
         raise execution.fail(outdated_error(decision.id))
 
 

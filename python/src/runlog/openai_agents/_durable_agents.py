@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, RunContextWrapper, RunState, handoff
 
-from ._durable_model import Proxy
+from ._durable_model import ModelProxy
 from ._durable_tools import durable_tool
 from ._guardrails import durable_guardrails
 from ._handoffs import durable_handoff
@@ -30,7 +30,7 @@ def config_of(given: RunConfig | dict[str, Any] | None) -> RunConfig:
     return RunConfig(**given) if isinstance(given, dict) else original_of(given) or RunConfig()
 
 
-class Copies:
+class DurableCopies:
     """The copies for one invocation. The user's objects do not change, so all runs can share them."""
 
     def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
@@ -118,7 +118,7 @@ class Copies:
 
     def _model(self, given: Any) -> Any:
         """The name of a model stays as it is, because the SDK derives default settings from it."""
-        if isinstance(given, Proxy):
+        if isinstance(given, ModelProxy):
             return given if given.belongs_to(self._invocation) else self._wrap_model(given.original)
         return self._wrap_model(given) if isinstance(given, Model) else given
 

@@ -19,36 +19,38 @@ from .._runtime._user_functions import in_loop
 from .._step import Step, current_attempt, current_step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
-from ._live_events import Display
-from ._model_reply import Answer, name_calls, response_of
-from ._model_stream import Stream, name_of_model, usage_of_model
+from ._live_events import LiveEvents
+from ._model_reply import ReplyEvents, ensure_call_ids, response_of
+from ._model_stream import ModelStream, name_of_model, usage_of_model
 from ._reply_layout import order_of_results
 from ._runner_call import Invocation, for_the_sdk
 
-Ask = Callable[[Stream], Coroutine[Any, Any, JsonObject]]
+CallModel = Callable[[ModelStream], Coroutine[Any, Any, JsonObject]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
 
-Request = tuple[tuple[Any, ...], dict[str, Any]]
+ModelArguments = tuple[tuple[Any, ...], dict[str, Any]]
 """The arguments and the options with which the SDK calls a model."""
 
 
-async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> tuple[JsonObject, bool]:
+async def model_step(
+    invocation: Invocation, model: Model, request: ModelArguments, call_model: CallModel
+) -> tuple[JsonObject, bool]:
     """Returns the answer of a model, and whether this host has asked for it. The caller can have its own event loop."""
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
-    made: list[Stream] = []
+    streams: list[ModelStream] = []
     # An inner agent streams only if its caller wants that. That caller has got the events already.
-    backoff = Backoff(attempts=2 if invocation.display else 1, delay=0, when=lambda _: made[-1].is_broken)
+    backoff = Backoff(attempts=2 if invocation.live_events else 1, delay=0, when=lambda _: streams[-1].is_broken)
 
     async def call(step: Step) -> JsonObject:
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
-            execution.store_instructions(step._work.name, _members_of(model, request))
+            execution.store_instructions(step._work.name, _request_body_of(model, request))
         prompt = request[0][1] if len(request[0]) > 1 else request[1].get("input")
         step._work.prompt_mark = prompt_mark_of(execution, prompt, name_of_model(model))
-        made.append(stream := Stream(model))
+        streams.append(stream := ModelStream(model))
         try:
-            return await in_loop(caller, ask(stream)) | step._work.prompt_mark
+            return await in_loop(caller, call_model(stream)) | step._work.prompt_mark
         finally:
             if stream.usage:
                 step._work.count(stream.usage)
@@ -58,21 +60,21 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
             execution.add_note({"usage": usage_of_model(value["model"], value["usage"])})
 
-    async def answer() -> Any:
+    async def stored_reply() -> Any:
         while True:
             try:
                 return await perform(execution, name, call, StepOptions(backoff=backoff, recall=recall))
             except StepFailed as failure:
                 # After the failure of an earlier host, the call is made again, unless that host went another way.
-                if made or not execution.scopes.is_next(name):
+                if streams or not execution.scopes.is_next(name):
                     raise for_the_sdk(failure) from None
 
-    value: JsonObject = await in_loop(execution.held_run.loop, answer())
+    value: JsonObject = await in_loop(execution.held_run.loop, stored_reply())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
-    return value, bool(made)
+    return value, bool(streams)
 
 
-def _members_of(model: Model, request: Request) -> JsonObject:
+def _request_body_of(model: Model, request: ModelArguments) -> JsonObject:
     """Returns a call of a model in the form of a provider's request."""
     names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
     given = dict(zip(names, request[0], strict=False)) | request[1]
@@ -95,7 +97,7 @@ def _taken_ids(execution: Execution) -> set[str]:
     return {*still_open, *map(without_suffix, still_open)}
 
 
-class Proxy(Model):
+class ModelProxy(Model):
     """Passes all calls on to another model."""
 
     def __init__(self, original: Model, invocation: Invocation) -> None:
@@ -105,12 +107,12 @@ class Proxy(Model):
         """The SDK asks models for abilities that are not part of the interface."""
         return getattr(self.original, name)
 
-    def __copy__(self) -> "Proxy":
+    def __copy__(self) -> "ModelProxy":
         copied = object.__new__(type(self))
         vars(copied).update(vars(self))
         return copied
 
-    def __deepcopy__(self, _: object) -> "Proxy":
+    def __deepcopy__(self, _: object) -> "ModelProxy":
         """A copy still belongs to the same run."""
         return self.__copy__()
 
@@ -127,42 +129,42 @@ class Proxy(Model):
 
 # `__getattr__` does not see the methods for which `Model` has a default.
 for _name, _ in inspect.getmembers(Model, inspect.isfunction):
-    if _name not in vars(Proxy):
-        setattr(Proxy, _name, property(attrgetter(f"original.{_name}")))
+    if _name not in vars(ModelProxy):
+        setattr(ModelProxy, _name, property(attrgetter(f"original.{_name}")))
 
 
-class DurableModel(Proxy):
+class DurableModel(ModelProxy):
     """Streams the answer of a model into the run and records it. A new host gets the recorded answer."""
 
-    def __init__(self, model: Model, invocation: Invocation, display: Display, outer: Step | None) -> None:
+    def __init__(self, model: Model, invocation: Invocation, live_events: LiveEvents, outer: Step | None) -> None:
         """`outer` is the step in which `invoke` was called."""
         super().__init__(model, invocation)
-        self._display, self._outer = display, outer
+        self._live_events, self._outer = live_events, outer
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if current_step() is not self._outer:  # a step uses the model of the agent's copy
             return await super().get_response(*arguments, **options)
-        ask = partial(self._ask, arguments, options)
-        value, _ = await model_step(self._invocation, self.original, (arguments, options), ask)
+        call_model = partial(self._call_model, arguments, options)
+        value, _ = await model_step(self._invocation, self.original, (arguments, options), call_model)
         if value.get("held"):
-            self._display.held_answers.append(value)
+            self._live_events.held_replies.append(value)
         return response_of(value)
 
-    async def _ask(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: Stream) -> JsonObject:
-        attempt, checked = current_attempt.get(), self._display.input_is_checked
+    async def _call_model(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: ModelStream) -> JsonObject:
+        attempt, checked = current_attempt.get(), self._live_events.input_is_checked
         assert attempt is not None
-        answer, guarded = Answer(attempt, self._invocation.execution), self._invocation.has_output_guardrails
-        unshown: list[Any] = []
+        reply_events, guarded = ReplyEvents(attempt, self._invocation.execution), self._invocation.has_output_guardrails
+        unpublished: list[Any] = []
 
-        def show(event: Any) -> None:
-            unshown.append(event)
+        def publish(event: Any) -> None:
+            unpublished.append(event)
             if checked.is_set() and not guarded:
-                for one in unshown:
-                    answer.stream(one)
-                unshown.clear()
+                for one in unpublished:
+                    reply_events.stream(one)
+                unpublished.clear()
 
         async def streamed() -> JsonObject:
-            return await stream.read(self.original.stream_response(*arguments, **options), show)
+            return await stream.read(self.original.stream_response(*arguments, **options), publish)
 
         async def whole() -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
@@ -174,12 +176,12 @@ class DurableModel(Proxy):
             value = await first()
         except NotImplementedError:  # the model has only one of the two ways
             value = await second()
-        name_calls(value["output"], attempt.step.key, _taken_ids(self._invocation.execution))
+        ensure_call_ids(value["output"], attempt.step.key, _taken_ids(self._invocation.execution))
         if order := order_of_results(options.get("input", [])):
             value["results"] = order
         await checked.wait()
         has_calls = any(item["type"] == "function_call" for item in value["output"])
         if guarded and not has_calls and value.get("turn", {}).get("end_turn") is not False:
             return value | {"held": True}
-        answer.finish(value)
+        reply_events.finish(value)
         return value

@@ -83,7 +83,7 @@ class _Call:
         self._record: JsonObject = {}
 
     async def perform(self) -> Any:
-        invocation, context, display = self._invocation, self._context, self._invocation.display
+        invocation, context, live_events = self._invocation, self._context, self._invocation.live_events
         try:
             value = await invocation.step(
                 f"tool:{escape(self._id)}",
@@ -91,7 +91,7 @@ class _Call:
                 label=self._tool.name,
                 context=context.context,
                 repeat=self._tool.name not in invocation.caller.no_repeat,
-                call_id=self._id if display else None,
+                call_id=self._id if live_events else None,
                 timeout=self._timeout(),
                 recall=self._record.update,
             )
@@ -101,17 +101,17 @@ class _Call:
             text = str(failure)
             if isinstance(failure, StepInterrupted):
                 text = TIMED_OUT if failure.code else INTERRUPTED
-            value = text if display else {"output": text}
+            value = text if live_events else {"output": text}
             skip_output_schema(context)
-        if not display:
+        if not live_events:
             outcome = value
         elif isinstance(value, dict) and HELD in value:
             outcome = value[HELD]
             if "paused" not in outcome:
-                display.held_results[self._id] = outcome
+                live_events.held_results[self._id] = outcome
         else:
             outcome = {**self._record, "output": value}
-            display.has_result(self._id)
+            live_events.record_result(self._id)
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
             skip_output_schema(context)
         return self._outputs[0] if self._outputs else await self._recalled(outcome)
@@ -122,8 +122,8 @@ class _Call:
 
     async def _run(self, attempt: Attempt) -> Any:
         tool, context = self._tool, self._context
-        if display := self._invocation.display:
-            display.attempts[self._id] = attempt
+        if live_events := self._invocation.live_events:
+            live_events.attempts[self._id] = attempt
         shared, context.usage = context.usage, copy.deepcopy(context.usage)  # parallel tools add to it, too
         known = len(shared.request_usage_entries)
         if waiting := self._paused_agent():
@@ -152,7 +152,7 @@ class _Call:
             attempt.result_metadata = (attempt.result_metadata or {}) | form
         if waiting := self._paused_agent():
             rest["paused"] = dump_state(waiting.to_state())
-        if not self._invocation.display:
+        if not self._invocation.live_events:
             return {"output": stored, **rest}
         if "paused" in rest or self._may_be_replaced():
             attempt.withholds_result = True

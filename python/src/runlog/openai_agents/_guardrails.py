@@ -35,8 +35,8 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
         async def work(_: Attempt) -> JsonObject:
             outputs.append(output := await awaited(guardrail.guardrail_function(*arguments)))
-            verdict = bool(output.tripwire_triggered) if of_agent else output.behavior
-            return {"verdict": verdict, **encoded(output.output_info)}
+            outcome = bool(output.tripwire_triggered) if of_agent else output.behavior
+            return {"verdict": outcome, **encoded(output.output_info)}
 
         if invocation.caller.ended or await in_loop(invocation.execution.held_run.loop, _was_no_step(invocation, name)):
             return await awaited(guardrail.guardrail_function(*arguments))
@@ -46,8 +46,8 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
     async def check_input(*arguments: Any) -> Any:
         output = await check_once(*arguments)
-        if invocation.display and not output.tripwire_triggered:
-            invocation.display.input_has_passed()
+        if invocation.live_events and not output.tripwire_triggered:
+            invocation.live_events.input_has_passed()
         return output
 
     copied = copy.copy(guardrail)

@@ -11,7 +11,7 @@ from .._runtime._user_functions import awaited
 from .._step import Attempt
 from .._steps._scope import escape
 from ._agent_discovery import targets_of
-from ._live_events import Display
+from ._live_events import LiveEvents
 from ._private_api import agent_of_handoff, set_agent_of_handoff
 from ._reply_layout import METADATA
 from ._runner_call import Invocation
@@ -52,11 +52,11 @@ def durable_handoff(
                 work,
                 label=handoff.tool_name,
                 context=context.context,
-                call_id=id if invocation.display else None,
+                call_id=id if invocation.live_events else None,
                 recall=record.update,
             )
-            if invocation.display:
-                invocation.display.has_result(id)
+            if invocation.live_events:
+                invocation.live_events.record_result(id)
             if record.get("declined"):
                 raise _Declined(text)
         found = chosen or [agent for agent in targets if record.get("agent") == agent.name or (record and is_fixed)]
@@ -72,16 +72,16 @@ def durable_handoff(
     copies = [copy_of(agent) for agent in targets]
     if is_fixed:
         set_agent_of_handoff(copied, copies[0])
-    if invocation.display and (input_filter := handoff.input_filter or invocation.config.handoff_input_filter):
-        copied.input_filter = _showing_results(invocation.display, input_filter)
+    if invocation.live_events and (input_filter := handoff.input_filter or invocation.config.handoff_input_filter):
+        copied.input_filter = _publishing_results(invocation.live_events, input_filter)
     return copied
 
 
-def _showing_results(display: Display, input_filter: Callable[[HandoffInputData], Any]) -> Any:
+def _publishing_results(live_events: LiveEvents, input_filter: Callable[[HandoffInputData], Any]) -> Any:
     """A filter is for the next model. Readers still get the results that it removes."""
 
     async def filtered(data: HandoffInputData) -> Any:
-        await display.show_results(item.raw_item for item in data.new_items)
+        await live_events.publish_results(item.raw_item for item in data.new_items)
         return await awaited(input_filter(data))
 
     return filtered

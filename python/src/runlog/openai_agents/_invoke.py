@@ -22,17 +22,17 @@ from .._step import current_step
 from .._steps._execution import Execution
 from ._agent_discovery import team_of
 from ._approvals import Approvals
-from ._durable_agents import Copies, config_of, original_of
+from ._durable_agents import DurableCopies, config_of, original_of
 from ._durable_model import DurableModel
 from ._history import after_call, input_items, last_handoff, read_last_handoff, with_numbered_calls
-from ._live_events import Display
+from ._live_events import LiveEvents
 from ._model_stream import name_of_model
 from ._nested_agents import watch_runner
 from ._private_api import current_agent
 from ._rejected_attachments import rejected_in
 from ._reply_layout import stored_items
 from ._runner_call import Caller, Invocation, current_caller
-from ._steering import LateMessages
+from ._steering import SteeringMessages
 from ._unsupported_features import check_run, checked_names
 
 
@@ -78,9 +78,9 @@ async def invoke(
         raise ValueError("start_with_last_context needs a context, such as context={}")
     caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout, stores)
     check_run(agent, config, options, caller.no_repeat)
-    display, outer = Display(run._execution), current_step()
-    invocation = Invocation(caller, config, agent, display=display)
-    copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))
+    live_events, outer = LiveEvents(run._execution), current_step()
+    invocation = Invocation(caller, config, agent, live_events=live_events)
+    copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, live_events, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
     lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
 
@@ -93,37 +93,39 @@ async def invoke(
         accepted = (await rejected_in(run, model)).with_placeholders(messages)
         return input_items(accepted, await stored_items(run._execution, messages), reasoning_ids=with_ids)
 
-    input = await _with_notes(run, options.pop("input"), model) if "input" in options else await history()
+    input = await _with_placeholders(run, options.pop("input"), model) if "input" in options else await history()
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
 
-    late = LateMessages(invocation, run.messages, steer=steer)
-    late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
-    approvals = Approvals(run, agent, context, late)
-    if state := await approvals.answered(context_lasts=lasts):
+    steering = SteeringMessages(invocation, run.messages, steer=steer)
+    steering.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
+    approvals = Approvals(run, agent, context, steering)
+    if state := await approvals.resume(context_lasts=lasts):
         later = after_call(messages, approvals.call_id)
         if any(message["role"] == "assistant" for message in later) and not approvals.must_go_back():
             first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
-            late.placed = []
+            steering.inserted = []
         else:
             copies.adopt(state)
-            display.await_results(approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied)
-            input, late.waiting = state, later
-            late.note_results(messages)
+            live_events.await_results(
+                approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied
+            )
+            input, steering.waiting = state, later
+            steering.record_results(messages)
             options.pop("context", None)  # the state has it, together with the decisions
 
     guardrails = [] if isinstance(input, RunState) else [*first.input_guardrails, *(config.input_guardrails or ())]
-    display.await_input_guardrails(len(guardrails))
-    options["run_config"] = _preparing_input(copies.config(), display, late)
-    result = await _run(run._execution, copies.agent(first), input, options, display)
+    live_events.await_input_guardrails(len(guardrails))
+    options["run_config"] = _preparing_input(copies.config(), live_events, steering)
+    result = await _run(run._execution, copies.agent(first), input, options, live_events)
     await approvals.require_calls()
     if result.interruptions:
-        await approvals.ask(result, needs)
+        await approvals.raise_interrupts(result, needs)
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
 
 
-async def _with_notes(run: Run[Any], input: Any, model: str) -> Any:
+async def _with_placeholders(run: Run[Any], input: Any, model: str) -> Any:
     """The host can have made its own input from `run.messages`, with attachments that a provider has rejected."""
     if not isinstance(input, list) or not any(map(attachments_of, input)):
         return input
@@ -140,7 +142,7 @@ def _check_options(options: dict[str, Any]) -> None:
 
 
 async def _run(
-    execution: Execution, agent: Agent[Any], input: Any, options: dict[str, Any], display: Display
+    execution: Execution, agent: Agent[Any], input: Any, options: dict[str, Any], live_events: LiveEvents
 ) -> RunResult:
     watch_runner()
     token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
@@ -148,25 +150,25 @@ async def _run(
         result = await Runner.run(agent, input, **options)
     except asyncio.CancelledError:
         if not execution.open_steps.rejection(execution.scopes.attempt()):
-            await uninterrupted(display.time_out())
+            await uninterrupted(live_events.time_out())
         raise
     except Exception:
-        await display.fail()
+        await live_events.fail()
         raise
     finally:
         current_caller.reset(token)
-    await display.finish(result)
+    await live_events.finish(result)
     return result
 
 
-def _preparing_input(config: RunConfig, display: Display, late: LateMessages) -> RunConfig:
+def _preparing_input(config: RunConfig, live_events: LiveEvents, steering: SteeringMessages) -> RunConfig:
     """Before each model call, readers get the results, and the input gets new messages. The user's filter is last."""
     given = config.call_model_input_filter
 
     async def prepare(data: CallModelData[Any]) -> Any:
-        display.note_model_call()
-        await display.show_results(data.model_data.input)
-        data.model_data.input = with_numbered_calls(await late.into(data.model_data.input, data.context))
+        live_events.record_model_call()
+        await live_events.publish_results(data.model_data.input)
+        data.model_data.input = with_numbered_calls(await steering.insert_into(data.model_data.input, data.context))
         return await awaited(given(data) if given else data.model_data)
 
     config.call_model_input_filter = prepare

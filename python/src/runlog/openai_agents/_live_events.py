@@ -12,13 +12,13 @@ from .._events import as_text, result_event
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
-from ._model_reply import Answer, answer_value
+from ._model_reply import ReplyEvents, reply_value
 from ._tool_outputs import for_the_model
 
 _WITHHELD = '{"status":"withheld"}'  # the result of a call whose output no guardrail has released
 
 
-class Display:
+class LiveEvents:
     """Belongs to one call of `invoke`. Its methods run in the event loop of the run."""
 
     def __init__(self, execution: Execution) -> None:
@@ -26,7 +26,7 @@ class Display:
         """Until then, readers see nothing of the first answer, and its tools do not begin."""
         self.attempts: dict[str, Attempt] = {}
         """Those of the tools that have begun on this host, by the ids of their calls."""
-        self.held_answers: list[JsonObject] = []
+        self.held_replies: list[JsonObject] = []
         """The values of model steps, until the output guardrails have passed them."""
         self.held_results: dict[str, JsonObject] = {}
         """The outcomes of tools, until it is known what the model gets."""
@@ -46,7 +46,7 @@ class Display:
         """Notes the verdict of one guardrail."""
         self.await_input_guardrails(self._unchecked - 1)
 
-    def note_model_call(self) -> None:
+    def record_model_call(self) -> None:
         """Notes the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
         if not self.input_is_checked.is_set() and (task := asyncio.current_task()):
             self._first_calls.append(task)
@@ -55,11 +55,11 @@ class Display:
         """Notes the calls of an earlier run that get their results in this one, and the rejected ones among them."""
         self._awaited, self._denied = set(map(logged_id, call_ids)), set(denied)
 
-    def has_result(self, call_id: str) -> None:
+    def record_result(self, call_id: str) -> None:
         """Notes that a step has given a call its result."""
         self._awaited.discard(call_id)
 
-    async def show_results(self, items: Iterable[Any]) -> None:
+    async def publish_results(self, items: Iterable[Any]) -> None:
         """Stores the results among some items of the SDK that readers lack."""
         outputs: dict[str, Any] = {}
         for item in items:
@@ -67,24 +67,24 @@ class Display:
                 outputs.pop(logged_id(item["call_id"]), None)  # the provider uses the id again
             elif isinstance(item, dict) and item.get("type") == "function_call_output":
                 outputs[logged_id(item["call_id"])] = item["output"]
-        await self._show(outputs)
+        await self._publish(outputs)
 
     async def finish(self, result: RunResult) -> None:
         """Shows the rest of a run that no guardrail has stopped."""
-        await self.show_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
-        for value in self.held_answers:
-            await self._show_answer(value)
+        await self.publish_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
+        for value in self.held_replies:
+            await self._publish_reply(value)
         last = result.new_items[-1] if result.new_items else None
         if isinstance(last, MessageOutputItem) and not result.interruptions:  # an error handler can have made it
-            answered: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
-            if last.raw_item not in answered and self._execution.scopes.is_next("%answer"):
-                await self._show_answer(answer_value(None, "", [last.raw_item], None))
+            model_output: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
+            if last.raw_item not in model_output and self._execution.scopes.is_next("%answer"):
+                await self._publish_reply(reply_value(None, "", [last.raw_item], None))
 
     async def fail(self) -> None:
         """Ends what a run has left open that ends with an exception."""
         for task in self._first_calls:
             task.cancel()
-        await self._show(dict.fromkeys(self.held_results, _WITHHELD))
+        await self._publish(dict.fromkeys(self.held_results, _WITHHELD))
 
     async def time_out(self) -> None:
         """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
@@ -98,13 +98,13 @@ class Display:
         )
         await self.fail()
 
-    async def _show_answer(self, value: JsonObject) -> None:
-        async def show(step: Step) -> None:
-            Answer(step._work, self._execution).finish(value)
+    async def _publish_reply(self, value: JsonObject) -> None:
+        async def publish(step: Step) -> None:
+            ReplyEvents(step._work, self._execution).finish(value)
 
-        await perform(self._execution, "%answer", show)
+        await perform(self._execution, "%answer", publish)
 
-    async def _show(self, outputs: dict[str, Any]) -> None:
+    async def _publish(self, outputs: dict[str, Any]) -> None:
         if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
             return  # an earlier host has shown them. A later answer can have open calls with the same ids
         for call_id, output in outputs.items():

@@ -22,12 +22,12 @@ _TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
 _REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasoning_text.delta")
 
 
-class Answer:
+class ReplyEvents:
     """One attempt at a model call. It has one assistant message, and one message for each reasoning item."""
 
     def __init__(self, attempt: Attempt, execution: Execution) -> None:
         self._attempt, self._run_id = attempt, execution.held_run.run_id
-        self._places: defaultdict[object, int] = defaultdict(lambda: len(self._places))  # of reasoning items
+        self._positions: defaultdict[object, int] = defaultdict(lambda: len(self._positions))  # of reasoning items
         self._summaries: dict[int, int] = {}
         self._streamed: set[str] = set()
 
@@ -36,13 +36,13 @@ class Answer:
         if event.type in _TEXT_DELTAS:
             self._write(self._attempt.text, event.delta)
         elif event.type == "response.output_item.added" and event.item.type == "reasoning":
-            self._attempt.reasoning(self._places[event.output_index]).start()
+            self._attempt.reasoning(self._positions[event.output_index]).start()
         elif event.type in _REASONING_DELTAS:
-            index = self._places[getattr(event, "output_index", 0)]
+            index = self._positions[getattr(event, "output_index", 0)]
             part = getattr(event, "summary_index", 0)
-            gap = "\n\n" if self._summaries.get(index, part) != part else ""
+            separator = "\n\n" if self._summaries.get(index, part) != part else ""
             self._summaries[index] = part
-            self._write(self._attempt.reasoning(index), gap + event.delta)
+            self._write(self._attempt.reasoning(index), separator + event.delta)
 
     def finish(self, value: JsonObject) -> None:
         """Adds the events of the complete answer to the step."""
@@ -86,7 +86,7 @@ class Answer:
             message.write(text)
 
 
-def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> JsonObject:
+def reply_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> JsonObject:
     """Returns the value of a model call's step."""
     items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
     return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
@@ -98,7 +98,7 @@ def turn_of(decision: object) -> JsonObject:
     return {"turn": turn} if turn else {}
 
 
-def name_calls(items: list[JsonObject], key: str, taken: set[str]) -> None:
+def ensure_call_ids(items: list[JsonObject], key: str, taken: set[str]) -> None:
     """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
 
     A call that an answer repeats with its id counts once. `taken` has the ids of the open calls of earlier runs.
@@ -129,12 +129,12 @@ def as_input(items: list[JsonObject]) -> list[Any]:
 
 def last_events(value: JsonObject) -> list[TResponseStreamEvent]:
     """Returns the events with which the stream of a stored answer has ended."""
-    answer = response_of(value)
-    usage = ResponseUsage.construct(**{name: getattr(answer.usage, name) for name in _USAGE})
-    response = Response.construct(id=value["id"], model=value["model"], output=answer.output, usage=usage)
+    reply = response_of(value)
+    usage = ResponseUsage.construct(**{name: getattr(reply.usage, name) for name in _USAGE})
+    response = Response.construct(id=value["id"], model=value["model"], output=reply.output, usage=usage)
     done = [
         ResponseOutputItemDoneEvent.construct(type="response.output_item.done", item=item, output_index=index)
-        for index, item in enumerate(answer.output)
+        for index, item in enumerate(reply.output)
     ]
     end = ResponseCompletedEvent.construct(type="response.completed", response=response)
     return [*done, Model.with_turn_decision(end, **value["turn"]) if "turn" in value else end]

@@ -8,13 +8,16 @@ from agents.items import TResponseOutputItem
 
 from .._api_types import JsonObject
 from .._breaks import is_broken_stream
-from ._model_reply import answer_value, tokens_of, turn_of
+from ._model_reply import reply_value, tokens_of, turn_of
 from ._private_api import chunk_reader, turn_decision
 
-_PASSING = ("server_error", "rate_limit_exceeded")  # without a stream, these are statuses that the client repeats
+_TRANSIENT_CODES = (
+    "server_error",
+    "rate_limit_exceeded",
+)  # without a stream, these are statuses that the client repeats
 
 
-class Stream:
+class ModelStream:
     """Collects the answer from the events of a model."""
 
     def __init__(self, model: Model) -> None:
@@ -29,13 +32,13 @@ class Stream:
         self._has_begun = False
         self._awaits_last_chunk = False
 
-    async def read(self, events: AsyncIterator[Any], take: Callable[[Any], None]) -> JsonObject:
+    async def read(self, events: AsyncIterator[Any], on_event: Callable[[Any], None]) -> JsonObject:
         """Passes each event on, and returns the value of the step. It raises if the answer is not whole."""
         token = chunk_reader.set(self._add_chunk)
         try:
             async for event in events:
                 self._add(event)
-                take(event)
+                on_event(event)
         except Exception as error:
             # With OpenAI's own address, the SDK raises for a stream of Chat Completions that lacks its last chunk.
             is_cut_off = self._awaits_last_chunk and isinstance(error, ModelBehaviorError)
@@ -50,12 +53,12 @@ class Stream:
             raise ModelBehaviorError("the model's stream ended before its reply was complete")
         response = self.end.response
         model, output = getattr(response, "model", ""), response.output or self._items
-        return answer_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
+        return reply_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
     def value_of(self, response: ModelResponse) -> JsonObject:
         """Returns the value of the step for an answer that came as a whole."""
         self.usage = usage_of_model(self._name, tokens_of(response.usage))
-        return answer_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
+        return reply_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
 
     def _add(self, event: Any) -> None:
         self._has_begun = True
@@ -68,7 +71,7 @@ class Stream:
             self.end = event
         elif event.type in ("response.failed", "error"):
             error = event if event.type == "error" else event.response.error
-            self.is_broken = getattr(error, "code", None) in _PASSING
+            self.is_broken = getattr(error, "code", None) in _TRANSIENT_CODES
             reason = event.message if event.type == "error" else error
             raise ModelBehaviorError(f"the model's reply ended with {event.type}: {reason}")
 

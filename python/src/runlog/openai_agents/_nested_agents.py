@@ -19,10 +19,10 @@ from .._runtime._threads import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scope import escape
 from .._warnings import warn_once
-from ._durable_agents import Copies, config_of, original_of
-from ._durable_model import Ask, Proxy, Request, model_step
+from ._durable_agents import DurableCopies, config_of, original_of
+from ._durable_model import CallModel, ModelArguments, ModelProxy, model_step
 from ._model_reply import last_events, response_of
-from ._model_stream import Stream
+from ._model_stream import ModelStream
 from ._private_api import AgentRunner, first_agent, sdk_runs, set_first_agent, set_last_agent
 from ._runner_call import Invocation, current_caller
 from ._session import DurableSession
@@ -86,7 +86,7 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
         config, prefix = config_of(options.get("run_config")), _prefix_of(caller.execution, agent, input)
         check_inner_run(caller, config)
         invocation = Invocation(caller, config, original_of(agent), prefix)
-        copies = Copies(invocation, lambda model: _InnerModel(model, invocation))
+        copies = DurableCopies(invocation, lambda model: _InnerModel(model, invocation))
         options["run_config"] = copies.config()
         if options.get("session") is not None:
             options["session"] = DurableSession(invocation, options["session"])
@@ -110,15 +110,15 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
     return numbered.rpartition("/")[2].replace("#", ":") + ":"
 
 
-class _InnerModel(Proxy):
+class _InnerModel(ModelProxy):
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if self._invocation.caller.ended:
             return await super().get_response(*arguments, **options)
 
-        async def ask(stream: Stream) -> JsonObject:
+        async def call_model(stream: ModelStream) -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
-        return response_of(await self._step((arguments, options), ask))
+        return response_of(await self._step((arguments, options), call_model))
 
     def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
         return (super().stream_response if self._invocation.caller.ended else self._stream)(*arguments, **options)
@@ -128,13 +128,13 @@ class _InnerModel(Proxy):
         events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()
         ends: list[TResponseStreamEvent] = []
 
-        async def ask(stream: Stream) -> JsonObject:
-            def take(event: TResponseStreamEvent) -> None:
+        async def call_model(stream: ModelStream) -> JsonObject:
+            def on_event(event: TResponseStreamEvent) -> None:
                 (ends.append if event is stream.end else events.put_nowait)(event)
 
-            return await stream.read(self.original.stream_response(*arguments, **options), take)
+            return await stream.read(self.original.stream_response(*arguments, **options), on_event)
 
-        step = asyncio.create_task(self._step((arguments, options), ask))
+        step = asyncio.create_task(self._step((arguments, options), call_model))
         step.add_done_callback(lambda _: events.put_nowait(None))
         try:
             while event := await events.get():
@@ -145,8 +145,10 @@ class _InnerModel(Proxy):
         for event in ends[-1:] or last_events(recorded):
             yield event
 
-    async def _step(self, request: Request, ask: Ask) -> JsonObject:
-        value, asked = await model_step(self._invocation, self.original, request, ask)
-        if not asked and (calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]):
+    async def _step(self, request: ModelArguments, call_model: CallModel) -> JsonObject:
+        value, was_called = await model_step(self._invocation, self.original, request, call_model)
+        if not was_called and (
+            calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]
+        ):
             raise StepInterrupted(f"a host died after the agent had made a {calls[0]}. It may have had its effect")
         return value

@@ -8,15 +8,15 @@ from .._cluster._run_reads import read_step_records
 from .._decisions import Decision, outdated_error, read_decisions
 from .._steps._execution import Execution
 
-STEP = "%approvals"
+APPROVALS_STEP = "%approvals"
 
 
 class PausedTurn(NamedTuple):
     """An invocation that has ended with interrupts."""
 
-    asker: str
+    interrupted_run_id: str
     value: JsonObject
-    """That of its step `STEP`."""
+    """That of its step `APPROVALS_STEP`."""
     decisions: dict[str, Decision]
     """Those of this run, by the ids of their interrupts. There is at least one."""
 
@@ -28,7 +28,7 @@ class PausedTurns:
         self._execution, self._lock = execution, asyncio.Lock()
         self._turns: list[PausedTurn] | None = None
 
-    async def left(self) -> list[PausedTurn]:
+    async def remaining(self) -> list[PausedTurn]:
         """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
         async with self._lock:
             if self._turns is None:
@@ -36,16 +36,16 @@ class PausedTurns:
             return self._turns
 
     async def _read(self) -> list[PausedTurn]:
-        decisions, questions = await read_decisions(self._execution)
+        decisions, interrupts = await read_decisions(self._execution)
         for one in decisions:
             if one.approves_replaced:
                 raise self._execution.fail(outdated_error(one.id))
         turns = []
-        for asker in reversed(dict.fromkeys(one["runId"] for one in questions)):
-            decided = {one.id: one for one in decisions if one.entry.get("runId") == asker}
-            for value in await self._values_of(asker) if decided else ():
+        for interrupted_run_id in reversed(dict.fromkeys(one["runId"] for one in interrupts)):
+            decided = {one.id: one for one in decisions if one.entry.get("runId") == interrupted_run_id}
+            for value in await self._values_of(interrupted_run_id) if decided else ():
                 if own := {id: decided[id] for id in value["ids"] if id in decided}:
-                    turns.append(PausedTurn(asker, value, own))
+                    turns.append(PausedTurn(interrupted_run_id, value, own))
         return turns
 
     async def _values_of(self, run_id: str) -> list[JsonObject]:
@@ -56,5 +56,5 @@ class PausedTurns:
         return [
             record["value"]
             for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.rows))
-            if record.get("step", "").rpartition("/")[2].startswith(f"{STEP}#") and "value" in record
+            if record.get("step", "").rpartition("/")[2].startswith(f"{APPROVALS_STEP}#") and "value" in record
         ]

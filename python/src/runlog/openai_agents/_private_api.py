@@ -166,19 +166,19 @@ def replace_current_agent(state: RunState[Any], agent: Agent[Any], is_replaced: 
 
 def replace_open_calls(state: RunState[Any], tool: Callable[[Any], Any], handoff: Callable[[Any], Any]) -> list[Any]:
     """Replaces the tools and handoffs that the last answer of a state has called. It returns the calls of handoffs."""
-    if not (answer := state._last_processed_response):
+    if not (response := state._last_processed_response):
         return []
-    for function in answer.functions:
+    for function in response.functions:
         function.function_tool = tool(function.function_tool)
-    for run in answer.handoffs:
+    for run in response.handoffs:
         run.handoff = handoff(run.handoff)
-    return [run.tool_call for run in answer.handoffs]
+    return [run.tool_call for run in response.handoffs]
 
 
 def inner_results(state: RunState[Any]) -> dict[str, Any]:
     """Returns what the SDK keeps for each call in the last answer of a state: the result of an agent, or None."""
-    answer, scope = state._last_processed_response, state._agent_tool_state_scope_id
-    calls = [run.tool_call for run in answer.functions] if answer else []
+    response, scope = state._last_processed_response, state._agent_tool_state_scope_id
+    calls = [run.tool_call for run in response.functions] if response else []
     return {call.call_id: tool_state.peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
 
 

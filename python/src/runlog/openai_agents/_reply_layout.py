@@ -93,15 +93,15 @@ def layout_in(message: JsonObject) -> JsonObject:
 def in_order(results: list[JsonObject], layout: JsonObject) -> list[JsonObject]:
     """Sorts the results before an answer as the model has got them."""
     order = layout.get("results")
-    places = range(len(results))
-    fits = isinstance(order, list) and len(order) == len(results) and all(at in order for at in places)
+    positions = range(len(results))
+    fits = isinstance(order, list) and len(order) == len(results) and all(at in order for at in positions)
     return [results[int(at)] for at in layout["results"]] if fits else results
 
 
 async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict[str, JsonObject]:
     """Returns the items to which the layouts of a conversation refer, by their ids."""
-    answers = [(layout_in(one).get("run"), one) for one in messages if one["role"] == "assistant"]
-    newest = {run_id: answer for run_id, answer in answers if isinstance(run_id, str)}
+    replies = [(layout_in(one).get("run"), one) for one in messages if one["role"] == "assistant"]
+    newest = {run_id: reply for run_id, reply in replies if isinstance(run_id, str)}
     if not newest:
         return {}
     await execution.read_branch_runs()
@@ -111,11 +111,11 @@ async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict
     return {item["id"]: item for items in await asyncio.gather(*reads) for item in items}
 
 
-async def _items_of_run(execution: Execution, run_id: str, newest_answer: JsonObject) -> list[JsonObject]:
+async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObject) -> list[JsonObject]:
     """Each later turn needs them again. A run has more items only if it has a newer answer."""
-    layout = json.dumps(layout_in(newest_answer))  # it tells the run from a forgotten one with the same ids
-    memory, key = cache_of(execution.nodes), (LAYOUT, run_id, newest_answer["id"], layout)
-    if known := memory.get(key):
+    layout = json.dumps(layout_in(newest_reply))  # it tells the run from a forgotten one with the same ids
+    cache, key = cache_of(execution.nodes), (LAYOUT, run_id, newest_reply["id"], layout)
+    if known := cache.get(key):
         return [*json.loads(known)]
     items: list[JsonObject] = []
     for record in await _read_records(execution, run_id):
@@ -123,7 +123,7 @@ async def _items_of_run(execution: Execution, run_id: str, newest_answer: JsonOb
             match record.get("value"):
                 case {"model": _, "output": list(output)}:
                     items += [item for item in output if item.get("id")]
-    memory.put(key, json.dumps(items).encode())
+    cache.put(key, json.dumps(items).encode())
     return items
 
 
@@ -171,8 +171,10 @@ def _filled(
             case "function_call":
                 call = calls.pop(0)
                 data = own_metadata(call).get("provider_data")
-                shown = {"arguments": call["function"]["arguments"]} | ({"provider_data": data} if data else {})
-                yield shown | entry | {"call_id": provider_id(call)}
+                from_transcript = {"arguments": call["function"]["arguments"]} | (
+                    {"provider_data": data} if data else {}
+                )
+                yield from_transcript | entry | {"call_id": provider_id(call)}
             case _:
                 yield (item := stored[entry["id"]])
                 for part in item["content"] if item["type"] == "message" else ():

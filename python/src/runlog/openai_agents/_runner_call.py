@@ -16,7 +16,7 @@ from .._runtime._user_functions import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
-from ._live_events import Display
+from ._live_events import LiveEvents
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -51,7 +51,7 @@ class Invocation:
     """The agent that has the turn, as the user has given it."""
     prefix: str = ""
     """The beginning of the names of its steps."""
-    display: Display | None = None
+    live_events: LiveEvents | None = None
     """Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
     """The function calls in the newest answer of a model."""
@@ -77,7 +77,7 @@ class Invocation:
 
     def id_of_step(self, call_id: str) -> str:
         """Returns the id by which the log knows a call. The calls of an inner agent have no events, and so no limit."""
-        return logged_id(call_id) if self.display else call_id
+        return logged_id(call_id) if self.live_events else call_id
 
     async def step(
         self,

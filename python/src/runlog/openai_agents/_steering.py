@@ -12,35 +12,35 @@ from ._history import input_items, result_items
 from ._runner_call import Invocation
 
 
-class LateMessages:
+class SteeringMessages:
     """The SDK cannot add messages to a run. So each model call gets them here, at the place where they came."""
 
     def __init__(self, invocation: Invocation, messages: list[JsonObject], *, steer: bool) -> None:
         """`messages` is the conversation before the run."""
         self.waiting: list[JsonObject] = []
         """The messages that no model has got yet."""
-        self.placed: list[JsonObject] = []
+        self.inserted: list[JsonObject] = []
         """Each has `items`, the SDK's item `after` which they stand, and the `count` of that item in the input."""
         self.guardrails: list[InputGuardrail[Any]] = []
         """Those that have checked the input of the run."""
         self._invocation, self._steer = invocation, steer
-        self._known = {message["id"] for message in messages}
+        self._known_ids = {message["id"] for message in messages}
         self._results: dict[str, JsonObject] = {}
 
-    def note_results(self, messages: list[JsonObject]) -> None:
+    def record_results(self, messages: list[JsonObject]) -> None:
         """A stored state lacks the results of older calls that were approved after it. The model gets them anyway."""
         self._results = result_items(messages)
 
-    async def into(self, input: list[Any], context: Any) -> list[Any]:
+    async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
         """Returns the SDK's input with all late messages. It raises if a guardrail rejects new ones."""
-        new, self.waiting = input_items(self.waiting + await self._take()), []
+        new, self.waiting = input_items(self.waiting + await self._read_inbox()), []
         if new:
             last = input[-1] if input else None
-            self.placed.append({"items": new, "after": last, "count": input.count(last)})
+            self.inserted.append({"items": new, "after": last, "count": input.count(last)})
         result = [self._with_result(item) for item in input]
-        for placed in reversed(sorted(self.placed, key=lambda one: _place_of(one, input))):
-            at = _place_of(placed, input)
-            result[at:at] = placed["items"]
+        for inserted in reversed(sorted(self.inserted, key=lambda one: _position_of(one, input))):
+            at = _position_of(inserted, input)
+            result[at:at] = inserted["items"]
         if new:
             await self._check(result, context)
         return result
@@ -49,23 +49,23 @@ class LateMessages:
         return self._results.get(item["call_id"], item) if item.get("output") == MISSING_RESULT else item
 
     async def _check(self, input: list[Any], context: Any) -> None:
-        assert self._invocation.display is not None
-        await self._invocation.display.input_is_checked.wait()
+        assert self._invocation.live_events is not None
+        await self._invocation.live_events.input_is_checked.wait()
         for guardrail in durable_guardrails(self._invocation, self.guardrails):
             checked = await guardrail.run(self._invocation.agent, list(input), RunContextWrapper(context))
             if checked.output.tripwire_triggered:
                 raise InputGuardrailTripwireTriggered(checked)
 
-    async def _take(self) -> list[JsonObject]:
+    async def _read_inbox(self) -> list[JsonObject]:
         if not self._steer:
             return []
-        new = new_messages(await take_inbox(self._invocation.execution, "%steer"), self._known)
-        self._known |= new.keys()
+        new = new_messages(await take_inbox(self._invocation.execution, "%steer"), self._known_ids)
+        self._known_ids |= new.keys()
         return [*new.values()]
 
 
-def _place_of(placed: JsonObject, input: list[Any]) -> int:
+def _position_of(inserted: JsonObject, input: list[Any]) -> int:
     """If the filter of a handoff has removed the item before them, messages follow the user's last one."""
-    ends = [at + 1 for at, item in enumerate(input) if item == placed["after"]][: placed["count"]]
+    ends = [at + 1 for at, item in enumerate(input) if item == inserted["after"]][: inserted["count"]]
     ends = ends or [at + 1 for at, item in enumerate(input) if item.get("role") == "user"]
     return ends[-1] if ends else len(input)

@@ -47,27 +47,27 @@ def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any], 
         )
     if isinstance(options.get("input"), RunState):
         reasons.append("the input is a RunState. Decide approvals with the `resume` of the next run")
-    if any(map(_may_ask, team)):  # the SDK finds the agents of a stored state by their names
+    if any(map(_may_interrupt, team)):  # the SDK finds the agents of a stored state by their names
         names = Counter(one.name for one in team)
         reasons += [
             f"approvals need unique names, and several agents are {name!r}" for name in names if names[name] > 1
         ]
-    _refuse(reasons)
+    _reject(reasons)
 
 
 def check_inner_run(caller: Caller, config: RunConfig) -> None:
     """Raises ValueError if the `run_config` of an inner agent cannot work. In `no_repeat`, no new host continues it."""
     if caller.may_repeat and (reasons := [f"{reason}. {_PROTECT}" for reason in _unsupported_in(config)]):
         warn_once(f"an inner agent cannot run: {'; '.join(reasons)}")  # the SDK hides the exceptions of tools
-        _refuse(reasons)
+        _reject(reasons)
 
 
 def check_agent(invocation: Invocation, agent: Agent[Any]) -> None:
     """Raises ValueError if an agent has a tool that the log could not show, or that `no_repeat` could not protect."""
     others = [tool for tool in agent.tools if not isinstance(tool, FunctionTool)]
     _check_protection(others, invocation.caller.no_repeat)
-    if invocation.display:
-        _refuse([f"the agent {agent.name} has a {_kind_of(tool)}" for tool in others if not _is_hosted(tool)])
+    if invocation.live_events:
+        _reject([f"the agent {agent.name} has a {_kind_of(tool)}" for tool in others if not _is_hosted(tool)])
 
 
 async def checked_names(no_repeat: Collection[str | FunctionTool], agent: Agent[Any], context: Any) -> frozenset[str]:
@@ -108,7 +108,7 @@ def _check_protection(tools: Iterable[Any], no_repeat: frozenset[str]) -> None:
             )
 
 
-def _may_ask(agent: Agent[Any]) -> bool:
+def _may_interrupt(agent: Agent[Any]) -> bool:
     servers = [*map(may_need_approval, agent.mcp_servers), agent.mcp_config.get("tool_needs_approval")]
     return any(servers) or any(getattr(tool, "needs_approval", False) for tool in agent.tools)
 
@@ -120,10 +120,10 @@ def _is_hosted(tool: object) -> bool:
 
 
 def _kind_of(tool: object) -> str:
-    asks = isinstance(tool, HostedMCPTool) and not _is_hosted(tool)
-    return type(tool).__name__ + (' without require_approval="never"' if asks else "")
+    needs_approval = isinstance(tool, HostedMCPTool) and not _is_hosted(tool)
+    return type(tool).__name__ + (' without require_approval="never"' if needs_approval else "")
 
 
-def _refuse(reasons: list[str]) -> None:
+def _reject(reasons: list[str]) -> None:
     if reasons:
         raise ValueError(f"runlog cannot make this durable: {'; '.join(reasons)}")
