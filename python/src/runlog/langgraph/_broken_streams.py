@@ -1,8 +1,9 @@
-"""Model calls whose stream breaks or ends early.
+"""Retries a model call without streaming if its stream breaks or ends early.
 
-A model streams because readers want its text. Without runlog it would not, and its client would repeat a request whose
-connection breaks. So after a broken stream the call is made again as LangGraph alone makes it. LangChain has no hook
-for this, so this module extends its chat models. It changes only calls that have the handler of a run.
+runlog makes models stream, so that readers get their text live. Without runlog, the call would not stream, and the
+provider's client would retry a request whose connection breaks. To keep that behaviour, the call is made again without
+a stream. LangChain has no hook for this, so this module patches its chat models. The patch changes only calls that have
+the callback handler of a run.
 """
 
 import uuid
@@ -17,12 +18,12 @@ from ._handler_group import handlers_in
 from ._live_events import LiveEvents
 from ._private_api import extend_model_calls, without_stream
 
-# These say why an answer has ended. LangChain does not require that of a model.
+# The streams of these providers say why a reply has ended. LangChain does not require that of a model.
 _PROVIDERS = ("anthropic", "deepseek", "google_genai", "groq", "mistralai", "openai", "xai")
 
 
 class StreamEndCheck(BaseCallbackHandler):
-    """Raises at the end of a stream whose provider has not finished it. LangChain would return the half answer."""
+    """Raises at the end of a stream that its provider has not finished. LangChain would return the partial reply."""
 
     run_inline = True
     raise_error = True
@@ -30,7 +31,7 @@ class StreamEndCheck(BaseCallbackHandler):
     def __init__(self, live_events: LiveEvents) -> None:
         self.live_events = live_events
         self.started_calls: set[uuid.UUID] = set()
-        """The calls whose streams have delivered anything."""
+        """LangChain's run ids of the model calls whose streams have delivered a chunk."""
         self._is_complete: dict[uuid.UUID, bool] = {}
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
@@ -53,19 +54,20 @@ class StreamEndCheck(BaseCallbackHandler):
 
 
 def _is_end(chunk: ChatGenerationChunk) -> bool:
+    """Reports whether a chunk shows that the provider has finished its reply."""
     metadata = {**(chunk.generation_info or {}), **chunk.message.response_metadata}
     if (metadata.get("finish_reason") or metadata.get("stop_reason")) not in (None, "", "FINISH_REASON_UNSPECIFIED"):
         return True
-    # Some servers with the API of OpenAI send no reason, but a last chunk that has only the tokens.
+    # Some OpenAI-compatible servers send no finish reason. Their last chunk has only the token usage.
     has_only_tokens = getattr(chunk.message, "usage_metadata", None) and not chunk.message.content and not metadata
     return metadata.get("status") in ("completed", "incomplete") or bool(has_only_tokens)
 
 
 class _RetryWithoutStream:
-    """A call without a stream, in the place of one whose stream has broken."""
+    """The second attempt at a model call whose stream has broken."""
 
     def __init__(self, model: BaseChatModel, options: dict[str, Any], error: Exception, *, is_async: bool) -> None:
-        """Raises the error if that call cannot help. Otherwise it withdraws the half answer."""
+        """Withdraws the partial reply. It raises `error` again if a call without a stream cannot help."""
         streams = handlers_in(options.get("run_manager"), StreamEndCheck)
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
         has_begun = any(options["run_manager"].run_id in one.started_calls for one in streams)
@@ -81,7 +83,7 @@ class _RetryWithoutStream:
         self._live_events.restart(self._id)
 
     def publish(self, result: ChatResult) -> ChatResult:
-        """Gives readers the text of the new answer."""
+        """Gives readers the text of the new reply."""
         for generation in result.generations[:1]:
             self._live_events.on_llm_new_token("", chunk=generation, run_id=self._id)
         return result

@@ -1,4 +1,4 @@
-"""A checkpoint in runlog has the whole value of each of LangGraph's channels.
+"""Makes each checkpoint in runlog contain the whole value of each of LangGraph's channels.
 
 A DeltaChannel or a TranscriptChannel leaves its value out of a checkpoint, to save space. runlog stores the common
 parts of values only once anyway, unless they are encrypted. So it takes the value from the channel, and other modules
@@ -18,7 +18,7 @@ _PARTIAL = {"DeltaChannel", "TranscriptChannel"}  # by name, because older versi
 
 
 class _WholeValueChannel(Channel):
-    """Works like another channel, but has the `checkpoint` of BaseChannel, which returns the value."""
+    """Wraps a channel. It inherits the `checkpoint` method of BaseChannel, which returns the whole value."""
 
     def __init__(self, inner: Channel) -> None:
         super().__init__(inner.typ, inner.key)
@@ -62,7 +62,7 @@ def stores_its_value(channel: object) -> bool:
 
 
 def replaces_by_id(channel: object) -> bool:
-    """Reports whether a channel keeps its messages, and replaces the one whose id it gets again."""
+    """Reports whether a channel keeps its messages, and replaces a message when it gets the same id again."""
     if not isinstance(channel, BaseChannel) or not _is_partial(channel):
         return getattr(channel, "operator", None) is add_messages
     messages = [HumanMessage("", id="1"), HumanMessage("", id="2")]

@@ -1,4 +1,4 @@
-"""Copies the state of a chat from the checkpointer that the app has used before runlog."""
+"""Implements `from_checkpointer`: copies a chat's state from the checkpointer that the app has used before runlog."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
@@ -45,7 +45,7 @@ class OldChat:
         self._declared = {name for name, one in subgraphs if getattr(one, "checkpointer", None) is True}
 
     async def copy_to(self, saver: Saver, conversation: list[JsonObject]) -> None:
-        """Gives a branch without a checkpoint the chat's state, unless that could bring deleted content back.
+        """Copies the chat's state into a branch without a checkpoint, unless that could restore deleted content.
 
         The copy is one step record, so a new host has all of it or reads the chat again.
         """
@@ -83,7 +83,10 @@ class OldChat:
     async def _history(
         self, saved: CheckpointTuple, conversation: list[JsonObject]
     ) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
-        """Yields a checkpoint with its messages. Its ancestors follow, unless an id shows that nothing was edited."""
+        """Yields a checkpoint and its ancestors, each with its messages.
+
+        It skips the ancestors if the id of the last message shows that the user has edited nothing.
+        """
         messages = await self._messages(saved)
         yield saved, messages
         stored, logged = chat_messages_in(messages), chat_messages_in(conversation[:-1])
@@ -115,7 +118,7 @@ class OldChat:
     async def _subgraphs(self) -> list[str]:
         """Returns the namespaces of the subgraphs with `checkpointer=True`. The others have the id of a task.
 
-        The graph does not know a subgraph that a node chooses at run time, so this also asks the checkpointer.
+        The graph does not know a subgraph that a node chooses at run time, so this also lists the checkpoints.
         """
 
         async def awaiting(config: RunnableConfig) -> list[RunnableConfig]:
@@ -177,7 +180,7 @@ class OldChat:
         return seeds, [write for history in read.values() for write in history["writes"]]
 
     async def _with_transcripts(self, saved: CheckpointTuple, values: JsonObject) -> JsonObject:
-        """Returns values with the messages in place of each pointer to them."""
+        """Returns a copy of `values` in which each pointer to a transcript is replaced by its messages."""
         whole, old, config = {**values}, self._checkpointer, self._config_of(saved.config)
         for channel, value in values.items():
             if is_transcript_pointer(value):
@@ -198,14 +201,14 @@ async def covered_by_copy(saver: Saver) -> set[str]:
 async def _read(
     awaiting: Callable[P, Awaitable[T]], blocking: Callable[P, T], *arguments: P.args, **options: P.kwargs
 ) -> T:
-    """Some checkpointers, such as SqliteSaver, have only synchronous methods."""
+    """Calls the async method of a checkpointer, or else the synchronous one. SqliteSaver has only that."""
     with suppress(NotImplementedError):
         return await awaiting(*arguments, **options)
     return await asyncio.to_thread(blocking, *arguments, **options)
 
 
 def _numbered(checkpoint: Checkpoint) -> dict[str, Any]:
-    """Returns the versions of a checkpoint as whole numbers with the same order. Most checkpointers use texts."""
+    """Returns the versions of a checkpoint as integers in the same order. Most checkpointers use strings."""
     current, seen = checkpoint["channel_versions"], checkpoint["versions_seen"]
     versions = {version for some in (current, *seen.values()) for version in some.values()}
     numbers = {version: number for number, version in enumerate(sorted(versions), 1)}

@@ -1,4 +1,7 @@
-"""Recovers all messages of an old chat from its checkpoints, also those that the graph has trimmed."""
+"""Recovers all messages of an old chat from its checkpoints, including those that the graph has trimmed.
+
+The import needs them to find out whether the user has edited an old turn. `_checkpoint_import_overlap` does that.
+"""
 
 from collections import Counter
 from collections.abc import AsyncIterator, Iterator
@@ -23,7 +26,7 @@ class ChatMessage(NamedTuple):
     role: str
     text: str
     is_user_input: bool
-    """Whether it is a user message that no node has made up."""
+    """Whether a user has written it. A node can also add messages with the role `user`."""
     turn: int = 0
 
     def reads_like(self, other: "ChatMessage") -> bool:
@@ -43,12 +46,17 @@ class OldTurns(NamedTuple):
 
 @dataclass
 class _Turn:
+    """The messages that one turn has added, and the texts that the app has passed to the graph in it."""
+
     end: RunnableConfig
     added: list[ChatMessage] = field(default_factory=list)
     inputs: Counter[str] = field(default_factory=Counter)
 
     def messages(self, number: int) -> Iterator[ChatMessage]:
-        """The first message need not be in the input, because a node can make it from a template."""
+        """Yields the added messages, and marks the user's input among them.
+
+        The first message need not be in the input, because a node can make it from a template.
+        """
         unused = self.inputs.copy()
         for at, one in enumerate(self.added):
             yield one._replace(turn=number, is_user_input=one.role == "user" and (at == 0 or unused[one.text] > 0))
@@ -56,7 +64,7 @@ class _Turn:
 
 
 async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) -> OldTurns:
-    """Takes at least one checkpoint with its messages, the newest first."""
+    """Splits a chat into turns. It needs at least one checkpoint with its messages, the newest first."""
     saved, value = await anext(checkpoints)
     newest = state = chat_messages_in(value)
     turns, final = [_Turn(saved.config)], {one.id: one for one in state if one.id}
@@ -81,7 +89,7 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
 
 
 def chat_messages_in(value: Any) -> list[ChatMessage]:
-    """Takes messages of LangChain or AG-UI."""
+    """Returns the messages of the user and the assistant in a value. They can be those of LangChain or of AG-UI."""
     return [
         ChatMessage(field_of(one, "id"), role, _text_of(one), is_user_input=role == "user")
         for one in messages_in(value)
@@ -90,7 +98,7 @@ def chat_messages_in(value: Any) -> list[ChatMessage]:
 
 
 def _text_of(message: Any) -> str:
-    """An answer without text is known by its first call."""
+    """Returns the text of a message. For a reply without text, it returns the id of the first tool call."""
     text = field_of(message, "content") or ""
     if isinstance(text, list):
         text = "".join(part if isinstance(part, str) else part.get("text") or "" for part in text)

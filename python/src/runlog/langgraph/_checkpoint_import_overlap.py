@@ -1,4 +1,9 @@
-"""Finds the place at which a conversation continues an old chat that the app may have imported."""
+"""Finds the position at which a conversation in the log continues a chat in the app's old checkpointer.
+
+The app may have imported the old messages into the log, with or without their ids, and the user may have edited one
+since then. So this module aligns two lists of messages: `logged` is the conversation in the log, and `stored` is the
+chat in the old checkpointer.
+"""
 
 from collections.abc import Sequence
 from itertools import pairwise
@@ -27,7 +32,7 @@ class Overlap(NamedTuple):
 
 
 class _Match(NamedTuple):
-    """A sequence of pairs. It ends after `logged` messages of the conversation and `stored` ones of the old chat."""
+    """An alignment of the two lists. It ends after `logged` messages of the conversation and `stored` old ones."""
 
     score: int = 0
     has_reply: bool = False
@@ -37,14 +42,18 @@ class _Match(NamedTuple):
 
 
 def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: Sequence[JsonObject]) -> Overlap:
-    """Both lists end with a new message. Raises if the place is unclear or has no checkpoint."""
+    """Returns what the conversation keeps of the old chat.
+
+    `conversation` and `first_input` each end with a new message. It raises if the position is ambiguous, or has no
+    checkpoint.
+    """
     logged, new_ids = (
         chat_messages_in(conversation[:-1]),
         {one["id"] for one in conversation[-1:] if one["role"] == "user"},
     )
     end = next((at for at, one in enumerate(old.messages) if one.id in new_ids), len(old.messages))
     stored, repeats_id = old.messages[:end], end < len(old.messages)
-    # Each possible place of the first replaced message, with the number of shown messages before it.
+    # Each possible position of the first replaced message, with the number of logged messages before it.
     cuts = {_next_user_input(stored, one.stored): one.logged for one in _matches(stored, logged, old.is_complete)}
     if repeats_id and (end in cuts or not cuts):
         cuts = {end: cuts.get(end, 0)}
@@ -59,7 +68,10 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
 
 
 def _before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
-    """Goes back to the start of a message's turn. The graph gets the other user messages of that turn again."""
+    """Returns the overlap before the turn of the message at `cut`.
+
+    The graph gets the other user messages of that turn again.
+    """
     turns = old.messages[cut].turn if cut < len(old.messages) else len(old.ends)
     undone = [one for one in old.messages[:cut] if one.turn == turns]
     if any(one.role == "assistant" for one in undone) or not (turns or old.is_complete):
@@ -71,7 +83,10 @@ def _before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
 
 
 def _starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
-    """Returns where an import can begin. A branch that has none of its messages replaces the first one."""
+    """Returns the positions at which the import can begin.
+
+    A branch that has none of the imported messages replaces the first one.
+    """
     if not _matches(old.messages, imported, old.is_complete):
         return []
     stored, logged = old.messages[::-1], imported[::-1]
@@ -79,11 +94,11 @@ def _starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
 
 
 def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: bool) -> list[_Match]:
-    """Returns the matches that show an import. A question alone does not: a user can say "yes" again in a new turn."""
+    """Returns the matches that prove an import. A user message alone does not: "yes" can recur in a new turn."""
     if found := _by_ids(stored, logged):
         return found
     found = [one for one in _by_texts(stored, logged) if one.has_reply or one.stored == len(stored)]
-    for one in found:  # different questions can have the same reply
+    for one in found:  # different user messages can have the same reply
         if not one.has_user_input and (not is_complete or _next_user_input(stored, one.stored) < len(stored)):
             raise _error(_UNCLEAR)
     return found
@@ -129,6 +144,7 @@ def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Mat
 
 
 def _skipping(match: _Match, message: ChatMessage) -> _Match:
+    """Returns a match after it has skipped a message. A match whose score falls to zero starts again."""
     if not match.score or not message.is_user_input:
         return match
     return match._replace(score=match.score - 1) if match.score > 1 else _Match()

@@ -1,4 +1,8 @@
-"""The checkpointer."""
+"""LangGraph's checkpointer interface on top of the step records of a run.
+
+Each checkpoint and each node's writes become operations of the `StateStore`. The events for readers go into the same
+append, so readers see a message exactly when it is part of the graph's state.
+"""
 
 import itertools
 from collections.abc import AsyncIterator, Collection, Iterator, Sequence
@@ -51,6 +55,7 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> None:
         super().__init__(serde=serde)
         self.store, self._live_events = store, live_events
+        # Only `invoke` sets these four and `live_events`. The checkpointer of `checkpointer(run)` has none of them.
         self.contexts: RuntimeContexts | None = None
         self.drain: DrainHandler | None = None
         self.limit_counters: LimitCounters | None = None
@@ -69,7 +74,7 @@ class Saver(BaseCheckpointSaver[int]):
         return self
 
     def with_allowlist(self, extra_allowlist: Collection[tuple[str, ...]]) -> "Saver":
-        """Allows more classes in this very object. A copy would leave the results of tools without them."""
+        """Allows more classes in this object itself. With a copy, the stored results of tools could not use them."""
         self.serde = super().with_allowlist(extra_allowlist).serde
         return self
 
@@ -131,7 +136,7 @@ class Saver(BaseCheckpointSaver[int]):
         raise error
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        if not self._live_events:  # without `invoke`, nothing else keeps a check from running the nodes
+        if not self._live_events:  # without `invoke`, only this keeps a determinism check from running the nodes
             await self.store.execution.end_check()
         thread, namespace = _thread_and_namespace(config)
         self.opened.add(namespace)
@@ -263,7 +268,10 @@ class Saver(BaseCheckpointSaver[int]):
             self.write_order.written(task_id)
 
     def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
-        """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""
+        """Adds a write for the messages that a guardrail has changed in place without returning them.
+
+        LangGraph's own result has such an edit, so the stored state needs it, too.
+        """
         edited = self._live_events.edited_in_place(task_id) if self._live_events else []
         if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
             return writes
@@ -278,7 +286,11 @@ class Saver(BaseCheckpointSaver[int]):
         return ReaderUpdate()
 
     def _without_new_decisions(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
-        """A node that fails keeps its newest answer. It gets that answer again, and would use it for two questions."""
+        """Yields the pending writes, with only the resume values that each node had used at its last interrupt.
+
+        LangGraph keeps the newest resume value of a node that fails. The node gets that value again from the run, and
+        would use it for two interrupts.
+        """
         resume_values = self.store.state.node_resume_values
         for task_id, channel, value in writes:
             if channel != RESUME or (checkpoint_id, task_id) not in resume_values:
@@ -297,6 +309,7 @@ class Saver(BaseCheckpointSaver[int]):
         ]
 
     def _checkpoint_keys(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
+        """Yields the thread, the namespace and the id of each checkpoint that `alist` selects, the newest first."""
         for (thread, namespace), checkpoints in [*self.store.state.checkpoints.items()]:
             if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
                 continue

@@ -1,7 +1,7 @@
-"""Keeps values so that the parts that they have in common are stored once.
+"""Stores values so that their common parts are stored only once, by content-defined chunking.
 
 LangGraph saves the whole list of messages in each checkpoint, and again in the input of each subgraph and `Send`. So a
-value is cut into pieces at places that depend only on the bytes around them. Two values with a common part then have
+value is cut into pieces at positions that depend only on the bytes around them. Two values with a common part then have
 the same pieces there, whatever their types are. The numbers of the pieces are grouped in the same way, until one number
 stands for the whole value. A value that has grown by one message adds that message and a few groups.
 
@@ -46,6 +46,7 @@ class Pieces:
 
 
 def _cut(data: bytes) -> Iterator[bytes]:
+    """Splits data into pieces at content-defined boundaries."""
     if len(data) <= _UNCUT_BYTES:
         yield data
         return
@@ -61,6 +62,7 @@ def _cut(data: bytes) -> Iterator[bytes]:
 
 
 def _group(numbers: list[int]) -> Iterator[tuple[int, ...]]:
+    """Splits a list of numbers into groups at content-defined boundaries."""
     group: list[int] = []
     for number in numbers:
         group.append(number)

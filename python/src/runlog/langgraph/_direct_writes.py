@@ -1,4 +1,4 @@
-"""What a tool writes to the state beside its result, as the file tools of Deep Agents and `push_ui_message` do.
+"""Stores what a tool writes directly to the graph's state, as the file tools of Deep Agents and `push_ui_message` do.
 
 LangGraph keeps these writes only when the node ends. If the node runs again, a finished tool does not. So the writes
 are stored with its result.
@@ -12,6 +12,7 @@ from langgraph.types import Command
 from ._private_api import RESUME, set_writer, writer_in
 
 Writes = list[tuple[str, Any]]
+"""Pairs of a channel and a value."""
 
 _WRITES = "runlog.writes"
 
@@ -21,7 +22,8 @@ def watch_writes(config: RunnableConfig) -> Writes:
     send, recorded = writer_in(config), Writes()
 
     def write(writes: Writes) -> None:
-        # `interrupt()` would store the call's answers as those of the node, and the node's next question would get one.
+        # `interrupt()` would store the call's resume values as those of the node. The node's next interrupt would then
+        # get one of them.
         recorded.extend(kept := [one for one in writes if one[0] != RESUME])
         send(kept)
 

@@ -1,4 +1,4 @@
-"""Lets a drain stop a graph where a new host loses nothing."""
+"""Lets a drain, the graceful stop of a host, end a graph at a point where a new host loses no work."""
 
 import asyncio
 import re
@@ -28,7 +28,10 @@ class DrainHandler(BaseCallbackHandler):
         self._namespaces: dict[uuid.UUID, str] = {}
 
     async def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
-        """A graph without checkpoints, or in a thread, is only a part of the node around it."""
+        """Holds a new node back during a drain. Otherwise it records that the node runs.
+
+        A graph without checkpoints, or in a thread, counts only as a part of the node around it.
+        """
         namespace = node_namespace(details)
         if not namespace or asyncio.get_running_loop() is not self._execution.held_run.loop:
             return
@@ -53,12 +56,12 @@ class DrainHandler(BaseCallbackHandler):
     on_llm_start = on_chat_model_start  # type: ignore[assignment]
 
     def let_finish(self, namespace: str) -> None:
-        """Makes a drain wait for the end of the innermost node at a place. Any thread may call this."""
+        """Makes a drain wait for the end of the innermost node around a namespace. Any thread may call this."""
         if around := self._around(namespace):
             self._must_finish[max(around, key=len)] = True
 
     def cut_off(self, namespace: str) -> bool:
-        """Gives up the nodes around a place, so that a drain does not wait for them. It returns False if it cannot."""
+        """Tells the drain not to wait for the nodes around a namespace. It returns False if they must finish."""
         if not self.can_cut_off(namespace):
             return False
         for node in self._around(namespace):
@@ -66,18 +69,18 @@ class DrainHandler(BaseCallbackHandler):
         return True
 
     def can_cut_off(self, namespace: str) -> bool:
-        """Reports whether a new host can run the nodes around a place again without repeating their work."""
+        """Reports whether a new host can run the nodes around a namespace again without repeating their work."""
         around = self._around(namespace)
-        if namespace and not around:  # the place is unknown, as in Python 3.10
+        if namespace and not around:  # the namespace is unknown, as in Python 3.10
             return not self._must_finish
         return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
 
     def encloses(self, node: object, namespace: str) -> bool:
-        """Reports whether a running node is around a place. Each node can be around an unknown place."""
+        """Reports whether a running node is around a namespace. Each node can be around an unknown namespace."""
         return node in (self._around(namespace) or self._must_finish)
 
     def writes_stored(self, task_id: str) -> None:
-        """Notes that the writes of a node are stored. With an empty id, it ends all nodes."""
+        """Records that the writes of a node are stored. With an empty id, it ends all nodes."""
         for namespace in [*self._must_finish]:
             if namespace.endswith(task_id):
                 self._end(namespace)

@@ -1,4 +1,4 @@
-"""Tool calls as steps.
+"""Runs each tool call of a ToolNode as a step. `_tool_node` has the wrapper that calls this.
 
 A checkpoint alone is not enough: if one of two parallel calls is cut off or pauses, their node runs again as a whole.
 After a pause this happens in the next run, so results are part of the graph's state.
@@ -76,10 +76,10 @@ class _Call:
     id: str
     """Its id in the log. Only the messages of the graph have that of the provider."""
     key: str
-    """What it is known by in all runs."""
+    """Identifies the call in all runs: the namespace, the id, a checksum of name and arguments, and a count."""
     task: asyncio.Task[Any]
     is_hidden: bool
-    """Whether it is part of a private reply. Readers then get neither the call nor its outcome."""
+    """Whether it is part of a hidden reply. Readers then get neither the call nor its result."""
     writes: Writes = field(default_factory=list)
 
     @property
@@ -87,7 +87,7 @@ class _Call:
         return None if self.is_hidden else self.id
 
     async def run(self) -> Result:
-        """Needs a task of its own. Later middleware gets the call's config, and so its answers."""
+        """Runs the tool. Call it in its own task: it gives later middleware the call's config and resume values."""
         var_child_runnable_config.set(self.request.runtime.config)
         return await self.execute(self.request)
 
@@ -101,7 +101,7 @@ class _Call:
 
 
 class ToolCalls(BaseCallbackHandler):
-    """The tool calls of one invocation."""
+    """The tool calls of one invocation. As a callback handler, it also learns when their nodes begin and end."""
 
     run_inline = True
     raise_error = True
@@ -209,7 +209,7 @@ class ToolCalls(BaseCallbackHandler):
             await self._execution.store_failure([], record, call_id)
 
     def is_timeout_of_graph(self, error: Exception) -> bool:
-        """Returns whether the graph's `step_timeout` has raised an exception, or since LangGraph 1.2 that of a node."""
+        """Returns whether an exception comes from the graph's `step_timeout`, or from a node's timeout (since 1.2)."""
         is_timeout = any(cls.__name__ in ("TimeoutError", "NodeTimeoutError") for cls in type(error).__mro__)
         return is_timeout and not has_failed_a_step(error)
 
@@ -232,7 +232,10 @@ class ToolCalls(BaseCallbackHandler):
             self._uses.pop(namespace, None)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        """With `handle_tool_errors=True`, a ToolNode takes an interrupt from its wrapper for an error of the tool."""
+        """Raises the interrupts of a node's calls, and corrects the results of calls that failed runs have begun.
+
+        With `handle_tool_errors=True`, a ToolNode mistakes an interrupt from its wrapper for an error of the tool.
+        """
         if namespace := self._nodes.pop(run_id, None):
             self.check()
             if interrupts := self.interrupts_of(namespace):
@@ -245,7 +248,10 @@ class ToolCalls(BaseCallbackHandler):
             check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
-        """An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents."""
+        """Raises if an inner agent runs a tool of `no_repeat` without `durable_tools`.
+
+        An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents.
+        """
         name, around = serialized.get("name", ""), _calls_around.get()
         if not _may_run_again() or not _is_protected_outside(name):
             return
@@ -258,16 +264,19 @@ class ToolCalls(BaseCallbackHandler):
                 )
 
     def _current_namespace(self) -> str:
-        """A new host skips finished nodes, so the names of steps count only inside their node."""
+        """Returns the scope for the names of steps.
+
+        That is the current node, because a new host skips finished ones.
+        """
         try:
             return str(get_config()["configurable"]["checkpoint_ns"])
-        except KeyError:  # a log filter asks between two nodes, and a chain has called the graph
+        except KeyError:  # a logging filter calls this between two nodes, and a chain has called the graph
             return ""
         except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
             return self._store.state.newest_checkpoint(self._execution.held_run.thread_id) or ""
 
     def _has_checkpoints(self, config: RunnableConfig) -> bool:
-        """Without checkpoints, a new host would ask the model again, and would get a call with another id."""
+        """Without checkpoints, a new host would call the model again, and would get a call with another id."""
         is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True  # of the functional API
         graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
@@ -288,6 +297,7 @@ class ToolCalls(BaseCallbackHandler):
                 pass
 
     async def _result(self, call: _Call) -> Result:
+        """Returns the stored result, the outcome from a failed run, or the result of a new attempt."""
         state = self._store.state
         if call.key in state.tool_results:
             return call.replay(self._saver.load(state.tool_results[call.key]))
@@ -316,6 +326,7 @@ class ToolCalls(BaseCallbackHandler):
             return await self._attempt(attempt, call)
 
     async def _attempt(self, attempt: Attempt, call: _Call) -> Result:
+        """Runs the tool once, and stores its result together with its changes of the context."""
         changes: list[Operation] = []
         around_before = _calls_around.set((*_calls_around.get(), call))
         try:
@@ -340,7 +351,7 @@ class ToolCalls(BaseCallbackHandler):
     async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
         result_events = self._result_events(call, result)
         outcome: JsonObject = {"result": "text"} if result_events else {"value": None}
-        if self._earlier.is_denied(call.key, repeat=call.repeat):  # the node takes a success for final
+        if self._earlier.is_denied(call.key, repeat=call.repeat):  # the node would treat a success as final
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
             outcome = timeout_fields(attempt.timeout, repeat=call.repeat)
@@ -349,6 +360,7 @@ class ToolCalls(BaseCallbackHandler):
         await self._store_result(call, result, [*ends, *result_events], record, changes)
 
     async def _begin(self, name: str, call: _Call) -> None:
+        """Stores that a call begins. In a run that resumes interrupts, it first corrects the call's arguments."""
         if not call.is_hidden:
             self._execution.begun_calls.add(call.id)
         if self._store.decisions():
@@ -370,6 +382,7 @@ class ToolCalls(BaseCallbackHandler):
         return self._live_events.result_events(call.namespace.rpartition("|")[0], results[0]) if results else []
 
     async def _execute(self, attempt: Attempt, call: _Call) -> Result:
+        """Runs the tool with its own resume values. It stores the interrupts that the tool raises."""
         earlier = self._store.state.tool_resume_values.get(call.key)
         resume_values = self._saver.load(earlier) if earlier else []
         if (own_id := interrupt_id(call.key)) in self._decisions:
@@ -422,7 +435,10 @@ class ToolCalls(BaseCallbackHandler):
             self._execution.journal.finished[record["step"]] = record
 
     def _step_name(self, call_id: str) -> str:
-        """A new host does not pass through finished nodes, so it cannot count how often they have used this id."""
+        """Returns the first name for this id that no finished step has.
+
+        A new host skips finished nodes, so it cannot count how often they have used the id.
+        """
         names = (f"tool:{escape(call_id)}#{number}" for number in itertools.count(1))
         return next(name for name in names if name not in self._execution.journal.finished)
 

@@ -34,7 +34,7 @@ def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
     parts: list[JsonObject] = []
     for at, block in enumerate(content):
         if block == ATTACHMENT_PLACEHOLDER and isinstance(before, list) and len(before) == len(content):
-            parts.append(before[at])  # only the model gets the note
+            parts.append(before[at])  # only the model gets the placeholder
         elif isinstance(block, str) or block.get("type") == "text":
             parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
         elif isinstance(before, list):
@@ -45,9 +45,9 @@ def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
 def new_for_graph(
     conversation: Sequence[JsonObject], given: Collection[str], run_ids: Collection[str]
 ) -> list[JsonObject]:
-    """Returns the messages that the graph has not got: new ones of the user, and answers that it has not written.
+    """Returns the messages that the graph lacks: new user messages, and replies that it has not written.
 
-    Such answers were imported, or come from another agent. `run_ids` has the runs of the graph.
+    Such replies were imported, or come from another agent. `run_ids` has the runs of the graph.
     """
     last = max((n for n, message in enumerate(conversation) if message["id"] in given), default=-1)
     return [
@@ -68,20 +68,23 @@ def _is_reply(message: JsonObject) -> bool:
 
 
 def writing_run_of(message: JsonObject, run_ids: Collection[str]) -> str | None:
-    """Returns the one of some runs whose host has written an answer."""
+    """Returns the run that has written a reply, if it is in `run_ids`.
+
+    The id of a reply begins with that of its run.
+    """
     run_id = str(message["id"]).rsplit("-", 2)[0]
     return run_id if run_id in run_ids else None
 
 
 def from_conversation(messages: Sequence[JsonObject], conversation: Sequence[JsonObject]) -> list[BaseMessage]:
-    """Converts some messages of a conversation. An answer brings the results of its calls."""
+    """Converts some messages of a conversation. A reply brings the results of its calls."""
     return [converted for message in readable_messages([*messages]) for converted in _converted(message, conversation)]
 
 
 def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], state: Sequence[BaseMessage]) -> list[Any]:
     """Converts the messages of `run.messages` in a host's own input, and drops those that the state has.
 
-    An answer has another id in the state, so the model would get it twice.
+    A reply has another id in the state, so the model would get it twice.
     """
     by_id, ids, messages = {one["id"]: one for one in conversation}, {one.id for one in state}, list[Any]()
     for at, one in enumerate(input, 1):
@@ -97,7 +100,7 @@ def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], stat
 
 
 def is_same_reply(message: JsonObject, reply: BaseMessage) -> bool:
-    """Reports whether an answer in the conversation is a message of the graph."""
+    """Reports whether a reply in the conversation is a message of the graph."""
     calls, ids = message.get("toolCalls") or (), calls_in(reply)
     has_calls = bool(calls) == bool(ids) and all(is_call(one["id"], id) for one, id in zip(calls, ids, strict=False))
     return reply.type == "ai" and has_calls and (message.get("content") or "") == reply.text
@@ -132,7 +135,7 @@ def _arguments(text: str) -> JsonObject:
 def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) -> list[ToolMessage]:
     """Returns results for the calls that the last run has left open, because models reject a call without one.
 
-    That run was lost, failed, was cancelled, or got a new question in place of an answer.
+    That run was lost, failed or was cancelled, or the user has sent a new message instead of a decision.
     """
     with_result = set()
     for message in reversed(state):
@@ -147,7 +150,7 @@ def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) ->
 
 
 def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwise: str) -> ToolMessage:
-    """Returns the result that the conversation has for the newest call with an id, or else an error with a text."""
+    """Returns the conversation's result for the newest call with an id, or else an error with the text `otherwise`."""
     for message in reversed(conversation):
         if message["role"] == "tool" and is_call(message["toolCallId"], call_id):
             return ToolMessage(as_text(message["content"]), tool_call_id=call_id)
@@ -157,19 +160,20 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
 
 
 def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
-    """Reports whether the newest call with an id has a result, and one of the calls with this id has a content."""
+    """Reports whether the newest call with an id has a result, and any call with this id has got `content`."""
     results = [one for one in conversation if one["role"] == "tool" and is_call(one["toolCallId"], call_id)]
     newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
     return newest_has_result and any(result["content"] == content for result in results)
 
 
 def is_call(id_in_transcript: str, call_id: str | None) -> bool:
-    """If a provider uses an id again, the transcript adds `--` and a number to it."""
+    """Reports whether two ids name the same call. If a provider reuses an id, the transcript adds `--` and a number."""
     id = call_id and logged_id(call_id)
     return id_in_transcript == id or id_in_transcript.startswith(f"{id}--")
 
 
 def _block(part: JsonObject) -> JsonObject:
+    """Converts a content part of AG-UI to a content block of LangChain."""
     if part.get("type") == "text":
         return {"type": "text", "text": part["text"]}
     kind, source = source_of(part)

@@ -1,4 +1,4 @@
-"""What the operations of a branch add up to."""
+"""The state of a graph in memory: the result of applying the stored operations of a branch in their order."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -21,7 +21,10 @@ class SavedCheckpoint:
 
 
 class GraphState:
-    """The checkpoints of a branch, and what `invoke` and `durable_tools` remember beside them."""
+    """The checkpoints of a branch, and what `invoke` and `durable_tools` store beside them.
+
+    A tool call is named by its key (`_durable_tools`), unless a field says otherwise.
+    """
 
     def __init__(self) -> None:
         self.checkpoints: defaultdict[tuple[str, str], dict[str, SavedCheckpoint]] = defaultdict(dict)
@@ -45,19 +48,19 @@ class GraphState:
         self.results_of_step: list[tuple[str, StoredValue]] = []
         """The results of the outer graph's tools since its newest checkpoint, each with the namespace of its node."""
         self.tool_resume_values: dict[str, StoredValue] = {}
-        """For each call that has paused, the answers that its earlier interrupts got."""
+        """For each call that has paused, the resume values that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
         """The calls that must not run again if they were cut off."""
         self.tool_interrupts: dict[str, list[str]] = {}
         """For each call that has paused, the ids of its last interrupts."""
         self.node_resume_values: dict[tuple[str, str], StoredValue | None] = {}
-        """By checkpoint and task: the answers that a node had used when it paused for the last time."""
+        """By checkpoint and task: the resume values that a node had used when it paused for the last time."""
         self.effects: dict[str, JsonObject] = {}
-        """By the id of the call: the members of a `BegunCall` that was taken back, until the model has been told."""
+        """By call id: the fields of a `StartedCall` that was taken back, until the graph has the call's result."""
         self.taken_back_messages: dict[tuple[str, str], tuple[str, StoredValue]] = {}
-        """By namespace and channel: the id of the last message at the question, and the messages taken back."""
+        """By namespace and channel: the id of the last message before the interrupt, and the messages taken back."""
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
-        """By the index of a change in the history: the runs of other branches that have shown its messages again."""
+        """By the index of a change in the history: the runs of other branches that have republished its messages."""
         self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
         """By run, invocation and the namespace of the graph that has got the context."""
         self._paused_call: str | None = None  # `ask` follows its `tool_pause`
@@ -69,7 +72,7 @@ class GraphState:
         return next(reversed(self.checkpoints.get((thread_id, namespace), {})), None)
 
     def paused(self, thread_id: str) -> Iterator[tuple[str, str]]:
-        """Yields the namespace and the newest checkpoint of each graph that waits for an answer."""
+        """Yields the namespace and the newest checkpoint of each graph that waits for a decision."""
         for thread, namespace in self.checkpoints:
             if thread == thread_id and (newest := self.newest_checkpoint(thread, namespace)):
                 writes = self.writes.get((thread, namespace, newest), {})
@@ -115,7 +118,7 @@ class GraphState:
             case ["invoke", name, checkpoint_id, message_ids]:
                 self.invocations[run_id][name] = checkpoint_id
                 self.given_messages.update(message_ids)
-            case ["ask", interrupt_ids]:
+            case ["ask", interrupt_ids]:  # a node or a tool has raised these interrupts
                 self.raised_in.update(dict.fromkeys(interrupt_ids, run_id))
                 if paused_call:
                     self.tool_interrupts[paused_call] = interrupt_ids
@@ -135,13 +138,19 @@ class GraphState:
                     self.results_of_step.append((node, result))
             case ["effects", effects]:
                 self.effects = {**effects}
-            case ["settle", call_id]:
+            case ["settle", call_id]:  # the call has run again, or the graph has got its result
                 self.effects.pop(call_id, None)
-            case ["untold", namespace, channel, last_id, messages]:
+            case [
+                "untold",
+                namespace,
+                channel,
+                last_id,
+                messages,
+            ]:  # these messages wait for their return into the state
                 self.taken_back_messages[namespace, channel] = last_id, messages
-            case ["told", namespace, channel]:
+            case ["told", namespace, channel]:  # they have returned
                 self.taken_back_messages.pop((namespace, channel), None)
-            case ["shown", index]:
+            case ["shown", index]:  # this run has published the messages of a change again
                 self.republished_in[index].add(run_id)
             case ["context", invocation, namespace, _call_id, change]:
                 self.context_changes[run_id, invocation, namespace].append(change)

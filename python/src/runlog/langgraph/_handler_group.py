@@ -1,4 +1,7 @@
-"""Several callback handlers as one. LangChain spends time on each handler for each token, also if it ignores tokens."""
+"""Combines several callback handlers into one.
+
+LangChain spends time on each handler for each token, even if the handler ignores tokens.
+"""
 
 from collections.abc import Callable
 from typing import Any, TypeVar
@@ -11,6 +14,8 @@ H = TypeVar("H", bound=BaseCallbackHandler)
 
 
 def _forwarded(event: str) -> Callable[..., None]:
+    """Returns a method that passes an event to each handler whose own class defines it."""
+
     def forward(group: "HandlerGroup", /, *arguments: Any, **details: Any) -> None:
         for handler in group.handlers:
             if not (method := vars(type(handler)).get(event)):

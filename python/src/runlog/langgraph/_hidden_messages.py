@@ -1,4 +1,4 @@
-"""Remembers the messages that wait outside the chat, such as drafts and the replies of calls with the tag `nostream`.
+"""Records the messages that readers do not see yet, such as drafts and the replies of calls with the tag `nostream`.
 
 Readers get such a message when a node puts it into the chat. That can happen on another host or in a later run, so the
 graph's records have digests of these messages. An id would not do: a node can write a message without one.
@@ -12,7 +12,7 @@ from ._message_conversion import VisibleMessage
 
 
 class HiddenMessages:
-    """The withheld messages of a branch. Any thread may add to them."""
+    """The hidden messages of a branch. Any thread may add to them."""
 
     def __init__(self) -> None:
         self._digests: set[str] = set()
@@ -25,7 +25,7 @@ class HiddenMessages:
         return bool(self) and not self._digests.isdisjoint(_digests_of(message))
 
     def add(self, message: VisibleMessage) -> None:
-        """Withholds a message."""
+        """Hides a message."""
         new = [digest for digest in _digests_of(message) if digest not in self._digests]
         self._digests.update(new)
         self._unstored += new
@@ -40,5 +40,5 @@ class HiddenMessages:
 
 
 def _digests_of(message: VisibleMessage) -> list[str]:
-    """A call stays private if a node copies it into another message."""
+    """Returns a digest for each tool call, or else for the message. So a call that a node copies stays hidden."""
     return [hashlib.sha256(json.dumps(part).encode()).hexdigest()[:16] for part in message.calls or [message]]

@@ -1,4 +1,4 @@
-"""What this package must know about LangChain's HumanInTheLoopMiddleware.
+"""Translates between the decisions of runlog and those of LangChain's HumanInTheLoopMiddleware.
 
 Older versions write a reviewer's edit into the model's message. Newer ones keep that message, and change the call on
 its way to the tool. Deep Agents put the middleware last, so that happens only inside the tool's step.
@@ -20,7 +20,10 @@ EDITS = "hitl_edited_tool_calls"
 
 
 def edit_of(request: ToolCallRequest, decisions: Decisions) -> JsonObject | None:
-    """Returns the `name` and `args` that a reviewer has given a call. What other middleware changes can be secret."""
+    """Returns the `name` and `args` that a reviewer has given a call.
+
+    It ignores the changes of other middleware, because they can be secret.
+    """
     call = request.tool_call
     edits: dict[str | None, JsonObject] = field_of(request.state, EDITS) or {}
     action = {"name": call["name"], "args": call["args"]}
@@ -70,7 +73,7 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
 
 
 def rejection_for(request: Any, payload: Any) -> Any:
-    """Returns what a question gets after a cancel or a refusal. The middleware reads only its own forms."""
+    """Returns the resume value for a cancel or a denial. The middleware reads only its own forms."""
     if not isinstance(request, dict):
         return payload
     if _is_about_all_calls(request):

@@ -1,8 +1,8 @@
 """Separates the interrupts and subgraphs of tool calls that run in the same node.
 
-LangGraph gives the n-th `interrupt()` of a node the n-th answer, and the n-th subgraph the n-th checkpoint. This works
-only if the whole node runs again. But finished calls do not run again, so a call would get the approval or the subgraph
-of another one. LangGraph has no documented way to change the numbering.
+LangGraph gives the n-th `interrupt()` of a node the n-th resume value, and the n-th subgraph the n-th checkpoint. This
+works only if the whole node runs again. But finished calls do not run again, so a call would get the approval or the
+subgraph of another one. LangGraph has no documented way to change the numbering.
 """
 
 import copy
@@ -17,7 +17,7 @@ def interrupt_id(call: str) -> str:
 
 
 def interrupt_of_call(interrupt: Interrupt, namespace: str, number: int, call: str) -> Interrupt:
-    """Gives an interrupt the id of its call in place of that of its node. An interrupt of a subgraph keeps its id.
+    """Gives an interrupt the id of its call instead of that of its node. An interrupt of a subgraph keeps its id.
 
     Since LangGraph 1.2.20, the id of a node's later interrupts also depends on their `number`.
     """

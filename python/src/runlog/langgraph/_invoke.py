@@ -1,4 +1,8 @@
-"""Runs a graph in a run."""
+"""The public functions `invoke` and `checkpointer`.
+
+`invoke` prepares the graph's input, or the decisions that resume it. It then runs the graph with the callback handlers
+of this package, and turns its interrupts into those of the run.
+"""
 
 import asyncio
 import dataclasses
@@ -84,14 +88,17 @@ async def invoke(
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
     A new host continues at the last checkpoint. The state lasts from run to run of a branch. The default input is
-    `{"messages": what the graph lacks of the conversation}`. `interrupt()` ends the run as `waiting`, and the `resume`
-    of the next run answers it. `context` is the graph's runtime context. With `steer`, the graph gets the messages of
-    the run's inbox each time that it is the model's turn. An input loses the system and developer messages that a page
-    has sent, unless `allow_untrusted_instructions` is set. With `approvals_need`, only a credential that may write to
-    the thread can answer an `interrupt()`. After `tool_timeout`, a call of `durable_tools` gets a ToolMessage with the
-    status `error`, and the graph goes on.
+    `{"messages": what the graph lacks of the conversation}`. `context` is the graph's runtime context.
 
-    Notes replace the attachments that a model has rejected. With the name of a `model`, only its refusals count.
+    `interrupt()` ends the run as `waiting`, and the `resume` of the next run gives it its value. With `approvals_need`,
+    only a credential that may write to the thread can resume an `interrupt()`.
+
+    With `steer`, the graph gets the messages of the run's inbox each time that it is the model's turn. An input loses
+    the system and developer messages that a frontend has sent, unless `allow_untrusted_instructions` is set. After
+    `tool_timeout`, a call of `durable_tools` gets a ToolMessage with the status `error`, and the graph goes on.
+
+    Placeholders replace the attachments that a model has rejected. With the name of a `model`, only the rejections of
+    that model count.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each model call. Equal ones are stored once in a run.
@@ -174,6 +181,8 @@ async def _store_of(run: Run[Any]) -> StateStore:
 
 @dataclasses.dataclass
 class _Invocation:
+    """One call of `invoke`."""
+
     _run: Run[Any]
     _graph: Graph
     _config: RunnableConfig | None
@@ -213,6 +222,7 @@ class _Invocation:
             self._usage.store_rest()
 
     async def _run_graph(self, host_input: Any, context: Any) -> dict[str, Any]:
+        """Starts the graph, resumes its interrupts, or continues at the checkpoint of an earlier host."""
         name, run_id = self._name, self._run_id
         invocations = self._store.state.invocations[run_id]
         names = [*invocations]
@@ -284,10 +294,11 @@ class _Invocation:
                 self._saver.check_nodes(saved, graph.nodes, graph.channels)
 
     async def _unused_decisions(self) -> Decisions:
+        """Returns the resume values that the graph still needs."""
         decisions: Decisions = {}
         for id, decision in self._store.resume_values().items():
-            # If the node has used this answer and has raised the next interrupt, but no person has seen that one, the
-            # answer must not count for it. That interrupt has the same id, or LangGraph accepts the first id for it.
+            # A node can have used this decision and raised its next interrupt, which no person has seen yet. The
+            # decision must not count for that interrupt. It has the same id, or LangGraph accepts the first id for it.
             if id in self._store.state.superseded_interrupts:
                 continue
             interrupted_run = await find_run(
@@ -343,7 +354,7 @@ class _Invocation:
         return input, [message["id"] for message in new]
 
     async def _close_subgraphs(self, closed: set[str]) -> None:
-        """Adds results for the calls of the subgraphs that have asked in the last run, and get no answer.
+        """Adds results for the calls of the subgraphs that were interrupted in the last run, and get no decision.
 
         Readers have seen these calls. A subgraph with `checkpointer=True` also gives them to its model again.
         """
@@ -367,7 +378,7 @@ class _Invocation:
                 )
 
     async def _publish_missing_results(self, missing: list[ToolMessage]) -> list[ToolMessage]:
-        """Shows the results that readers lack. A call that was cut off keeps no result from an earlier answer."""
+        """Publishes the results that readers lack. A call that was cut off keeps no result from an earlier decision."""
         execution, events = self._execution, []
         started = (await ReopenedInterrupts.read(self._saver)).calls().open if missing else {}
         calls = [call for message in self._conversation for call in message.get("toolCalls") or ()]
@@ -377,7 +388,7 @@ class _Invocation:
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != MISSING_RESULT:
                 continue
-            is_published = any(is_call(one["id"], call_id) for one in calls)  # that of a private reply is not
+            is_published = any(is_call(one["id"], call_id) for one in calls)  # that of a hidden reply is not
             if is_published and not execution.calls.get(call_id):
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:
@@ -439,6 +450,7 @@ class _Invocation:
         return self._store.state.newest_checkpoint(self._thread_id)
 
     async def _values(self, checkpoint_id: str | None) -> dict[str, Any]:
+        """Returns the state at a checkpoint, or the newest one."""
         settings = {"thread_id": self._thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
         values: dict[str, Any] = (await self._graph.aget_state({"configurable": settings})).values
         return values

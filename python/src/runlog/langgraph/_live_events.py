@@ -1,4 +1,8 @@
-"""Shows the messages of a graph to the readers of its run."""
+"""Turns the messages of a graph into AG-UI events for the readers of its run.
+
+The text of a model streams at once. Only when its node ends is it known whether that text has become a message, so it
+can be withdrawn until then. Tool calls and corrections are stored with the node's writes.
+"""
 
 import threading
 import uuid
@@ -39,7 +43,7 @@ class ReaderUpdate:
 
 @dataclass
 class _Reply:
-    """The answer of a model whose node has not finished yet."""
+    """The reply of a model whose node has not finished yet."""
 
     namespace: str
     message: LiveMessage
@@ -168,22 +172,22 @@ class LiveEvents(BaseCallbackHandler):
             reply.message.withdraw()
 
     def record_state(self, namespace: str, values: dict[str, Any]) -> None:
-        """Notes that the messages in a checkpoint are not new when a node returns them."""
+        """Records that the messages in a checkpoint are not new when a node returns them."""
         with self._lock:
             self._tracker.record_state(namespace, values, is_checkpoint=True)
 
     def record_results(self, namespace: str, results: list[ToolMessage]) -> None:
-        """Notes the results of a tool, before its node writes them to any key."""
+        """Records the results of a tool, before its node writes them to any key."""
         with self._lock:
             self._tracker.record_state(namespace, {"": results}, is_checkpoint=False)
 
     def record_writes(self, namespace: str, writes: Sequence[tuple[str, Any]]) -> None:
-        """Notes writes that readers have got already."""
+        """Records writes that readers have got already."""
         with self._lock:
             self._tracker.write(namespace, writes, {}, set())
 
     def knows(self, message: Any) -> bool:
-        """Reports whether a message was shown, or was in the state before."""
+        """Reports whether a message was published, or was in the state before."""
         return message in self._tracker
 
     def edited_in_place(self, task_id: str) -> list[BaseMessage]:
@@ -195,7 +199,7 @@ class LiveEvents(BaseCallbackHandler):
     def of_writes(
         self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> ReaderUpdate:
-        """Returns what belongs to the writes of a node. `namespace` is that of its graph."""
+        """Returns the events and corrections for the writes of a node. `namespace` is that of its graph."""
         read = self._node_inputs.pop(task_id, {})
         if any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
             self.withdraw(task_id)
@@ -212,7 +216,7 @@ class LiveEvents(BaseCallbackHandler):
             return self._reader_update(namespace, self._tracker.write(namespace, writes, read, reply_ids), replies)
 
     def of_cached(self, namespace: str, values: dict[str, Any]) -> ReaderUpdate:
-        """Returns what belongs to a checkpoint. LangGraph does not store the writes of a cached node by themselves."""
+        """Returns the events and corrections for a checkpoint. LangGraph stores no writes for a cached node."""
         with self._lock:
             return self._reader_update(namespace, self._tracker.unwritten(namespace, values), [])
 
@@ -225,14 +229,16 @@ class LiveEvents(BaseCallbackHandler):
         text, old = next(((text, call["function"]) for text, call in calls if is_call(call["id"], call_id)), ("", None))
         if not correction or not old:
             return []
-        if has_interrupted:  # it may ask again, so its message must be found even if a snapshot has changed the text
+        if (
+            has_interrupted
+        ):  # it may raise an interrupt again, so its message must be found even if a snapshot has changed the text
             visible = correction.before._replace(text=text)
             correction = correction._replace(before=visible, after=visible)
         [call] = correction.before.calls
         return [] if (call.name, call.arguments) == (old["name"], old["arguments"]) else [correction]
 
     def is_call_hidden(self, namespace: str, call_id: str) -> bool:
-        """Reports whether a call is part of a private reply. `namespace` is that of its graph."""
+        """Reports whether a call is part of a hidden reply. `namespace` is that of its graph."""
         with self._lock:
             return self._tracker.is_call_hidden(namespace, call_id)
 
@@ -257,14 +263,18 @@ class LiveEvents(BaseCallbackHandler):
         return [of_subagent(event, self._subgraphs.subagent_at(namespace))]
 
     def _hide(self, namespace: str, reply: BaseMessage) -> None:
-        """The results of a private reply's calls are private, too, even if no node writes that reply."""
+        """Hides a reply. The results of its calls are hidden, too, even if no node writes that reply."""
         self._hidden_messages.add(visible := visible_form(reply))
         if visible.calls:
             with self._lock:
                 self._tracker.record_state(namespace, {"": reply}, is_checkpoint=False)
 
     def _mark_intermediate_replies(self, new: _Reply) -> None:
-        """The earlier texts of a node can be private. Parallel calls of one node, also through `Send`, are its work."""
+        """Marks the replies that must not stay if the run stops, when another model call begins.
+
+        The earlier texts of a node can be private. Parallel calls of one node, also through `Send`, are intermediate
+        work.
+        """
         for other in self._replies.values():
             if other.namespace == new.namespace and other.graph_id:
                 other.may_stay = False
@@ -273,7 +283,10 @@ class LiveEvents(BaseCallbackHandler):
         self._update_provisional()
 
     def _update_provisional(self) -> None:
-        """A node that is cancelled never says which of its texts are messages. A chat keeps at most one of them."""
+        """Updates the provisional texts, which are withdrawn if the run stops.
+
+        A cancelled node never says which of its texts are messages. A chat keeps at most one of them.
+        """
         with self._lock:
             texts = [reply for reply in self._replies.values() if reply.message.started]
             candidates = {reply.message.id for reply in texts if reply.may_stay}
@@ -284,6 +297,7 @@ class LiveEvents(BaseCallbackHandler):
                 self._execution.provisional.ids -= candidates
 
     def _reader_update(self, namespace: str, changes: Changes, replies: list[_Reply]) -> ReaderUpdate:
+        """Returns the events for a node's new messages, and ends the replies that have not become messages."""
         self._execution.provisional.ids -= {reply.message.id for reply in replies}
         self._update_provisional()
         events: list[JsonObject] = []
@@ -313,9 +327,9 @@ class LiveEvents(BaseCallbackHandler):
         return ReaderUpdate(events, changes.corrections)
 
     def _is_for_readers(self, namespace: str, written: WrittenMessage, *, is_streamed: bool) -> bool:
-        """Outside the chat, readers get the calls that are not private, and the texts that a worker's model has said.
+        """Outside the chat, readers get the calls that are not hidden, and the streamed texts of a worker's model.
 
-        Any other text can be the copy of a private reply. A streamed one under another key would look like a reply.
+        Any other text can be the copy of a hidden reply. A streamed one under another key would look like a reply.
         """
         visible = visible_form(written.message)
         if written.is_in_chat:
@@ -325,6 +339,7 @@ class LiveEvents(BaseCallbackHandler):
         return is_streamed and (written.channel == "messages" or bool(self._subgraphs.subagent_at(namespace)))
 
     def _message_events(self, namespace: str, written: WrittenMessage, reply: _Reply | None) -> list[JsonObject]:
+        """Returns the events that complete a message. It reuses the streamed text if that has not changed."""
         _, text, calls, _ = visible_form(written.message)
         self._has_reply |= bool(text)
         if not (reply or calls) and self._unsaved_replies.has_stayed(text):
@@ -351,7 +366,7 @@ class LiveEvents(BaseCallbackHandler):
 
 
 def _reply_with(message: AIMessage, replies: list[_Reply]) -> _Reply | None:
-    """Returns the model call that has said a message."""
+    """Returns the streamed reply from which a message comes. It compares the ids, and then the texts."""
     text = str(message.text)
     by_text = (reply for reply in replies if text and "".join(reply.deltas) == text)
     return next((reply for reply in replies if reply.graph_id == message.id), None) or next(by_text, None)

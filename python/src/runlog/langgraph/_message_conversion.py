@@ -1,4 +1,4 @@
-"""What readers see of a graph's message."""
+"""Converts the messages and values of a graph to the texts and JSON that readers see."""
 
 import base64
 import dataclasses
@@ -74,7 +74,7 @@ def interrupt_text(value: Any) -> str:
 
 
 def result_for_caller(state: Any) -> Any:
-    """Returns what the caller of a child run gets for a final state: the structured response, or the last answer."""
+    """Returns what the caller of a child run gets for a final state: the structured response, or the last reply."""
     if isinstance(state, dict) and state.get("structured_response") is not None:
         return _as_json(state["structured_response"])
     messages = state.get("messages") if isinstance(state, dict) else None

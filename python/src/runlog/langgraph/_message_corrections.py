@@ -1,6 +1,6 @@
-"""Changes messages that readers have got already.
+"""Corrects messages that readers have got already, after a node has edited or removed them.
 
-The graph and the transcript have different ids for an answer, so a message is found by its old content. Withdrawals and
+The graph and the transcript have different ids for a reply, so a message is found by its old content. Withdrawals and
 calls that start again can change only the newest things. Every other change needs a MESSAGES_SNAPSHOT.
 """
 
@@ -109,6 +109,7 @@ class _Edit:
             message.pop("toolCalls", None)
 
     def _set_call(self, message: JsonObject, found: JsonObject, id: str, call: Call | None) -> None:
+        """Changes the call `found` of a message. Without `call`, it removes that call and its results."""
         function = call and {"name": call.name, "arguments": call.arguments}
         if function == found["function"]:
             return
@@ -128,6 +129,7 @@ class _Edit:
                 self._remove(result)
 
     def _set_text(self, message: JsonObject, text: str) -> None:
+        """Replaces the text of a reply. Without a snapshot, that works only in this run and at the same position."""
         if text == (message.get("content") or ""):
             return
         had_text, message["content"] = bool(message.get("content")), text

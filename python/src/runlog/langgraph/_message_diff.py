@@ -1,4 +1,7 @@
-"""Tells the new messages of a graph from old ones, and notices when a node edits or removes a message."""
+"""Finds the new messages in the writes of a node, and the messages that it has edited or removed.
+
+A node often returns old messages together with new ones, and subgraphs copy them. Readers must get each only once.
+"""
 
 import dataclasses
 import functools
@@ -31,6 +34,8 @@ _EMPTY_REPLY = VisibleMessage("assistant", "")
 
 @dataclass
 class _Entry:
+    """A known message, and where it was first seen or last written."""
+
     visible: VisibleMessage
     namespace: str
     channel: str
@@ -42,7 +47,10 @@ class _Entry:
         return _graph(self.namespace)
 
     def belongs_to(self, graph: str, channel: str) -> bool:
-        """An inner graph or another channel has only a copy, for example to prepare a prompt."""
+        """Reports whether a write to a channel changes this message itself.
+
+        An inner graph or another channel has only a copy, for example to prepare a prompt.
+        """
         if graph == self.graph:
             return channel in (self.channel, "messages")
         return not graph or self.graph.startswith(f"{graph}|")
@@ -65,7 +73,7 @@ class Changes:
 
 
 class MessageTracker:
-    """The messages that were shown or withheld, or were in the state before. `namespace` is always that of a graph."""
+    """The messages that were published or hidden, or were in the state before. `namespace` is that of a graph."""
 
     def __init__(self, subgraphs: Subgraphs, hidden_messages: HiddenMessages) -> None:
         self._subgraphs, self._hidden_messages = subgraphs, hidden_messages
@@ -76,7 +84,7 @@ class MessageTracker:
         return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
 
     def record_state(self, namespace: str, values: dict[str, Any], *, is_checkpoint: bool) -> MessagesByChannel:
-        """Notes that the messages of a state are not new. A `Send` can give a node other `messages` than the chat."""
+        """Records that the messages of a state are not new. A `Send` can give a node other `messages` than the chat."""
         lists: MessagesByChannel = {}
         for channel, value, is_chat in self._channels(namespace, values.items()):
             visible: dict[Key, VisibleMessage] = {}
@@ -96,10 +104,9 @@ class MessageTracker:
     def write(
         self, namespace: str, writes: Sequence[tuple[str, Any]], read: MessagesByChannel, reply_ids: set[Any]
     ) -> Changes:
-        """Notes the writes of a node that has `read` some messages.
+        """Records the writes of a node that has `read` some messages, and returns what they change for readers.
 
-        `reply_ids` has the ids of what its models have said. These messages are new, also if a provider uses an id
-        again.
+        `reply_ids` has the ids of its models' replies. These messages are new, even if a provider reuses an id.
         """
         changes, graph, updates = Changes(), _graph(namespace), dict[Key, _Entry]()
         subagent = self._subgraphs.subagent_at(namespace)
@@ -117,6 +124,7 @@ class MessageTracker:
                 if not old or key in reply_ids:
                     changes.new.append(WrittenMessage(message, channel, is_chat))
                 elif is_chat and (self._is_hidden(old) or (is_subagents_text and key == last)):
+                    # The node moves a hidden message, or the final text of a subagent, into the chat.
                     changes.new.append(WrittenMessage(message, channel, is_chat))
                     if _is_text(old.visible):  # it has become a reply
                         changes.corrections.append(Correction(str(key), old.visible, 0, None, is_of_subagent=True))
@@ -139,7 +147,7 @@ class MessageTracker:
         return changes
 
     def unwritten(self, namespace: str, values: dict[str, Any]) -> Changes:
-        """Notes the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
+        """Records the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
         for channel, value, _ in self._channels(namespace, values.items()):
             for key, message, item in self._messages(channel, value):
                 # A reducer makes a message with a new id from a dictionary that a node has written.
@@ -189,6 +197,7 @@ class MessageTracker:
         return next((key for key in keys if key not in self._converted), None)
 
     def _correction(self, key: Key, message: BaseMessage | None) -> Correction:
+        """Returns the correction that replaces a known message, or removes it if `message` is None."""
         before = self._entries[key].visible
         equal = [other for other, one in self._entries.items() if one.visible == before and not self._is_hidden(one)]
         later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
@@ -199,8 +208,8 @@ class MessageTracker:
     def _retracted(self, before: list[Key], value: Any, written: Collection[Key]) -> list[Key]:
         """Returns the messages that a write takes back, as a guardrail does.
 
-        Most removals only shorten the prompt, and readers keep these messages. A node takes back the end of the last
-        turn if all before that stays, and a text of the last turn if its question stays.
+        Most removals only shorten the prompt, and readers keep these messages. Two kinds count as taken back: the end
+        of the last turn if all messages before it stay, and a text of the last turn if its user message stays.
         """
         removed = {item.id for item in _items(value) if isinstance(item, RemoveMessage)}
         if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):
@@ -226,6 +235,7 @@ class MessageTracker:
                 yield channel, value, is_chat
 
     def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
+        """Yields the key of each message in a value, the message, and the item from which it was converted, if any."""
         for item in _items(value):
             cls: type = type(item)
             if _is_message(cls):
@@ -259,7 +269,7 @@ def _items(value: Any) -> list[Any]:
 
 
 def _converted(item: Any) -> list[BaseMessage]:
-    """Nodes may return `{"role": …}` or `(role, text)` in place of a message."""
+    """Nodes may return `{"role": …}` or `(role, text)` instead of a message."""
     try:
         return [message for message in convert_to_messages([item]) if not isinstance(message, RemoveMessage)]
     except (ValueError, KeyError, TypeError, NotImplementedError):

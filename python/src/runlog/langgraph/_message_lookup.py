@@ -26,7 +26,7 @@ def results_in(value: Any) -> list[ToolMessage]:
 
 
 def field_of(message: object, name: str) -> Any:
-    """Returns a member of a message in either form, or None."""
+    """Returns a field of a message, which can be an object or a dictionary. It returns None if there is none."""
     return message.get(name) if isinstance(message, dict) else getattr(message, name, None)
 
 

@@ -1,4 +1,7 @@
-"""Finds what the user has read of a reply that a Stop or the loss of its host has kept out of the graph's state."""
+"""Finds the partial replies that the user has read, but that the graph's state lacks.
+
+If a run is cancelled or loses its host during a reply, the node never writes that reply. The next input adds it.
+"""
 
 from collections.abc import Sequence
 from typing import Any

@@ -1,6 +1,7 @@
-"""Keeps what finished tools have written to the state, if a new turn begins before their step of the graph has ended.
+"""Keeps the writes of finished tools if a new turn begins before their superstep of the graph has ended.
 
-LangGraph drops all writes of such a step. But the model gets these tools' results, and one can say that a file exists.
+LangGraph drops all writes of such a superstep. But the model gets the results of these tools, and a result can say that
+a file exists.
 """
 
 import copy
@@ -52,12 +53,15 @@ def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:
 
 
 def _is_data(name: str) -> bool:
-    """The input brings the results. The other names are those of LangGraph's edges and tasks."""
+    """Reports whether a channel has the app's data.
+
+    The input brings the results for `messages`. The other excluded names are those of LangGraph's edges and tasks.
+    """
     return name != "messages" and ":" not in name and not name.startswith("__")
 
 
 def _accepts(channel: object, value: Any, updates: list[Any]) -> bool:
-    """These very updates can have failed the step, and would then fail each later turn."""
+    """Tries updates on a copy of a channel. They can have failed the superstep, and would fail each later turn."""
     if not isinstance(channel, BaseChannel):
         return False
     try:

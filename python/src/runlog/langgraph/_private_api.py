@@ -38,7 +38,7 @@ _names = LANGGRAPH.require(
     "RESUME",
     "TASKS",
 )
-# The channels to which LangGraph writes a node's exception, its questions and their answers.
+# The channels to which LangGraph writes a node's exception, its interrupts and their resume values.
 ERROR: str = _names.ERROR
 INTERRUPT: str = _names.INTERRUPT
 RESUME: str = _names.RESUME
@@ -68,7 +68,7 @@ _serde = LANGGRAPH.require("langgraph._internal._serde", "STRICT_MSGPACK_ENABLED
 def allowed_classes(graph: Pregel[Any, Any, Any, Any]) -> set[tuple[str, ...]]:
     """Returns the classes that a graph may load with LANGGRAPH_STRICT_MSGPACK. Without that, it returns none.
 
-    LangGraph tells them to the checkpointer of `compile`. A copy of the graph, as `with_config` makes it, forgets them.
+    LangGraph passes them to the checkpointer of `compile`. A copy of the graph, as `with_config` makes it, loses them.
     """
     if not _serde.STRICT_MSGPACK_ENABLED:
         return set()
@@ -108,9 +108,9 @@ def context_of(config: RunnableConfig) -> object:
 
 
 def renumber(config: RunnableConfig, resume_values: list[Any], first_subgraph: int) -> int:
-    """Changes a config, so that the next interrupts get these answers, and subgraphs count from a number.
+    """Changes a config, so that the next interrupts get these resume values, and subgraphs count from a number.
 
-    It returns the number of the first interrupt without an answer.
+    It returns the number of the first interrupt without a resume value.
     """
     node = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
     scratchpad = dataclasses.replace(
@@ -144,7 +144,7 @@ def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
 
 
 class _SilentHandler(_Handler):  # type: ignore[valid-type,misc]
-    """Only its class matters, so it needs no events."""
+    """LangChain streams if a handler has this class. The handler itself needs no events."""
 
     ignore_chain = ignore_chat_model = ignore_llm = True
 
@@ -222,6 +222,7 @@ def continue_at_checkpoints(
 
 
 def _extend_loop(saver: type, name: str, around: Callable[[Any, Callable[[], Any]], Any]) -> None:
+    """Wraps a method of LangGraph's loop. The wrapper applies only to graphs whose checkpointer is a `saver`."""
     method = getattr(_Loop, name)
 
     @functools.wraps(method)

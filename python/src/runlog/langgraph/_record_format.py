@@ -42,7 +42,10 @@ class _Encoded(NamedTuple):
 
 
 class RecordFormat:
-    """Encodes and decodes the texts of one branch. A text that was encoded counts only after it was decoded, too."""
+    """Encodes and decodes the texts of one branch.
+
+    Only `decode` advances the dictionary and the list of stored pieces. So decode each text after it is stored.
+    """
 
     def __init__(self) -> None:
         self._pieces = Pieces()
@@ -53,7 +56,7 @@ class RecordFormat:
         self._splitter = json.JSONEncoder(separators=(",", ":"), default=self._split_value)
 
     def split(self, operations: list[Operation]) -> str:
-        """Returns the JSON of operations, with `StoredValue` in place of each `SerializedValue`."""
+        """Returns the JSON of operations, with `StoredValue` instead of each `SerializedValue`."""
         return self._splitter.encode(operations)
 
     def join(self, stored: StoredValue) -> tuple[str, bytes]:
@@ -99,6 +102,7 @@ class RecordFormat:
         return [value.type, self._pieces.split(value.data)]
 
     def _next_pieces(self) -> int:
+        """Returns the number of the first piece that does not fit into the next text."""
         pieces, size = self._pieces.all, 0
         for number in range(self._stored_pieces, len(pieces)):
             piece = pieces[number]

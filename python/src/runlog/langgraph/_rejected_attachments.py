@@ -1,4 +1,4 @@
-"""Keeps the attachments that a provider has rejected out of a graph."""
+"""Keeps the attachments that a provider has rejected out of a graph. Otherwise each later turn would fail, too."""
 
 import copy
 from functools import cached_property
@@ -11,7 +11,7 @@ from ._message_lookup import field_of, messages_in
 
 
 class RejectedAttachments:
-    """Puts notes in their place when a value is loaded. An update would not do: a reducer may only append."""
+    """Replaces them with placeholders when a value is loaded. An update would not do: a reducer may only append."""
 
     def __init__(self, rejected: RejectedMessages | None = None) -> None:
         self._rejected = RejectedMessages() if rejected is None else rejected
@@ -50,7 +50,10 @@ class RejectedAttachments:
         return {id: human_message(with_placeholders(one)).content for id, one in self._messages.items()}
 
     def _restore_accepted(self, id: str, blocks: list[Any]) -> None:
-        """A checkpoint keeps the notes of its run. A message with another id is found by its texts."""
+        """Puts back the attachments that no longer count as rejected.
+
+        A checkpoint keeps the placeholders of its run. A message with another id is found by its texts.
+        """
         if ATTACHMENT_PLACEHOLDER not in blocks:
             return
         alike = [key for key, original in self._originals.items() if _texts_of(original) == _texts_of(blocks)]

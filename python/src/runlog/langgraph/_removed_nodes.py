@@ -25,7 +25,10 @@ def divergence(saved: CheckpointTuple, nodes: Collection[str], channels: Collect
 
 
 def _lacking(pending: list[tuple[str, Any]], nodes: Collection[str], channels: Collection[str]) -> Iterator[str]:
-    """LangGraph has a channel for the edges to each node, and one for each edge that waits for several nodes."""
+    """Yields a description of each pending node or edge that the graph lacks.
+
+    LangGraph has a channel for the edges to each node, and one for each edge that waits for several nodes.
+    """
     for channel, value in pending:
         if channel == TASKS:
             sends = value if isinstance(value, list) else [value]

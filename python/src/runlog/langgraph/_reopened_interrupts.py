@@ -1,9 +1,10 @@
-"""A question that is open again, because the run with its answer has failed, was cancelled or was lost.
+"""Handles an interrupt that is open again, because the run that resumed it has failed, was cancelled or was lost.
 
-With the same answers, the graph continues where that run has stopped. With other answers, it goes back to the question.
-What tools have done since then cannot be taken back. The state keeps it as `effects` until the model has been told.
+With the same decisions, the graph continues where that run has stopped. With other decisions, the state is taken back
+to the interrupt. What tools have done since then cannot be undone. The state keeps it as `effects` until the graph has
+the results of these calls.
 
-A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled answer, `"reject"`, `{"type":
+A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled interrupt, `"reject"`, `{"type":
 "reject"}`, or an `approved` that is `false`, `null`, `0` or `""`. For a tool that is not in `no_repeat`, `false`,
 `"no"` and `{"approved": "false"}` count, too.
 """
@@ -27,23 +28,23 @@ from ._unfinished_tool_calls import StartedCall, StartedCalls
 
 
 class ReopenedInterrupts:
-    """Compares the answers of this run with those of the failed runs before it."""
+    """Compares the decisions of this run with those of the failed runs before it."""
 
     def __init__(self, saver: Saver, failed: dict[str, Decisions]) -> None:
         self._saver, self._store, self._failed = saver, saver.store, failed
         self._execution = saver.store.execution
         self._decisions = {**failed, self._execution.held_run.run_id: self._store.decisions()}
         self.run_ids = [*self._decisions]
-        """The runs since the question, up to this one."""
+        """The runs since the interrupt, up to this one."""
         history = self._store.history
         self._start = next((n for n, change in enumerate(history) if change.run_id in self._decisions), len(history))
         self._state_at_interrupt = self._store.state_before(self._start)
         self.checkpoint_id = self._state_at_interrupt.newest_checkpoint(self._execution.held_run.thread_id)
-        """That of the outer graph at the question."""
+        """The checkpoint of the outer graph at the interrupt."""
 
     @classmethod
     async def read(cls, saver: Saver) -> "ReopenedInterrupts":
-        """Asks the node for the failed runs since the last question. Usually there are none."""
+        """Reads the failed runs since the last interrupt from the cluster. Usually there are none."""
         store = saver.store
         assert store.lineage is not None
         run_ids = dict.fromkeys(change.run_id for change in store.history)
@@ -58,7 +59,7 @@ class ReopenedInterrupts:
         return await self._continue_or_take_back(live_events)
 
     def calls(self) -> StartedCalls:
-        """Returns the calls that have begun since the question."""
+        """Returns the calls that have begun since the interrupt."""
         calls = StartedCalls(self._state_at_interrupt.effects, self._values_at_interrupt(), self._saver.load)
         held_run = self._execution.held_run
         for change in self._store.history[self._start :]:
@@ -67,10 +68,10 @@ class ReopenedInterrupts:
         return calls
 
     def is_overtaken(self, interrupt_id: str) -> bool:
-        """Returns whether the graph has had a turn without an answer since it raised an interrupt."""
+        """Returns whether the graph has had another turn, without a decision, since it raised an interrupt."""
         is_about_call = interrupt_id in self._store.about_calls
         if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
-            return True  # the run that asked can have invoked the graph again
+            return True  # the interrupted run can have invoked the graph again
         last_turn = self._store.history[self._start - 1].run_id
         return self._store.state.raised_in[interrupt_id] not in (last_turn, *self.run_ids)
 
@@ -78,7 +79,7 @@ class ReopenedInterrupts:
         return not all(are_equal(decisions, self._store.decisions()) for decisions in self._failed.values())
 
     async def _run_with_same_decisions(self) -> str | None:
-        """Returns a run with the answers of this one that was taken back, unless a tool has begun since then.
+        """Returns a run with the decisions of this one that was taken back, unless a tool has begun since then.
 
         Nodes get new ids after the graph has gone back. Only in that run's state do their steps have the same names.
         """
@@ -95,6 +96,7 @@ class ReopenedInterrupts:
         return None
 
     async def _continue_or_take_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
+        """Takes the state back to the interrupt if the decisions have changed. Otherwise the graph continues."""
         store = self._store
         is_new = not store.state.invocations.get(self._execution.held_run.run_id)
         unrecorded = dict(self._unrecorded()) if is_new else {}
@@ -113,13 +115,13 @@ class ReopenedInterrupts:
         return self
 
     def _paused(self, state: GraphState) -> Iterator[tuple[str, JsonObject]]:
-        """Yields the namespace and the values of each graph that waits for an answer."""
+        """Yields the namespace and the values of each graph that waits for a decision."""
         thread = self._execution.held_run.thread_id
         for namespace, newest in state.paused(thread):
             yield namespace, state.checkpoints[thread, namespace][newest].values
 
     def _values_at_interrupt(self) -> Iterator[Any]:
-        """Yields values with all messages from before the question.
+        """Yields values with all messages from before the interrupt.
 
         A checkpoint lacks them if an older package has stored a DeltaChannel, or if a channel has a format of its own.
         """
@@ -139,7 +141,10 @@ class ReopenedInterrupts:
                 yield call_id, effect | {"error": outcome.get("error")}
 
     def _keep_taken_back_messages(self) -> Iterator[Operation]:
-        """Keeps the messages that readers have got since the question. They can tell of further effects."""
+        """Yields operations that keep the messages that readers have got since the interrupt.
+
+        These messages can describe further effects.
+        """
         state, thread = self._store.state, self._execution.held_run.thread_id
         if [*self._failed][-1] not in self._execution.branch["runIds"]:
             return
@@ -166,7 +171,7 @@ class ReopenedInterrupts:
         return added
 
     async def _publish_sibling_changes(self, live_events: LiveEvents) -> None:
-        """Shows the messages that the state has from runs beside the branch."""
+        """Publishes the messages that the state has from failed runs of other branches."""
         branch, republished_in = set(self._execution.branch["runIds"]), self._store.state.republished_in
         if branch.issuperset(self._failed):
             return

@@ -1,4 +1,4 @@
-"""The answers of a person to the interrupts of a graph.
+"""Reads the decisions with which a run resumes the interrupts of a graph, and tells approvals from denials.
 
 If an older interrupt gets a payload that is no clear yes or no, the run fails only if it brings nothing else.
 """
@@ -16,7 +16,7 @@ _NO = ("reject", "ignore")
 
 
 def decisions_in(input: object) -> Decisions:
-    """Returns the answers in the input of a run."""
+    """Returns the decisions in the input of a run."""
     resume = input.get("resume") if isinstance(input, dict) else None
     return {one["interruptId"]: one.get("payload") if one["status"] == "resolved" else None for one in resume or ()}
 
@@ -27,7 +27,7 @@ def are_equal(first: Any, second: Any) -> bool:
 
 
 def consent_in(payload: Any) -> bool | None:
-    """Returns whether an answer allows an action, or None if its form does not tell that."""
+    """Returns whether a payload allows an action, or None if its form does not tell that."""
     if payload is None or isinstance(payload, bool):
         return bool(payload)
     if isinstance(payload, str):
@@ -46,10 +46,10 @@ def consent_in(payload: Any) -> bool | None:
 
 
 def forbids_effect(payload: Any, *, repeat: bool) -> bool:
-    """Returns whether a tool that has got an answer counts as one that has done nothing.
+    """Returns whether a tool that has got this payload counts as one that has done nothing.
 
     A plain `false` can also choose between two actions, so it is not enough for a tool that must not run twice.
-    Nor is `{"approved": "false"}`, which a tool with `if answer["approved"]` takes for a yes.
+    Nor is `{"approved": "false"}`, which a tool with `if payload["approved"]` treats as a yes.
     """
     is_explicit = payload.get("approved") != "false" if isinstance(payload, dict) else payload in (None, *_NO)
     return consent_in(payload) is False and (repeat or is_explicit)

@@ -47,19 +47,19 @@ class _Work:
 
 @dataclass
 class _Watch:
-    """One context object."""
+    """Finds the changes of one context object by comparing snapshots."""
 
     context: object
     outer: list[_Work]
     """The nodes and tools around the graph that has got the object."""
     writers: set[_Work] = field(default_factory=set)
-    """Those that may have written, and have not ended."""
+    """The nodes and tools that may have written, and have not ended."""
 
     def __post_init__(self) -> None:
         self._stored = self._seen = snapshot(self.context)
 
     def check_for_changes(self, running: set[_Work]) -> None:
-        """Notes who may have made the changes since the last look."""
+        """Takes a snapshot. If the context has changed since the last one, all of `running` may have written."""
         before, self._seen = self._seen, snapshot(self.context)
         try:
             changed = bool(changes_between([before], self._seen))
@@ -157,6 +157,7 @@ class RuntimeContexts(BaseCallbackHandler):
         try:
             for value in stored:
                 following = json.loads(self._saver.load(value))
+                # An error must name the last node or tool that has changed something.
                 entry = following if following.get("changes") != [] else entry | {"beside": following["beside"]}
                 if "lost" in following:
                     raise Unstorable(following["lost"])
@@ -179,6 +180,7 @@ class RuntimeContexts(BaseCallbackHandler):
             watch.check_for_changes(self._running - waiting)
 
     def _end(self, work: _Work, *, cut_off: bool) -> list[Operation]:
+        """Ends a node or a tool. It returns an operation for each context that this work may have changed."""
         self._check_for_changes()
         self._running = {other for other in self._running if other is not work and work not in other.outer}
         self._watches = {namespace: watch for namespace, watch in self._watches.items() if work not in watch.outer}

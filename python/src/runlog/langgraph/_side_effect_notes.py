@@ -1,4 +1,8 @@
-"""Tells the model what tools have done before an answer was changed."""
+"""Gives the model the results of the tools that ran before a decision was changed.
+
+The graph's state is then taken back to the interrupt (see `_reopened_interrupts`), but the effects of the tools stay.
+The model must learn of them, or it could repeat them.
+"""
 
 from collections.abc import Iterable
 from typing import Any
@@ -14,7 +18,7 @@ from ._record_format import Operation
 
 
 def message_id_of(call_id: str, effect: JsonObject) -> str:
-    """Returns the id of the message with an effect. When a node has written that message, the effect is told."""
+    """Returns the id of the message with an effect's result. The effect is settled when a node writes that message."""
     return f"{effect['run_id']}-{logged_id(call_id)}-effect"
 
 
@@ -40,15 +44,16 @@ def overwrite(rejection: BaseMessage | JsonObject, result: ToolMessage) -> None:
 
 
 def settle_operations(written: Iterable[Any], effects: dict[str, JsonObject]) -> list[Operation]:
-    """Returns the operations for the effects that the writes of a node tell. LangGraph has them in a deque."""
+    """Returns a `settle` operation for each effect whose result a node writes. LangGraph has the writes in a deque."""
     ids = {field_of(message, "id") for message in messages_in([*written])} if effects else set()
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 
 def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: list[BaseMessage]) -> bool:
-    """Inserts messages in place, behind the last message before the question and its results, if it is time for that.
+    """Inserts messages in place, after the last message before the interrupt and its results.
 
-    Until the graph has added a message, a node may still take the last one for the subject of the question.
+    It returns False if that is too early. Until the graph has added a message, a node may still treat the last one as
+    the subject of the interrupt.
     """
     ids = [field_of(message, "id") for message in messages]
     if last_id not in ids[:-1]:

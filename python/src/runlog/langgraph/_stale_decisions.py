@@ -1,6 +1,7 @@
-"""Decisions for which a graph does not wait. LangGraph ignores them without an error.
+"""Rejects decisions for which a graph does not wait. LangGraph would ignore them without an error.
 
-A graph that waits gives its tool the call from the checkpoint of the asking run, whatever the conversation says now.
+A graph that waits gives its tool the call from the checkpoint of the interrupted run, whatever the conversation says
+now.
 """
 
 from typing import Any
@@ -18,7 +19,8 @@ async def check_decisions(
 ) -> bool:
     """Raises if the graph would ignore an approval, or all that the run brings. It stores nothing.
 
-    It returns False if the run only closes older interrupts. The graph would replace its open ones by asking again.
+    It returns False if the run only closes older interrupts. The graph must not run then, because it would raise its
+    open interrupts again.
     """
     thread, decisions = {"thread_id": store.execution.held_run.thread_id}, store.decisions()
     overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}

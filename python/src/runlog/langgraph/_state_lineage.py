@@ -1,4 +1,4 @@
-"""Finds the runs on which the graph's state of a run builds."""
+"""Finds the chain of earlier runs whose step records make up the graph's state of a run."""
 
 from collections import defaultdict
 from collections.abc import Collection
@@ -63,7 +63,7 @@ class StateLineage:
         return self._ending_with(newest) if newest else {}
 
     async def of_sibling_run(self, chain: Chain, interrupt_ids: Collection[str]) -> Chain | None:
-        """Returns the chain of the newest run beside the branch that has answered a question of `chain` and failed."""
+        """Returns the chain of the newest run of another branch that has resumed an interrupt of `chain` and failed."""
         newer = [*self._runs][[*self._runs].index([*chain][-1]) + 1 :]
         interrupted_run = [*chain][: len(chain) - len(await self.failed_at_end(chain, interrupt_ids))][-1:]
         for run_id in reversed(newer):
@@ -74,7 +74,7 @@ class StateLineage:
         return None
 
     async def failed_at_end(self, run_ids: Collection[str], interrupt_ids: Collection[str]) -> dict[str, Decisions]:
-        """Returns the answers of the last runs in a row that failed, were cancelled or were lost after an answer."""
+        """Returns, by run, the decisions of the last runs in a row that resumed interrupts and did not finish."""
         failed: dict[str, Decisions] = {}
         for run_id in reversed([*run_ids][1:]):
             if run_id not in self.own_runs:
@@ -84,7 +84,7 @@ class StateLineage:
         return failed
 
     async def failed_decisions(self, run_id: str, interrupt_ids: Collection[str]) -> Decisions:
-        """Returns the answers of a run to some questions, or none unless it has failed, was cancelled or was lost."""
+        """Returns a run's decisions about some interrupts, if it has failed, was cancelled or was lost."""
         nodes, retry_timeout = self._execution.nodes, self._execution.held_run.retry_timeout
         run = await find_run(nodes, run_id, retry_timeout=retry_timeout)
         if run and run["status"] in ("failed", "cancelled", "lost"):
@@ -95,6 +95,7 @@ class StateLineage:
         return {}
 
     def _ending_with(self, newest: str) -> Chain:
+        """Follows the `after` links from a run back to the first one. It raises if a run is missing."""
         chain: Chain = {}
         link: list[Any] | None = [newest, None]
         while link:

@@ -20,7 +20,7 @@ from ._resume_values import Decisions, decisions_in
 from ._state_lineage import GRAPH_STEP, Chain, StateLineage, encoded_operations
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
-_MODEL_CALLS = 200  # and for so many outcomes of model calls
+_MODEL_CALLS = 200  # and for this many outcomes of model calls
 # Between the last writes of a step and its checkpoint, LangGraph waits for no I/O. It needs fewer turns of the event
 # loop than these. The wait must have a limit, because LangGraph does not say when it makes no checkpoint.
 _TURNS_TO_CHECKPOINT = 12
@@ -65,7 +65,7 @@ class _Commit:
 class StateStore:
     """The graph's state in one run.
 
-    A text of `RecordFormat` is the `value` of a step record of its own, or the member `graph` of a tool's record.
+    A text of `RecordFormat` is the `value` of a step record of its own, or the field `graph` of a tool's record.
     """
 
     def __init__(self, execution: Execution) -> None:
@@ -86,7 +86,7 @@ class StateStore:
         self.about_calls: set[str] = set()
         """The interrupts in the run's `resume` that are about tool calls."""
         self.replaced: Decisions = {}
-        """The answers to those that another branch has raised. The graph does not get them."""
+        """The decisions to those that another branch has raised. The graph does not get them."""
         self.invoking = False
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
@@ -102,7 +102,8 @@ class StateStore:
     async def load(self) -> None:
         """Reads the branch, if this has not happened yet.
 
-        A run that answers a question again builds on the run with the last answer, also if that is beside its branch.
+        A run that decides on an interrupt again builds on the run with the last decision, even if that run is in
+        another branch.
         """
         async with self._lock:
             if self.lineage:
@@ -118,7 +119,7 @@ class StateStore:
             self.lineage = lineage
 
     def decisions(self) -> Decisions:
-        """Returns the answers that this run brings for the graph."""
+        """Returns the decisions that this run brings for the graph."""
         decisions = decisions_in((self.execution.journal.started or {}).get("input"))
         return {
             id: decision for id, decision in decisions.items() if id in self.state.raised_in and id not in self.replaced
@@ -171,7 +172,7 @@ class StateStore:
 
     async def flush(self) -> None:
         """Returns when the earlier commits have ended."""
-        await asyncio.sleep(0)  # their tasks ask for the lock
+        await asyncio.sleep(0)  # their tasks wait for the lock
         async with self._lock:
             pass
 
@@ -192,6 +193,7 @@ class StateStore:
                 self._waiting = None
             operations = self.format.split(commit.operations)
             while not self.format.fits():
+                # Pieces that do not fit into one record go ahead, in records without operations.
                 await self._append(_Commit([], [], None, (), []), self.format.split([]))
             await self._append(commit, operations)
 
@@ -231,6 +233,7 @@ class StateStore:
         return events
 
     def _build(self, chain: Chain) -> None:
+        """Computes the state from the records of a chain."""
         self.state, self.format, self.run_ids = GraphState(), RecordFormat(), [*chain]
         self.history, self.taken_back = [], {}
         for run_id, records in chain.items():
@@ -243,6 +246,7 @@ class StateStore:
                 self._after = [run_id, count]
 
     def _apply(self, record: JsonObject, run_id: str) -> None:
+        """Applies a record. Its first operation can take the history back to a run, or bring an old one back."""
         operations = self.format.decode(text) if (text := encoded_operations(record)) else []
         match operations:
             case [["take_back", last_run], *operations]:

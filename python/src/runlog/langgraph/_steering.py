@@ -1,4 +1,4 @@
-"""Messages of the user that come while the graph is on its way: with the answer to a question, or through the inbox."""
+"""Gives a running graph the user messages that come with a decision, or through the inbox (the option `steer`)."""
 
 from typing import Any
 
@@ -19,7 +19,7 @@ class SteeringMessages:
 
     def __init__(self, store: StateStore, *, steer: bool) -> None:
         self.waiting: list[JsonObject] = []
-        """The messages that came with an answer. The graph has not got them yet."""
+        """The messages that came with a decision. The graph has not got them yet."""
         self._store, self._steer = store, steer
         self._outer_step = current_step()
         self._read_after: set[str] = set()  # the ids of the messages after which the inbox was read
@@ -41,7 +41,7 @@ class SteeringMessages:
         return [message["id"] for message in added]
 
     def _is_in_conversation(self, messages: list[Any]) -> bool:
-        """An agent inside a tool, or with a task of its own, does not talk to the user."""
+        """Reports whether a subgraph talks to the user. An agent inside a tool, or with a task of its own, does not."""
         given = self._store.state.given_messages
         return current_step() is self._outer_step and any(field_of(one, "id") in given for one in messages)
 

@@ -1,4 +1,6 @@
-"""Tells the chat from the work beside it. The chat is the key `messages` of the outermost graph.
+"""Decides which messages of a graph belong to the chat, and which to a subgraph that works beside it.
+
+The chat is the key `messages` of the outermost graph.
 
 A subgraph that is a node, and has `messages` in its output, shares that key. Each other subgraph is a worker. Readers
 see its messages, but the graph's next input gets none of them:
@@ -50,11 +52,11 @@ class Subgraphs:
         return f"{name}-{hashlib.sha256(namespace.encode()).hexdigest()[:12]}"
 
     def record_user_message(self, namespace: str) -> None:
-        """Notes that the `messages` of a graph have a message that the user has written in the chat."""
+        """Records that the `messages` of a graph have a message that the user has written in the chat."""
         self._with_user_message.add(namespace)
 
     def record_in_tool(self, namespace: str) -> None:
-        """Notes that a tool has called a graph."""
+        """Records that a tool has called a graph."""
         self._in_tools.add(namespace)
 
     def _may_write_reply(self, namespace: str) -> bool:

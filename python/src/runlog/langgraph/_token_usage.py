@@ -20,10 +20,11 @@ from ._state_lineage import GRAPH_STEP
 from ._state_store import StateStore
 from ._subagents import node_names
 
-# The calls have a scope of their own. Beside a tool, a node would take them for steps that have built on its failure.
+# Model calls have a scope of their own. In the scope of a tool, the server would treat them as steps that have built on
+# the tool's failure.
 _SCOPE = f"{GRAPH_STEP}:models#1/"
 _NODE_CHARS = 200
-_PREVIEW_CHARS = 2001  # one more than a node shows, so that it marks the cut
+_PREVIEW_CHARS = 2001  # one more than the server shows, so that it marks the cut
 _PREVIEW_CALLS = 20
 
 
@@ -105,7 +106,7 @@ def _is_instruction(message: BaseMessage) -> bool:
 
 
 def _preview_of(reply: AIMessage) -> JsonObject:
-    """Returns as much of an answer as the tree of steps shows. It shares an append with the graph's record."""
+    """Returns as much of a reply as the tree of steps shows. It shares an append with the graph's record."""
     calls = [
         {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_PREVIEW_CHARS]}}
         for call in reply.tool_calls[:_PREVIEW_CALLS]
@@ -116,7 +117,7 @@ def _preview_of(reply: AIMessage) -> JsonObject:
 def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:
     """Returns what the provider has reported, with the names of AG-UI."""
     usage: JsonObject = {**(message.usage_metadata or {})}
-    if usage.get("total_cost") == 0:  # the mark of an answer from LangChain's cache
+    if usage.get("total_cost") == 0:  # the mark of a reply from LangChain's cache
         usage = {}
     input, output = usage.get("input_token_details") or {}, usage.get("output_token_details") or {}
     tokens = {

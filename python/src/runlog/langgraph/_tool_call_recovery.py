@@ -40,14 +40,17 @@ class EarlierCalls:
         return result
 
     def remove_edit_notices(self, outputs: Any) -> None:
-        """HumanInTheLoopMiddleware says before a result that the edited call has run. But the edit came too late."""
+        """Removes the notice that HumanInTheLoopMiddleware puts before the result of an edited call.
+
+        The notice says that the edited call has run. But the call had run before the edit came.
+        """
         for message in results_in(outputs) if self._before_edits else ():
             content = self._before_edits.pop(message.id, None)
             if content is not None and message.content[len(message.content) - len(content) :] == content:
                 message.content = content
 
     def replace_rejections(self, outputs: Any) -> None:
-        """A node that gets a "no" answers the call in place of the tool. But the tool has run before that."""
+        """Puts the real result into the message with which a node rejects a call, if the tool has already run."""
         for message in messages_in(outputs) if self._store.state.effects else ():
             graph_id = field_of(message, "tool_call_id")
             if graph_id and logged_id(graph_id) in self._store.state.effects and not self._live_events.knows(message):
@@ -66,16 +69,17 @@ class EarlierCalls:
             journal.continue_earlier_tool(call_id, name)
 
     def forget(self, call_id: str) -> None:
-        """Notes that a call has got its result. The next call with this id is a new one."""
+        """Records that a call has got its result. The next call with this id is a new one."""
         self._started.pop(call_id, None)
 
     def is_denied(self, call: str, *, repeat: bool) -> bool:
-        """Reports whether this run's answers forbid the effect of a tool that has asked."""
+        """Reports whether this run's decisions forbid the effect of a tool that has raised an interrupt."""
         decisions = self._store.decisions()
         given = [decisions[id] for id in self._store.state.tool_interrupts.get(call, ()) if id in decisions]
         return bool(given) and all(forbids_effect(decision, repeat=repeat) for decision in given)
 
     def _result(self, graph_id: str) -> Any:
+        """Returns the result of a call that was taken back, and restores its changes of the context."""
         call_id = logged_id(graph_id)
         effect, conversation = self._store.state.effects[call_id], self._execution.branch["messages"]
         self.forget(call_id)

@@ -7,8 +7,8 @@ LangGraph has no hook for either. So this module extends the constructor of Tool
 Parallel calls raise their interrupts together, with these limits:
 
 - An unhandled exception of one call fails the run.
-- A call that has not begun may run or ask only in the next run. This happens if your own wrapper waits or asks before
-  `durable_tools`, with `batch`, and in a synchronous subclass of `ToolNode`.
+- A call that has not begun may run or raise its interrupt only in the next run. This happens if your own wrapper waits
+  or raises an interrupt before `durable_tools`, with `batch`, and in a synchronous subclass of `ToolNode`.
 - In an async `ToolNode`, a `Command.PARENT` from a tool's inner graph drops the interrupts of the other calls.
 - If your node awaits a `ToolNode` with `handle_tool_errors=True`, the node gets the interrupt as an error result. The
   run pauses when the node returns.
@@ -109,7 +109,7 @@ def _connect(node: Any) -> None:
         return
     for protection in protections:
         protection.tools = {*(protection.tools or ()), *node.tools_by_name}
-    # create_agent has each middleware in both wrappers. A user's synchronous wrapper is in no other place.
+    # create_agent has each middleware in both wrappers. A user's synchronous wrapper is only in `wrap_blocking`.
     is_repeated = str(getattr(wrap_blocking, "__module__", "")).startswith("langchain.agents.")
 
     def wrap(request: ToolCallRequest, execute: Callable[[ToolCallRequest], Result]) -> Any:
@@ -139,6 +139,7 @@ def _connect(node: Any) -> None:
 
 
 def _run_blocking(run: Callable[..., Any], input: Any, config: RunnableConfig, **arguments: Any) -> Any:
+    """Runs a synchronous ToolNode, and raises the interrupts of its calls together at the end."""
     if (calls := calls_of(config)) is None:
         return run(input, config, **arguments)
     require_thread(calls.loop)
@@ -148,7 +149,7 @@ def _run_blocking(run: Callable[..., Any], input: Any, config: RunnableConfig, *
         results = run(input, config, **arguments)
     except GraphInterrupt as interrupt:
         deferred.append(interrupt)
-    except ParentCommand:  # its call runs again after the answers
+    except ParentCommand:  # its call runs again after the decisions
         if not deferred:
             raise
     finally:
@@ -174,6 +175,7 @@ def _may_wrap(value: object) -> bool:
 
 
 def _used_by(value: object) -> Iterator[object]:
+    """Yields the values to which a callable refers."""
     if isinstance(value, types.FunctionType):
         for cell in value.__closure__ or ():
             with suppress(ValueError):  # the variable has no value yet

@@ -1,4 +1,7 @@
-"""The tool calls that runs have begun after an answer, before they failed."""
+"""Finds the tool calls that runs have started after a decision, before they failed.
+
+The next decision must know them. Each either runs again with the same key, or only gives the graph its outcome.
+"""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,7 +24,7 @@ _GRAPH_FIELDS = ("graph", "after", "call", "usage", "firstRunId", "withheld")
 
 @dataclass
 class StartedCall:
-    """What became of a call. The operation `effects` stores these members."""
+    """What became of a call. The operation `effects` stores these fields, so their names must stay."""
 
     run_id: str
     name: str
@@ -29,9 +32,9 @@ class StartedCall:
     records: list[JsonObject] = field(default_factory=list)
     """Its attempts, and the records of the steps inside it."""
     answers: Decisions | None = None
-    """Those of the run with the last attempt, if they are known."""
+    """The decisions of the run with the last attempt, if they are known."""
     call: str | None = None
-    """What the last attempt knew the call by. Older versions have not stored that."""
+    """The call's key in the graph's state during the last attempt. Older versions have not stored it."""
     result: StoredValue | None = None
     error: str | None = None
     has_graph: bool = False
@@ -50,10 +53,7 @@ class StartedCall:
         return EarlierStep({"toolCallId": call_id, "runId": self.run_id, "name": self.name, "records": records})
 
     def may_run_again(self, call: str, interrupt_ids: Sequence[str], decisions: Decisions, *, repeat: bool) -> bool:
-        """Decides about a call that the graph makes after another answer.
-
-        `interrupt_ids` are those of the tool itself.
-        """
+        """Returns whether the tool may run again after a changed decision. `interrupt_ids` are the tool's own."""
         if self.answers is None:
             return False
         before = [self.answers[id] for id in interrupt_ids if id in self.answers]
@@ -65,7 +65,7 @@ class StartedCall:
         if self.result or not repeat:
             return False
         if same or (interrupt_ids and interrupt_id(call) not in interrupt_ids):
-            return True  # if a graph inside the tool has asked, that graph decides about its own calls
+            return True  # if a graph inside the tool has raised the interrupt, that graph decides about its own calls
         if self.has_graph:
             return False  # its model would make new calls
         if not interrupt_ids and _arguments_of(call) == _arguments_of(self.call):
@@ -74,24 +74,27 @@ class StartedCall:
         return only_failed and len(now) == len(interrupt_ids) and all(map(consent_in, now))
 
     def begin(self, record: JsonObject, decisions: Decisions) -> None:
-        """Notes a new attempt."""
+        """Records a new attempt."""
         self.records, self.context = self._for_next_attempt(), [] if self.result else self.context
         self.answers, self.call, self.result, self.error = decisions, record.get("call"), None, None
 
     def _for_next_attempt(self) -> list[JsonObject]:
-        """A finished tool runs again only after a refusal. Its steps for that case do not count for a permission."""
+        """Returns the records that a new attempt continues.
+
+        A finished tool runs again only after a denial. Its steps for that case must not count after an approval.
+        """
         return [record for record in self.records if not self.result or name_of(record) == self.name]
 
 
 class StartedCalls:
-    """Reads the changes after a question in their order. Models use the ids of calls again."""
+    """Reads the changes after an interrupt in their order, because models reuse the ids of calls."""
 
     def __init__(
         self, effects: Mapping[str, JsonObject], values_at_interrupt: Iterable[Any], load: Callable[[StoredValue], Any]
     ) -> None:
-        """`values_at_interrupt` are the values of the graph at the question."""
+        """`values_at_interrupt` are the values of the graph at the interrupt."""
         self.before_interrupt: dict[str, StartedCall] = {}
-        """The calls that the model had made before the question, by their ids."""
+        """The calls that the model had made before the interrupt, by their ids."""
         self.open: dict[str, StartedCall] = {}
         """The newest call for each id, unless the graph has got its result."""
         self._load = load

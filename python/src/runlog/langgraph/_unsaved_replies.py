@@ -1,6 +1,7 @@
-"""The texts of models that their nodes have put into no message, such as the verdict of a guard.
+"""Handles the texts of models that their nodes have not saved in a message, such as the output of a guardrail.
 
-Such a text stays only if the graph finishes without another answer, because it can then be the graph's result.
+Readers have got such a text while it streamed. It stays only if the graph finishes without another reply, because it
+can then be the graph's result.
 
 It also stays if its node returns nothing, or if the run ends without a host. A stopped node keeps its newest text.
 """
@@ -20,16 +21,16 @@ from ._message_conversion import VisibleMessage
 from ._message_corrections import Correction
 
 _MARK = "langgraph.aside"
-_WITHDRAWALS_PER_RECORD = 100  # an append has room for these beside an answer
+_WITHDRAWALS_PER_RECORD = 100  # an append has room for these beside a reply
 
 
 def is_unsaved_reply(message: JsonObject) -> bool:
-    """Reports whether a message of the transcript, or its END event, has the mark of an aside."""
+    """Reports whether a message of the transcript, or its END event, has the mark of an unsaved reply."""
     return _MARK in (message.get("metadata") or {})
 
 
 class UnsavedReplies:
-    """The asides of one invocation."""
+    """The unsaved replies of one invocation."""
 
     def __init__(self, execution: Execution, own_runs: Collection[str]) -> None:
         """`own_runs` has the run, and the failed runs that it retries."""
@@ -38,7 +39,7 @@ class UnsavedReplies:
         self._has_any = False
 
     async def take_over(self) -> None:
-        """Continues with the asides of earlier hosts. A retry shows again those that the failure has withdrawn."""
+        """Continues with the unsaved replies of earlier hosts. A retry republishes those that the failure withdrew."""
         held_run = self._execution.held_run
         if held_run.lease_number == 1 and not held_run.is_retry:
             return
@@ -52,7 +53,7 @@ class UnsavedReplies:
             await self._publish_again({reply["content"] for reply in texts})
 
     def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
-        """Returns the event that ends an aside. It withdraws the text if there is an answer."""
+        """Returns the event that ends an unsaved reply. It withdraws the text if the graph has another reply."""
         if message.started and has_reply:
             self._execution.provisional.ids.add(message.id)  # a cancel can come before the event is stored
         elif message.started:
@@ -68,7 +69,7 @@ class UnsavedReplies:
         )
 
     def withdrawals(self) -> list[JsonObject]:
-        """Returns the events to store with an answer."""
+        """Returns the events to store with a reply."""
         ids, self._published_ids = (
             self._published_ids[:_WITHDRAWALS_PER_RECORD],
             self._published_ids[_WITHDRAWALS_PER_RECORD:],
@@ -76,7 +77,7 @@ class UnsavedReplies:
         return [event for id in ids for event in withdrawal_events(id)]
 
     async def finish(self) -> list[Correction]:
-        """Withdraws the rest if the graph has an answer. It returns the corrections for those of earlier runs."""
+        """Withdraws the rest if the graph has a reply. It returns the corrections for those of earlier runs."""
         execution, corrections = self._execution, []
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)

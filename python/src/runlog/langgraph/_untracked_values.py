@@ -1,4 +1,4 @@
-"""The values that LangChain's middleware keeps in an UntrackedValue, which LangGraph does not store.
+"""Handles the values that LangChain's middleware keeps in an UntrackedValue, which LangGraph does not store.
 
 A new host needs the counters of ModelCallLimitMiddleware and ToolCallLimitMiddleware. Otherwise `run_limit` would begin
 again. Other untracked values are not stored here either: they can be secrets or connections.

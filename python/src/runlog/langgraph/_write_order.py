@@ -52,7 +52,7 @@ class WriteOrder(BaseCallbackHandler):
             return task_id in self._returned and all(node.graph != namespace for node in self._running.values())
 
     def written(self, task_id: str) -> None:
-        """Notes that the checkpointer has got the writes of a node."""
+        """Records that the checkpointer has got the writes of a node."""
         with self._changed:
             self._returned.pop(task_id, None)
             self._changed.notify_all()

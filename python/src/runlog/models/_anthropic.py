@@ -1,4 +1,4 @@
-"""The Messages API of Anthropic."""
+"""The wire format of Anthropic's Messages API."""
 
 import contextlib
 import json
@@ -110,7 +110,7 @@ class Anthropic(WireFormat):
         return {"content": [*(self._message["content"] or ()), *content_of([*self._blocks.values()])]}
 
     def tokens(self) -> list[JsonObject]:
-        """Compaction and advisors are only in the iterations."""
+        """Returns the usage of each pass. The tokens of compaction and advisors are only in `iterations`."""
         passes = [self._tokens_of(usage) for usage in objects_in(self._usage.get("iterations")) or [self._usage]]
         passes[-1]["reasoningTokens"] = (self._usage.get("output_tokens_details") or {}).get("thinking_tokens")
         return passes
@@ -126,7 +126,7 @@ class Anthropic(WireFormat):
         }
 
     def _publish(self, index: int, part: JsonObject) -> None:
-        """Takes a block or a delta."""
+        """Publishes a content block or a delta to readers."""
         kind = part.get("type")
         if kind in ("text", "text_delta"):
             self.live_events.text(part.get("text"))
@@ -140,12 +140,14 @@ class Anthropic(WireFormat):
                 )
 
     def _digests_for(self, index: int) -> JsonObject:
+        """Returns the digests of what Anthropic has signed together with a thinking block."""
         before = self.body()["content"][:index]
         messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": before}]
         return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_of(self.request)}
 
 
 def _add(deltas: list[JsonObject], delta: JsonObject) -> None:
+    """Adds a delta to those of a block. It joins texts of the same type."""
     field = _JOINED.get(delta["type"])
     if field and delta.get(field) is None:
         return
@@ -162,6 +164,7 @@ def content_of(entries: list[JsonObject]) -> list[JsonObject]:
 
 
 def _block_of(begun: JsonObject, deltas: list[JsonObject]) -> JsonObject:
+    """Applies deltas to a copy of the block with which they began."""
     block = {**begun}
     for delta in deltas:
         if (field := _JOINED.get(delta["type"])) == "partial_json":

@@ -1,6 +1,7 @@
-"""With `background: true`, OpenAI first answers "queued". The program then retrieves the response until it has ended.
+"""Tracks the background responses of OpenAI's Responses API.
 
-Each retrieval is a step, and the first one with the end puts the answer into the conversation.
+With `background: true`, OpenAI first responds with the status "queued". The program then retrieves the response until
+it has ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
 """
 
 from .._api_types import JsonObject
@@ -9,7 +10,7 @@ from ._step_names import earlier_replies
 
 
 class BackgroundResponses:
-    """The responses that a run has begun in the background. Each has `id`, `model`, `isSilent` and `hasEnded`."""
+    """The responses that a run has begun in the background."""
 
     def __init__(self, execution: Execution) -> None:
         known = [answer["background"] for answer in earlier_replies(execution.journal) if "background" in answer]
@@ -17,5 +18,5 @@ class BackgroundResponses:
 
 
 def is_unfinished(request: JsonObject, body: JsonObject) -> bool:
-    """Returns whether an answer without a stream only says that the provider still works."""
+    """Returns whether a response without a stream only says that the provider still works."""
     return bool(request.get("background")) and body.get("status") in ("queued", "in_progress")

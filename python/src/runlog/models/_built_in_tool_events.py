@@ -1,4 +1,4 @@
-"""How the extras of an answer get into the log.
+"""Writes the extras of a reply into the log: the calls of built-in tools, sources and files (`_built_in_tools`).
 
 An append has room for only one large event, and that is the record. So pictures and other large extras follow it, each
 in its own append. The next host stores those that are missing.
@@ -21,13 +21,16 @@ from ._scopes import Scopes
 from ._step_names import earlier_replies
 from ._wire import objects_in
 
-_MAX_CHARACTERS, _MAX_EVENTS = 100_000, 300  # what the append of a record takes of the extras
+_MAX_CHARACTERS, _MAX_EVENTS = 100_000, 300  # of the extras that share the append of the record
 _RESULT_TYPE = re.compile("(?<!function_call)(?<!custom_tool_call)_(output|response)$")
 _BUILT_IN = {"providerTool": True}
 
 
 class ExtraEvents:
-    """The extras of one run. A place has the number of an extra, and its ids in the conversation."""
+    """The extras of one run.
+
+    A `position` has the index of an extra in its reply (`at`), and its `messageId` and `callId` in the conversation.
+    """
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
@@ -36,7 +39,10 @@ class ExtraEvents:
         """The ids of the calls without a result, by those of the provider."""
 
     def emit(self, attempt: Attempt, live_events: LiveEvents, request: ModelRequest, stored: JsonObject) -> None:
-        """Adds the extras of an answer to its attempt. The answer gets what `finish` needs."""
+        """Adds the extras of a reply to its attempt.
+
+        Those that must follow the record are listed in `stored["late"]`.
+        """
         taken, characters, count = self._execution.shared(Scopes).call_ids, 0, 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
             position: JsonObject = {"at": at}
@@ -56,7 +62,7 @@ class ExtraEvents:
                 position["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
             events = _events_of(extra, position)
             characters, count = characters + len(to_text(events)), count + len(events)
-            # The log can refuse a result without its call. That must not cost the answer.
+            # The log can reject a result without its call. The reply must not be lost because of that.
             if characters > _MAX_CHARACTERS or count > _MAX_EVENTS or "messageId" not in position:
                 stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})["places"].append(
                     position
@@ -65,7 +71,7 @@ class ExtraEvents:
                 attempt.events += events
 
     async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
-        """Stores the extras that follow the record of an answer. Each host calls it before the SDK gets that answer."""
+        """Stores the extras that follow the record of a reply. Each host calls it before the SDK gets that reply."""
         self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
         held_run, published = self._execution.held_run, self._execution.journal.published_keys
         if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:

@@ -1,6 +1,7 @@
-"""The extras of an answer are all that it has beside text, reasoning and calls of functions.
+"""Reads the extras of a reply in each wire format.
 
-These are built-in tools, sources and files.
+The extras are all that a reply has beside text, reasoning and function calls: the calls of the provider's built-in
+tools, such as a web search, and also sources and files.
 """
 
 import re
@@ -12,7 +13,7 @@ from .._api_types import JsonObject
 from .._events import dicts_in
 from ._wire import WireFormat, objects_in, without
 
-# The members of an item of Responses that are no arguments.
+# The fields of an item of Responses that are no arguments.
 _OUTCOME = ("status", "output", "outputs", "result", "results", "error")
 _BOOKKEEPING = ("id", "type", "call_id", "fingerprint")
 
@@ -24,13 +25,13 @@ class Extra:
     """An activity, or else the call of a built-in tool, its result, or both."""
 
     id: Any = None
-    """Of the call, at the provider."""
+    """The provider's id of the call."""
     name: str = ""
     arguments: Any = None
     result: Any = None
     has_failed: bool = False
     activity: JsonObject | None = None
-    """As a part of a UI message of the AI SDK."""
+    """A source or a file, as a part of a UI message of the AI SDK."""
 
 
 def is_built_in_item(item: JsonObject) -> bool:
@@ -41,17 +42,17 @@ def is_built_in_item(item: JsonObject) -> bool:
 
 
 def is_built_in_block(block: JsonObject) -> bool:
-    """Returns the same for a block of Anthropic."""
+    """Returns whether a content block of Anthropic calls a built-in tool."""
     return str(block.get("type")).endswith("_tool_use")
 
 
 def is_built_in_part(part: JsonObject) -> bool:
-    """Returns the same for a part of Gemini."""
+    """Returns whether a part of Gemini calls a built-in tool."""
     return bool(_object_at(part, "executableCode") or _object_at(part, "toolCall"))
 
 
 def extras_of(wire: WireFormat) -> list[Extra]:
-    """Returns the extras of a complete answer. Each result joins its call, and each source stands once."""
+    """Returns the extras of a complete reply. Each result joins its call, and each source is listed once."""
     read = {"chat": _of_chat, "responses": _of_responses, "anthropic": _of_anthropic, "gemini": _of_gemini}[wire.name]
     extras, sources = list[Extra](), set[str]()
     for extra in read(wire):
@@ -159,7 +160,7 @@ def _of_gemini(wire: WireFormat) -> Iterator[Extra]:
 
 
 def _object_at(holder: JsonObject, name: str) -> JsonObject:
-    """Returns a member that is an object, or the first one of a list. Anything else counts as empty."""
+    """Returns a field that is an object, or the first one of a list. Anything else counts as empty."""
     return next(iter(objects_in(holder.get(name))), {})
 
 
@@ -177,6 +178,7 @@ def _inline(media_type: object, data: object, kind: str = "file") -> Extra:
 
 
 def _unknown(provider: str, kind: object) -> Extra:
+    """Returns the activity for a part that this package does not know."""
     return Extra(activity={"type": "custom", "kind": f"{provider}.{kind or 'unknown'}"})
 
 

@@ -1,4 +1,4 @@
-"""The way from the code of a library, in any thread, to the run of its agent."""
+"""Finds the run for which a library calls a model or a tool, and reaches its event loop from any thread."""
 
 from collections.abc import Coroutine
 from typing import Any, TypeVar
@@ -19,7 +19,7 @@ ADVICE = "Name the run or the step with transport_for and bind_to_run"
 
 
 def run_of_caller() -> Run[Any] | None:
-    """Returns None outside agents. It raises `run_ended` if the caller is bound to a step that has ended."""
+    """Returns the caller's run, or None outside agents. It raises `run_ended` if the caller's step has ended."""
     context = context_of_caller()
     run, attempt, bound_scope = context.get(run_of_agent), context.get(current_attempt), context.get(bound_to)
     if attempt and attempt.returned and bound_scope is attempt.step:
@@ -31,7 +31,10 @@ def run_of_caller() -> Run[Any] | None:
 
 
 def _warn_of_other_agents(own: HeldRun | None) -> None:
-    """An unbound call may be that of another agent. Behind a shared worker, its calls never show its own run."""
+    """Warns if an unbound call may be that of another agent.
+
+    The worker of a shared queue has the context of the run that has started it, whichever run a job comes from.
+    """
     if own:
         own.is_bound = False
     if all(other is own or other.is_bound for other in working_runs.copy()):

@@ -1,4 +1,4 @@
-"""The Chat Completions API of OpenAI, and its dialects at other providers."""
+"""The wire format of OpenAI's Chat Completions API, and its dialects at other providers."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -69,7 +69,7 @@ class Chat(WireFormat):
         self.read_frame(body | {"choices": choices})
 
     def is_complete(self) -> bool:
-        """Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage."""
+        """Some servers send no finish_reason. A gateway can add `[DONE]` to half a reply, but not the usage."""
         has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
         if all(choice.has_ended() for choice in self._choices.values()):
             return bool(self._choices) and (has_usage or self.is_over)
@@ -118,6 +118,8 @@ class Chat(WireFormat):
 
 
 class _Choice:
+    """One choice of a stream, with its deltas joined."""
+
     def __init__(self, index: int) -> None:
         self.fields: JsonObject = {"index": index}
         self.delta: JsonObject = {}
@@ -139,7 +141,7 @@ class _Choice:
         return self.fields | {"delta": self.delta | ({"tool_calls": self.calls} if self.calls else {})}
 
     def _call_for(self, delta: JsonObject) -> JsonObject:
-        """Some providers give all calls the index 0, or none. Then a name with another id begins a new call."""
+        """Returns the call that a delta continues, or a new one."""
         index = delta.get("index")
         call, has_name = self._calls_by_index.get(index), bool((delta.get("function") or {}).get("name"))
         if call is None or (has_name and (call.get("id") != delta["id"] if delta.get("id") else index is None)):
@@ -188,7 +190,10 @@ def _continues(last: Any, entry: JsonObject) -> bool:
 
 
 def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
-    """Programs expect one kind of delta in a chunk, and at most one call."""
+    """Splits a joined choice into the choices of several chunks.
+
+    Programs expect one kind of delta in a chunk, and at most one call.
+    """
     delta = choice["delta"]
     rest = {name: value for name, value in without(delta, "role", "content", "tool_calls").items() if value}
     deltas = [without(delta, "tool_calls", *rest) | ({"content": ""} if delta.get("content") else {})]

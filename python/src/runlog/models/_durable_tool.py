@@ -1,4 +1,4 @@
-"""The decorator for tools."""
+"""The decorator `durable_tool`, which makes each call of a tool a step, and `tool_key`."""
 
 import asyncio
 import dataclasses
@@ -56,14 +56,14 @@ def durable_tool(
     knows, by default that of the function. The other options are those of `Run.tool`.
 
     Pass the id of the call, as in `charge(5, tool_call_id=call.id)`, unless your library does. Only type checkers need
-    that parameter in the function. Without an id, the arguments must show the call. If they do not, the tool is a step
-    of its own, and its calls get the results that the next request to a model has for them. If parallel answers have
-    equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin.
+    that parameter in the function. Without an id, the arguments must identify the call. If they do not, the tool is a
+    step of its own, and its calls get the results that the next request to a model has for them. If parallel replies
+    have equal calls, the later reply waits up to 3 s for the tool of the earlier one to begin.
 
-    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the
-    id. The tool raises `not_approved` if that call has a question that this run has not approved. A refusal is
+    After `run.interrupt`, the run with the decision calls the tool for the earlier run's call. Changed arguments need
+    the id. The tool raises `not_approved` if that call has an interrupt that this run has not approved. A denial is
     `False`, or a payload whose `approved` is `False`, `None`, `0`, `""` or `"false"`. Any other payload lets the tool
-    run, even "no", so ask with `expects="approval"`.
+    run, even "no", so raise the interrupt with `expects="approval"`.
 
     Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
     function that is not async must be called in a thread.
@@ -111,6 +111,8 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
 
 
 class _Tool:
+    """A decorated function."""
+
     def __init__(self, fn: Callable[..., Any], name: str, options: StepOptions) -> None:
         self._fn, self._name, self._options, self._signature = fn, name, options, signature_of(fn)
 
@@ -121,13 +123,13 @@ class _Tool:
         return self._fn(*arguments, **(named if takes_id else without(named, CALL_ID)))
 
     def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> ToolUse:
-        """Wrong arguments are the function's business: the call must get that error as its result."""
+        """Names the arguments of a call without checking them. The function's own error must become the result."""
         positional = dict(zip(self._signature.parameters, arguments, strict=False))
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
         return ToolUse(self._name, positional | rest | named)
 
     async def perform(self, execution: Execution, use: ToolUse, work: Callable[[Step], Awaitable[Any]]) -> Any:
-        """Call this in the host's event loop."""
+        """Finds the model's call, and runs the tool as its step. Call this in the host's event loop."""
 
         @functools.wraps(self._fn)  # its annotation gives a stored result its types
         async def function(step: Step) -> Any:

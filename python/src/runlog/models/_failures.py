@@ -31,7 +31,10 @@ _STATUS_OF_ERROR = {  # by the `code` or `type` of an error inside a stream.
 
 
 class ModelError(Exception):
-    """An attempt to get an answer has failed. The `when` of a retry gets this. Its text is the body for the SDK."""
+    """An attempt to get a model's reply has failed. The `when` of a retry gets this.
+
+    Its text is the body that the SDK gets after the last attempt.
+    """
 
     def __init__(self, status: int, body: str, *, is_transient: bool, headers: Mapping[str, str] | None = None) -> None:
         super().__init__(body)
@@ -43,7 +46,7 @@ class ModelError(Exception):
 
 
 class SdkResponse(NamedTuple):
-    """What the SDK gets."""
+    """The HTTP response that the transport gives to the provider's SDK."""
 
     status: int
     headers: dict[str, str]
@@ -56,7 +59,7 @@ def request_ids_in(headers: Mapping[str, str]) -> dict[str, str]:
 
 
 def status_error(request: ModelRequest, status: int, headers: Mapping[str, str], body: str) -> ModelError:
-    """The provider has answered with an error."""
+    """Returns the error for a response with an error status."""
     is_transient = status in (408, 409) or status >= 500 or (status == 429 and "insufficient_quota" not in body)
     is_transient = {"true": True, "false": False}.get(headers.get("x-should-retry", ""), is_transient)
     if len(body := request.without_secrets(body)) > _MAX_BODY:
@@ -65,7 +68,7 @@ def status_error(request: ModelRequest, status: int, headers: Mapping[str, str],
 
 
 def reported_error(request: ModelRequest, headers: Mapping[str, str], error: Any) -> ModelError:
-    """The provider has reported an error after the status 200."""
+    """Returns the error for one that the provider has reported after the status 200."""
     details: JsonObject = error if isinstance(error, dict) else {"message": str(error)}
     code = str(details.get("code"))
     if re.fullmatch(r"[45]\d\d", code):
@@ -78,13 +81,13 @@ def reported_error(request: ModelRequest, headers: Mapping[str, str], error: Any
 
 
 def no_reply_error(request: ModelRequest, reason: str, *, status: int = 502, is_transient: bool = True) -> ModelError:
-    """No complete answer has come."""
+    """Returns the error for a request that has got no complete reply."""
     body = _error_body("no_answer", request.without_secrets(reason)[:1000])
     return ModelError(status, body, is_transient=is_transient)
 
 
 def response_for_error(error: Exception) -> SdkResponse:
-    """Returns the same answer for a failed step on each host.
+    """Returns the response for a failed step. It is the same on each host.
 
     An SDK would catch an exception, repeat the whole step, and in the end say only `Connection error`.
     """

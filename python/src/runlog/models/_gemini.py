@@ -1,4 +1,4 @@
-"""The method generateContent of Google's Gemini API and of Vertex AI."""
+"""The wire format of `generateContent` in Google's Gemini API and in Vertex AI."""
 
 import itertools
 import json
@@ -25,7 +25,7 @@ from ._wire import (
     without,
 )
 
-# Each chunk adds to the lists in these members of a candidate.
+# Each chunk adds to the lists in these fields of a candidate.
 _GROWING = ("citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata")
 _PATH_STEP = re.compile(r"""\.([^.\[]+)|\[(\d+)]|\[['"](.*?)['"]]""")
 
@@ -128,6 +128,7 @@ def _parts_of(candidate: JsonObject) -> list[JsonObject]:
 
 
 def _add(joined: JsonObject, candidate: JsonObject) -> None:
+    """Adds the candidate of one chunk to the joined candidate."""
     update(joined, without(candidate, "content", *_GROWING))
     for name in (name for name in _GROWING if candidate.get(name)):
         grown = joined.setdefault(name, {})
@@ -156,7 +157,7 @@ def _add_call(parts: list[JsonObject], part: JsonObject) -> None:
 
 
 def _is_plain(part: JsonObject) -> bool:
-    """A signature is valid only for its own part."""
+    """Reports whether a part has only text, and so can be joined. A signature is valid only for its own part."""
     return {name for name, value in part.items() if value is not None} - {"thought"} == {"text"}
 
 
@@ -166,6 +167,7 @@ def _set(arguments: JsonObject, partial: JsonObject) -> None:
     owner: Any = arguments
     for key, next_key in itertools.zip_longest(path, path[1:]):
         if isinstance(key, int):
+            # The list grows by one if the index is just behind its end.
             owner += [None] * (key == len(owner))
         else:
             owner.setdefault(key, None)

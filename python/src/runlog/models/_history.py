@@ -1,4 +1,4 @@
-"""The conversation of a run, in the form that an SDK takes."""
+"""`history_for`: the conversation of a run, in the form that a provider's SDK takes."""
 
 import asyncio
 import hashlib
@@ -20,22 +20,22 @@ _MAX_CHARS = 10_000_000  # the most that a node gives
 async def history_for(
     run: Run[Any], format: Format, *, model: str | None = None, max_chars: int = _MAX_CHARS, thinking: bool = True
 ) -> dict[str, Any]:
-    """Returns the conversation up to the user's message, as members of a request. Each host gets the same.
+    """Returns the conversation up to the user's message, as fields of a request. Each host gets the same.
 
     - `openai`: the `messages` of Chat Completions.
     - `responses`: the `input` of Responses.
     - `anthropic`: `messages`, and `system` if the conversation has instructions.
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
-    Each call of a tool has a result. A note replaces an attachment that `model` has rejected, or without it any model.
-    With `max_chars`, the oldest messages are left out, but no file of the user's newest message. A picture that a model
-    has made is in a message of the user, unless the model's own answer has it.
+    Each call of a tool has a result. A placeholder replaces an attachment that `model` has rejected, or without it any
+    model. With `max_chars`, the oldest messages are left out, but no file of the user's newest message. A picture that
+    a model has made is in a message of the user, unless the model's own reply has it.
 
     The calls of earlier runs have the results that this run has given them so far. `max_chars` does not count those.
-    If the run's answer to a question is a refusal (see `durable_tool`) or a cancel, that call gets the result
+    If the run denies (see `durable_tool`) or cancels the interrupt of a call, that call gets the result
     `{"status":"denied"}`.
 
-    `model` is the model that you will ask, as your requests name it. It gets its own answers back as it has sent them:
+    `model` is the model that you will call, as your requests name it. It gets its own replies back as it has sent them:
     with ids, signatures, reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that.
     `max_chars` counts what the transcript shows of these. OpenAI's reasoning is kept only if it has
     `encrypted_content`, because a reference can expire.
@@ -66,7 +66,7 @@ async def history_for(
 
 
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
-    """Returns the prompt with notes for the attachments that the model has rejected."""
+    """Returns the prompt with placeholders for the attachments that the model has rejected."""
     nodes, held_run, end = (
         execution.nodes,
         execution.held_run,
@@ -95,7 +95,7 @@ def _as_attachment(activity: JsonObject) -> JsonObject:
 
 
 def _reference_to(message: JsonObject, part: JsonObject) -> str:
-    """Names a part of a message for the node."""
+    """Names a part of a message in the query `leftOut`: a hash of the message's id, and the index of the part."""
     at = next(at for at, one in enumerate(message["content"]) if one is part)
     return f"{hashlib.sha256(message['id'].encode(errors='replace')).hexdigest()[:8]}.{at}"
 

@@ -1,4 +1,7 @@
-"""The clients that send a transport's requests. Unlike the client around the transport, they follow `HTTPS_PROXY`."""
+"""The HTTP clients with which a durable transport sends its requests.
+
+Unlike the program's client around the transport, they follow `HTTPS_PROXY`.
+"""
 
 import asyncio
 import os
@@ -15,7 +18,7 @@ _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in t
 
 
 class HttpClients:
-    """Has one client of each class for each process and event loop, because connections belong to these."""
+    """A cache with one client of each class for each process and event loop, because connections belong to these."""
 
     def __init__(self, transport: Any = None) -> None:
         self._transport, self._lock = transport, threading.Lock()
@@ -36,6 +39,7 @@ class HttpClients:
         """Returns an `AsyncClient` that closes its connections at the end of the event loop."""
         client = self.get(http, "AsyncClient")
         if self._loop_for("AsyncClient") and not hasattr(client, "closing"):
+            # The event loop closes this generator at its end, and the generator then closes the client.
             client.closing = _close_with_loop(client)
             await anext(client.closing)
         return client

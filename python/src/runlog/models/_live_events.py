@@ -1,4 +1,4 @@
-"""What readers see of an answer."""
+"""Publishes the text and the reasoning of a model's reply as AG-UI messages, while the reply streams."""
 
 from collections.abc import Callable, Hashable
 
@@ -7,13 +7,16 @@ from .._lease._live_message import LiveMessage
 from .._step import Attempt
 
 SIGNED_AFTER = "runlog.signedAfter"
-"""The member of a reasoning message's metadata with the digest of the messages before it."""
+"""The field of a reasoning message's metadata with the digest of the messages before it."""
 SIGNED_WITH = "runlog.signedWith"
-"""The same for the digest of the system prompt and the tools."""
+"""The field with the digest of the system prompt and the tools."""
 
 
 class LiveEvents:
-    """Writes the messages of an attempt. Without one, it shows nothing. `part` tells the parts of an answer apart."""
+    """Writes the messages of an attempt. Without an attempt, it publishes nothing.
+
+    `part` is any value that tells the parts of a reply apart, such as the index of a content block.
+    """
 
     def __init__(self, attempt: Attempt | None = None) -> None:
         self._attempt = attempt
@@ -25,7 +28,7 @@ class LiveEvents:
         """The ids of the messages that have the calls of built-in tools, in their order."""
 
     def text(self, delta: object, part: Hashable = None) -> None:
-        """Shows more text. Another part begins a new message."""
+        """Publishes more text. Another part begins a new message."""
         if self._attempt and delta and isinstance(delta, str):
             if part != self._text_part:
                 self._text_part = part
@@ -33,12 +36,15 @@ class LiveEvents:
             self._attempt.text.write(delta)
 
     def reasoning(self, delta: object, part: Hashable = None) -> None:
-        """Shows more reasoning."""
+        """Publishes more reasoning."""
         if self._attempt and delta and isinstance(delta, str):
             self._reasoning_message(self._attempt, part).write(delta)
 
     def signature(self, value: str, part: Hashable, digests: Callable[[], JsonObject], *, is_redacted: bool) -> None:
-        """Keeps what Anthropic needs to accept its thinking in later runs, where the export for Anthropic looks."""
+        """Stores the signature that Anthropic needs to accept its thinking in later runs.
+
+        It goes where the server's export for Anthropic reads it.
+        """
         if not self._attempt:
             return
         id = self._reasoning_message(self._attempt, part).id

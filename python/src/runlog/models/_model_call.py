@@ -1,4 +1,8 @@
-"""The step that gets the answer to one request."""
+"""Runs one request to a model as a step.
+
+The step's value is the reply (`_reply_record`). Around the step, this module stores the tool results that the request
+brings, and registers the reply's tool calls for the durable tools.
+"""
 
 import asyncio
 import time
@@ -34,7 +38,7 @@ from ._tool_results import results_in
 from ._unused_transport import TransportUse
 from ._wire import objects_in
 
-_REJECTION_DELAY = 0.02  # before a refusal. A loop that catches it must not block the host
+_REJECTION_DELAY = 0.02  # seconds before `run_ended`. A loop that catches it must not block the host
 
 
 @dataclass(frozen=True)
@@ -58,11 +62,11 @@ class Exchange:
 
     @property
     def is_new_reply(self) -> bool:
-        """Whether an answer has come that is shown and counted."""
+        """Whether a reply has come that is published and counted."""
         return bool(self.reader and self.reader.is_new_reply)
 
     def receive(self, status: int, headers: Mapping[str, str]) -> ResponseReader:
-        """Takes the head of the provider's answer."""
+        """Takes the status and the headers of the provider's response, and returns the reader for its body."""
         self.reader = ResponseReader(self.request, status, headers, self.live_events)
         return self.reader
 
@@ -79,12 +83,12 @@ def run_for_request() -> Run | None:
     context = context_of_caller()
     around = context.run(list, run._execution.scopes.enclosing())
     if current_framework in context or any(one.is_model_call for one in around):
-        return None  # an adapter or another transport stores the answer, and counts its tokens
+        return None  # an adapter or another transport stores the reply, and counts its tokens
     return run
 
 
 async def respond(run: Run, request: ModelRequest, settings: Settings, send: Send) -> SdkResponse:
-    """Returns the stored answer to a request. Call this in the host's event loop."""
+    """Returns the response to a request, from a stored step or a new one. Call this in the host's event loop."""
     execution = run._execution
     if isinstance(execution.open_steps.rejection(None), RunlogError):  # a worker can outlive its run
         await asyncio.sleep(_REJECTION_DELAY)
@@ -137,7 +141,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
 async def _fetch_reply(
     execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool
 ) -> JsonObject:
-    """Sends the request, and puts its answer into the conversation."""
+    """Sends the request, and puts its reply into the conversation."""
     origin = {"model": request.model, "messageId": attempt.text.id}
     exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt))
     try:
@@ -146,7 +150,7 @@ async def _fetch_reply(
         if request.retrieves and exchange.is_new_reply:
             request.retrieves["hasEnded"] = False
         raise
-    finally:  # the tokens of an answer that breaks off count, too
+    finally:  # the tokens of a reply that breaks off count, too
         for tokens in exchange.reader.tokens() if exchange.reader else ():
             attempt.count(tokens)
     if not exchange.is_new_reply:
@@ -174,7 +178,7 @@ async def _store_results(execution: Execution, results: list[JsonObject]) -> Non
 
 
 def _replace_repeated_ids(body: JsonObject, stored: JsonObject, key: str, earlier: list[EarlierCall]) -> None:
-    """Gives a call another id if the prompt or the answer has it already.
+    """Gives a call another id if the prompt or the reply has it already.
 
     A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
     A provider that keeps the conversation needs its own ids.
@@ -201,7 +205,7 @@ def _ids_in(value: object) -> Iterator[tuple[JsonObject, str]]:
 
 
 def _give_ids(request: ModelRequest, stored: JsonObject, used: set[str], key: str) -> None:
-    """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
+    """Gemini gives its calls no ids, and parallel replies can have the same. The SDK does not see the new ones."""
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):
         short = logged_id(id) if isinstance(id, str) else None

@@ -1,4 +1,4 @@
-"""The Responses API of OpenAI."""
+"""The wire format of OpenAI's Responses API."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -23,7 +23,7 @@ from ._wire import (
 
 _ENDS = ("response.completed", "response.incomplete")
 _ARGUMENTS = {"function_call": "arguments", "custom_tool_call": "input"}  # by the type of an item
-_TEXTS = {  # by the type of a part: its member with the text, and the events that stream it
+_TEXTS = {  # by the type of a part: its field with the text, and the events that stream it
     "output_text": ("text", "response.output_text"),
     "refusal": ("refusal", "response.refusal"),
     "reasoning_text": ("text", "response.reasoning_text"),
@@ -33,7 +33,7 @@ _PART_EVENTS = {"summary": "response.reasoning_summary_part", "content": "respon
 
 
 class Responses(WireFormat):
-    """Keeps the last event of a stream, because it has the whole answer."""
+    """Keeps the last event of a stream, because it has the whole reply."""
 
     name, provider, has_event_names = "responses", "openai", True
     deltas = DeltaPatterns(
@@ -142,6 +142,7 @@ class Responses(WireFormat):
 
 
 def _frames_of_item(item: JsonObject) -> Iterator[JsonObject]:
+    """Rebuilds the events with which an output item streams."""
     kind = item.get("type", "")
     empty: JsonObject = {"status": "in_progress"} if item.get("status") else {}
     frames: list[JsonObject] = []
@@ -160,6 +161,7 @@ def _frames_of_item(item: JsonObject) -> Iterator[JsonObject]:
 
 
 def _frames_of_part(events: str, part: JsonObject) -> Iterator[JsonObject]:
+    """Rebuilds the events of a part of an item. `events` is the prefix of their types."""
     if part.get("type") in _TEXTS:
         field, text_events = _TEXTS[part["type"]]
         lists: JsonObject = {name: [] for name in ("annotations", "logprobs") if name in part}

@@ -1,4 +1,8 @@
-"""A run can end before the tool of a call has run, usually to ask for an approval. A later run gives the result."""
+"""Finds the tool calls that earlier runs have left without a result.
+
+A run can end before the tool of a call has run, usually with an interrupt for an approval. A later run gives the
+result.
+"""
 
 import asyncio
 from contextlib import suppress
@@ -17,22 +21,23 @@ from .._steps._function_step import perform
 from .._steps._scope import escape
 from ._wire import objects_in
 
-# This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
+# This run has denied, approved or cancelled an interrupt, or another run has closed it. If a call has several
+# interrupts, the first state in this list counts.
 _INTERRUPT_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
 
 
 class EarlierCall(NamedTuple):
-    """A call of an earlier run that this run may answer."""
+    """A call of an earlier run to which this run may give a result."""
 
     id: str
     name: str
     arguments: str
     interrupt_state: str | None
-    """The state of the question about it."""
+    """The state of the interrupt about this call, if it has one."""
     has_begun: bool
-    """In a run that did not finish. The step of its tool continues that work, or returns its result."""
+    """Whether its tool began in a run that did not finish. The step continues that work, or returns its result."""
     is_due: bool
-    """Whether it is part of the last answer, or the run answers a question."""
+    """Whether it is part of the last reply, or the run resumes an interrupt."""
 
     @property
     def step(self) -> str:
@@ -41,16 +46,16 @@ class EarlierCall(NamedTuple):
 
 
 class EarlierCalls:
-    """Use it only in the host's event loop."""
+    """The calls of earlier runs, read once. Use it only in the host's event loop."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self._calls: list[EarlierCall] | None = None
         self._lock = asyncio.Lock()  # parallel tools keep their order
         self.denied: set[str] = set()
-        """After `all`: the calls that this run's answers refuse. A tool that has begun must not run again."""
+        """After `all`: the calls that this run's decisions deny. A tool that has begun must not run again."""
         self.unclear: set[str] = set()
-        """Those with an answer that is neither a yes nor a refusal."""
+        """The calls with a decision that is neither an approval nor a denial."""
 
     async def all(self) -> list[EarlierCall]:
         """Returns the calls, those of the newest message first."""
@@ -65,7 +70,7 @@ class EarlierCalls:
             return self._calls
 
     async def undecided_interrupt_about(self, call_id: str) -> str | None:
-        """Returns the state of the question about a call with a result, unless this run answers it."""
+        """Returns the state of the interrupt about a call that has a result, unless this run decides on it."""
         with_result = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
         async with self._lock:
             interrupts = await self._read_interrupts([call_id]) if call_id in with_result else []
@@ -73,9 +78,10 @@ class EarlierCalls:
         return state if state in ("pending", "expired", "closed") else None
 
     async def store_denials(self) -> JsonObject | None:
-        """Gives the denied calls their results. If the run can have given any, it returns up to where the log has them.
+        """Gives the denied calls their results.
 
-        That is a step, because a new host would also find the results that have come later.
+        If this run can have given results to earlier calls, it returns the run's id and the offset up to which a prompt
+        includes them. That is a step, because a new host would also find the results that have come later.
         """
         execution, run_id, calls = self._execution, self._execution.held_run.run_id, await self.all()
         for call in calls:
@@ -92,13 +98,13 @@ class EarlierCalls:
     async def _deny(self, call_id: str) -> None:
         execution = self._execution
         if self._has_begun("history:results") and not self._has_begun(f"denial:{call_id}"):
-            return  # an older host has seen no refusal in the answer
+            return  # an older host has seen no denial in the decision
 
         async def deny(step: Step) -> None:
             if call_id not in execution.calls and call_id not in execution.begun_calls:
                 step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
 
-        with suppress(StepFailed):  # the log refuses it only if the call has a result
+        with suppress(StepFailed):  # the log rejects it only if the call has a result
             await perform(execution, escape(f"denial:{call_id}"), deny)
 
     async def _read(self) -> list[EarlierCall]:
@@ -119,7 +125,7 @@ class EarlierCalls:
         return calls
 
     async def _read_interrupts(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
-        """Returns the call and the state of each question, the newest first. A reused id names its newest call."""
+        """Returns the call and the state of each interrupt, the newest first. A reused id names its newest call."""
         decisions, before = await read_decisions(self._execution)
         by_interrupt, found = {one.id: one for one in decisions}, []
         for entry in reversed(before):
@@ -131,7 +137,7 @@ class EarlierCalls:
         return found
 
     def _record_decision(self, call_id: str, entry: JsonObject, decision: Decision | None) -> str:
-        """Returns the state of a question."""
+        """Adds a call to `denied` or `unclear`, and returns the state of its interrupt."""
         if not decision:
             return str(entry["status"]) if entry["status"] in ("pending", "expired") else "closed"
         if decision.is_cancel:
@@ -144,7 +150,7 @@ class EarlierCalls:
         return "approved"
 
     def _was_misread(self, call_id: str, payload: object) -> bool:
-        """Returns whether an older host has begun a tool after a refusal such as `{"approved": 0}`.
+        """Returns whether an older host has begun a tool after a denial such as `{"approved": 0}`.
 
         The agent must call that step again, or the run would diverge.
         """

@@ -1,4 +1,4 @@
-"""An answer on its way from the provider into a step record, and from there to the SDK."""
+"""Turns the provider's HTTP response into the value of a step, and that value into a response for the SDK."""
 
 import codecs
 import copy
@@ -22,13 +22,13 @@ _REPLY_FIELDS = ("choices", "output", "content", "candidates", "usage", "usageMe
 
 
 class ResponseReader:
-    """Reads one HTTP answer. Its methods raise ModelError."""
+    """Reads one HTTP response. Its methods raise ModelError."""
 
     def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], live_events: LiveEvents) -> None:
         self.wire = request.wire(request.body, live_events)
         self.wants_more = True
         self.is_new_reply = not request.retrieves
-        """Whether the answer is shown and counted. One from the background is, the first time that it has its end."""
+        """Whether the reply is published and counted. For a background response, only the first with its end is."""
         self._sent = SentFrames(self.wire.deltas)
         self._request, self._status, self._headers = request, status, headers
         self._is_error = not 200 <= status < 300
@@ -69,10 +69,10 @@ class ResponseReader:
         return stored
 
     def tokens(self) -> list[JsonObject]:
-        """Returns the usage of the attempt. It is empty if the provider has not begun to answer."""
+        """Returns the usage of the attempt. It is empty if the provider has not begun its reply."""
         try:
             return [*filter(None, map(self._valid_usage, self.wire.tokens()))] if self.is_new_reply else []
-        except (AttributeError, TypeError):  # that must not cost the answer
+        except (AttributeError, TypeError):  # the reply must not be lost because of malformed usage
             return []
 
     def _valid_usage(self, tokens: JsonObject) -> JsonObject:
@@ -90,6 +90,7 @@ class ResponseReader:
             self.wire.live_events = LiveEvents()
 
     def _content_to_store(self) -> JsonObject:
+        """Reads the rest of the response. It returns `body` or `frames`."""
         if self._events:
             if not self.wire.is_over:  # a server can leave out the empty line after the last event
                 self._read_events(self._events.feed(b"\n\n"))
@@ -107,6 +108,7 @@ class ResponseReader:
         return {"frames": self.wire.joined()}
 
     def _remove_echoes(self, stored: JsonObject) -> list[str]:
+        """Empties the fields that the reply repeats from the request, and returns their names."""
         echo = _echo_in(stored) if self.wire.echoes else {}
         names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
         _set_echoes([echo, *(frame.get("response") for frame in self._sent.frames)], names, {})
@@ -138,7 +140,10 @@ class ResponseReader:
 
     @contextmanager
     def _reading(self, *, is_reply: bool = True) -> Iterator[None]:
-        """An answer that is only unusual gets no further attempt. That would cost the same, and fail again."""
+        """Turns parse errors into a ModelError.
+
+        A reply that is only unusual gets no further attempt. That would cost the same, and fail again.
+        """
         try:
             yield
         except (ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
@@ -150,7 +155,7 @@ class ResponseReader:
 
 
 def response_of(request: ModelRequest, stored: JsonObject) -> SdkResponse:
-    """Returns the HTTP answer for the value of a step."""
+    """Returns the HTTP response for the value of a step."""
     wire, stored = request.wire(request.body), copy.deepcopy(stored)
     joined, sent = stored.get("frames"), stored.get("sent")
     stream = [] if not joined else unpacked(sent, joined) if sent else [*wire.replay(joined)]
@@ -178,7 +183,7 @@ def calls_in(request: ModelRequest, stored: JsonObject) -> list[Call]:
 
 
 def sent_calls_in(wire: WireFormat, stored: JsonObject) -> list[tuple[Any, Call]]:
-    """Returns the calls with the ids of the provider, each behind its id in the log. `wire` is an empty one."""
+    """Returns pairs of a call's id in the log and the call with the provider's id. `wire` must be a new one."""
     calls = _read(wire, stored).calls()
     ids = stored.get("callIds") or [call.id for call in calls]
     return [(id, call._replace(name=str(call.name or "unnamed"))) for call, id in zip(calls, ids, strict=True)]

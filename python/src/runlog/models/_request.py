@@ -1,4 +1,4 @@
-"""Recognizes the requests to a model."""
+"""Recognizes the HTTP requests that call a model, and reads their wire format, model and secrets."""
 
 import hashlib
 import json
@@ -38,11 +38,11 @@ class Digests(NamedTuple):
     """What the name of a step says about its request."""
 
     turn: str
-    """Of the place in the conversation. It is the same on each host."""
+    """The digest of the position in the conversation. It is the same on each host."""
     shape: str
-    """Of the request without the words that have a digit, such as dates and ids."""
+    """The digest of the request without the words that have a digit, such as dates and ids."""
     timeless: str
-    """Of the request without its times."""
+    """The digest of the request without its times."""
     whole: str
 
 
@@ -52,7 +52,7 @@ class ModelRequest:
     def __init__(self, wire: type[WireFormat], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
         self.wire, self.body = wire, body
         self.retrieves: JsonObject | None = None
-        """One of the run's `Backgrounds`."""
+        """The background response that this request retrieves, if it does."""
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
         self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
@@ -63,7 +63,7 @@ class ModelRequest:
         self.digests = Digests(digest(json.dumps(turn)), *(one[:8] for one in hash_forms(self.text)))
 
     def without_secrets(self, text: str) -> str:
-        """Errors can quote a key."""
+        """Redacts the request's credentials in a text. Errors can quote a key."""
         for secret in self._secrets:
             text = text.replace(secret, "[redacted]")
         return text
@@ -93,13 +93,13 @@ def retrieval(request: Any, background: JsonObject) -> ModelRequest:
 
 
 def is_unsupported_bedrock_call(request: Any, content: bytes) -> bool:
-    """Returns whether a request that is no `model_request` asks a model on Bedrock. Embeddings use `invoke`, too."""
+    """Returns whether a request that is no `model_request` calls a model on Bedrock. Embeddings use `invoke`, too."""
     found = _BEDROCK.search(request.url.path)
     return bool(found and (found[1] != "invoke" or re.search(rb'"(messages|prompt)"\s*:', content)))
 
 
 def model_request(request: Any, content: bytes) -> ModelRequest | None:
-    """Returns None if a request that `may_call_model` has another body."""
+    """Parses a request for which `may_call_model` holds. It returns None if the body is in no known format."""
     path = request.url.path.rstrip("/")
     if not (known := next((known for end, known in _WIRES.items() if path.endswith(end)), None)):
         return None

@@ -1,6 +1,6 @@
-"""The forms of a request that its digests cover.
+"""Hashes a request in three forms, so that a new host recognizes it although times or ids in it have changed.
 
-A request repeats most of an earlier one, so only its new blocks are searched.
+A request repeats most of an earlier one. So it is split into blocks, and the search results of old blocks are cached.
 """
 
 import functools
@@ -34,6 +34,7 @@ def hash_forms(text: str) -> tuple[str, str, str]:
 
 
 def _search(block: bytes) -> tuple[bytes, bytes]:
+    """Returns a block without the words that have a digit, and without its times."""
     text = block.decode(errors="surrogatepass")
     timeless, times = _TIME.subn("", text)
     return _encoded(_WORD_WITH_DIGIT.sub("", text)), _encoded(timeless) if times else block

@@ -1,6 +1,6 @@
 """Gives a call the result that a later request has for it, unless the step of a tool stores one.
 
-That is the only result of a tool that is not durable, or that cannot tell which call it answers.
+That is the only result of a tool that is not durable, or that cannot tell to which call it belongs.
 """
 
 import json
@@ -24,18 +24,20 @@ from ._tool_results import SentResult, content_of
 from ._wire import WireFormat, key_of, objects_in
 
 _MADE_UP = "It may have taken effect all the same: check before making it again."
-"""Part of each text that a node puts into a history in place of a result."""
+"""Part of each text that a node puts into a history instead of a result."""
 
 
 @dataclass
 class _Call:
+    """A tool call that can get its result from a request."""
+
     id: str
-    """In the conversation."""
+    """The id in the conversation. `sent_id` is that of the provider."""
     sent_id: str | None
     name: str
     key: str
     reply: str | None
-    """The same for the calls of one reply. None if readers do not see it."""
+    """The message id of the call's reply. None if readers do not see that reply."""
     request_position: str | None = None
     """The position of the request that has got this call. Another request there cannot have its result."""
     earlier: EarlierCall | None = None
@@ -56,7 +58,7 @@ def position_of(results: list[SentResult]) -> str | None:
 
 
 class ResultPairing:
-    """The calls that the requests of one run can answer. Use it only in the host's event loop."""
+    """The calls to which the requests of one run can give results. Use it only in the host's event loop."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
@@ -104,7 +106,10 @@ class ResultPairing:
                 self._add(_Call(call.id, None, call.name, key_of(call.name, call.arguments), "", earlier=call))
 
     def _call_of(self, sent: SentResult, position: str | None, is_silent: bool) -> _Call | None:
-        """Returns None if a result is old, or fits the calls of several replies. Providers repeat ids, or give none."""
+        """Returns the call of a result, or None if the result is old or fits the calls of several replies.
+
+        Providers repeat ids, or give none.
+        """
         id, key = sent.id, sent.key
         if not sent.is_newest:
             calls = [call for call in self._calls.values() if call.has_id(id) and key in (None, call.key)]
@@ -122,6 +127,7 @@ class ResultPairing:
         return calls[0] if len({call.reply for call in calls}) == 1 else None
 
     async def _pair(self, call: _Call, sent: SentResult) -> None:
+        """Stores a result for its call, unless an interrupt is open or a step will give the result."""
         execution, content = self._execution, content_of(sent.result)
         if call.earlier and self._is_from_history({call.id, sent.id or call.id}, content):
             return
@@ -181,4 +187,5 @@ def _calls_in(wire: WireFormat, stored: JsonObject) -> list[_Call]:
 
 
 def _preferring(calls: list[_Call], is_better: Callable[[_Call], bool]) -> list[_Call]:
+    """Returns the better calls, or all if there are none."""
     return [*filter(is_better, calls)] or calls

@@ -1,4 +1,7 @@
-"""Takes a run along through a queue. Its worker has the context of the run that has started it, or of none."""
+"""`transport_for` and `bind_to_run`, which tie a transport or a function to a run or a step.
+
+Context variables are not enough: the worker of a queue has the context of the run that has started it, or of none.
+"""
 
 import asyncio
 import copy
@@ -44,8 +47,8 @@ def transport_for(
 
         openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=transport_for(run)))
 
-    Inside a step, pass that step. In a tool, it is `runlog.current_step()`. After its end, the SDK gets the status 400.
-    Outside runs, that step is None, and the requests pass through.
+    `place` is that scope. Inside a step, pass that step. In a tool, it is `runlog.current_step()`. After its end, the
+    SDK gets the status 400. Outside runs, that step is None, and the requests pass through.
 
     `transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
     follows `HTTPS_PROXY`. Take your own from the same package as the client, httpx or httpx2.
@@ -54,9 +57,9 @@ def transport_for(
     or a TimeoutError after `timeout`, which limits each attempt. After the last one, the SDK gets the provider's
     error. If there is none, it gets the status 502, or 504 after a timeout.
 
-    With `silent`, the answers do not become part of the conversation. Inside a tool, they never do.
+    With `silent`, the replies do not become part of the conversation. Inside a tool, they never do.
 
-    A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because
+    A call without a durable tool gets its result from the next request. The host warns of such a tool, because
     it runs again after a crash. It also warns if a run completes and none of its transports has had a model request.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
@@ -105,7 +108,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
 
 
 def _context_of(scope: Run[Any] | Step | None) -> Context:
-    """A caller who is in that place keeps the variables that the program has set there."""
+    """Returns the context of a scope. A caller that is already in that scope keeps the variables that it has set."""
     caller = context_of_caller()
     if scope is None and not caller.get(run_of_agent):
         return caller
@@ -123,6 +126,8 @@ def _context_of(scope: Run[Any] | Step | None) -> Context:
 
 
 def _bound(job: Callable[..., Any], context: Context, reject: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps a job so that it runs in a context. If the run cancels the job, the caller gets the result of `reject`."""
+
     @functools.wraps(job)
     def plain(*arguments: Any, **named: Any) -> Any:
         try:

@@ -1,4 +1,4 @@
-"""What model steps and tools share in one run. A scope is the agent, or one attempt at a step."""
+"""The state that model calls and durable tools share in each scope. A scope is the agent, or one attempt at a step."""
 
 import weakref
 from collections.abc import Iterator
@@ -14,14 +14,14 @@ from ._step_names import StepNames
 
 @dataclass
 class ExpectedCall:
-    """A call that a model has made in this run."""
+    """A call that a model has made in this run, and whose tool is expected to run."""
 
     id: str
     sent_id: str | None  # the id that the library knows
     name: str
     arguments: str
     is_silent: bool  # whether the conversation lacks it
-    reply: object = field(compare=False)  # the same for the calls of one answer
+    reply: object = field(compare=False)  # the same for the calls of one reply
     given_at: float = field(compare=False)  # when the library has got it
     may_have_run: bool = field(compare=False, default=False)
 
@@ -39,13 +39,13 @@ class Scope:
     names: StepNames
     is_tool: bool
     calls: list[ExpectedCall] = field(default_factory=list)
-    """Those that no request has answered, from the newest answer to the oldest."""
+    """The calls for which no request has had a result, from the newest reply to the oldest."""
     taken: set[str] = field(default_factory=set)
     """The steps of calls that have begun here."""
 
 
 class Scopes:
-    """Use it only in the host's event loop."""
+    """The scopes of one run. Use it only in the host's event loop."""
 
     def __init__(self, execution: Execution) -> None:
         self.call_ids = {*execution.calls}
@@ -77,11 +77,11 @@ class Scopes:
         return any(scope.is_tool for scope in self.enclosing())
 
     def expect(self, calls: list[ExpectedCall]) -> None:
-        """Takes the calls of an answer."""
+        """Takes the calls of a reply."""
         self.current().calls[:0] = calls
 
     def record_begun_steps(self) -> None:
-        """Notes the scope of each step that has begun, on any host."""
+        """Records the scope of each step that has begun, on any host."""
         begun = self._execution.journal.begun
         self._scope_of_step |= {name.rpartition("/")[2].rpartition("#")[0]: scope_of(name) for name in begun}
 
@@ -91,7 +91,7 @@ class Scopes:
         return step not in scope.taken and self._scope_of_step.get(step, scope.prefix) == scope.prefix
 
     def take(self, step: str) -> None:
-        """Notes that the caller begins the step of a call."""
+        """Records that the caller begins the step of a call."""
         scope = self.current()
         scope.taken.add(step)
         self._scope_of_step[step] = scope.prefix

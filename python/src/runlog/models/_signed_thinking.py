@@ -1,7 +1,8 @@
-"""Anthropic signs thinking together with all messages before it, and rejects it after other messages.
+"""Leaves out the thinking blocks that Anthropic would reject.
 
-A library can have sent those in another form than the conversation has, for example the error of a tool. Each later
-run of the thread would then fail. So a reasoning message has a digest of what came before it.
+Anthropic signs thinking together with all messages before it, and rejects it after other messages.
+A library can have sent those in another form than the conversation has, for example the error of a tool. Each later run
+of the thread would then fail. So a reasoning message has a digest of what came before it.
 
 The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request
 shows those, so the transport compares them. The JavaScript package computes the same digests.
@@ -23,17 +24,20 @@ _SIGNED_FIELDS = ("role", "type", "text", "source", "id", "name", "input", "tool
 
 
 class EarlierThinking:
-    """The thinking that `history_for` has given to a run, and that which an earlier host has got with another setup."""
+    """The thinking that `history_for` has given to a run, or that an earlier host has got with another setup.
+
+    A setup is the system prompt together with the tools.
+    """
 
     def __init__(self, _: Execution) -> None:
         self._setups: dict[Any, str | None] = {}  # by signature
 
     def expect(self, conversation: Iterable[Any]) -> None:
-        """Takes the messages up to the run's question."""
+        """Records the setups of the thinking in the conversation before the run."""
         self._setups |= {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
 
     def expect_stale(self, stored: JsonObject) -> None:
-        """Takes a stored answer to a request with another system prompt or other tools."""
+        """Records a stored reply to a request with another system prompt or other tools."""
         streamed = [[frame.get("content_block"), *frame.get("deltas", ())] for frame in stored.get("frames", ())]
         parts = objects_in([*stored.get("body", {}).get("content", ()), *(part for one in streamed for part in one)])
         self._setups |= dict.fromkeys(map(_signature_in, parts), "stale")

@@ -1,4 +1,4 @@
-"""Splits a stream of server-sent events."""
+"""Parses a stream of server-sent events."""
 
 import codecs
 import re
@@ -16,7 +16,7 @@ class EventParser:
 
     def __init__(self) -> None:
         self._line = bytearray()
-        self._is_after_return = False
+        self._is_after_return = False  # a CRLF can be split between two pieces
         self._name = b""
         self._data: list[bytes] = []
 

@@ -1,4 +1,4 @@
-"""Names the step of a request, so that a new host finds its answer.
+"""Names the step of a request, so that a new host finds its reply.
 
 The order of requests cannot do that, because libraries send parallel requests in no fixed order. The whole request
 cannot do it alone, because a prompt can contain the time, and a deploy changes it. So a name has several digests:
@@ -21,9 +21,9 @@ from .._warnings import warn_once
 from ._request import Digests
 
 MAX_SIBLING_WAIT = 1.0
-"""How many seconds a changed request leaves to its siblings, which may fit better."""
+"""How many seconds a changed request waits for parallel requests, which may fit a recorded step better."""
 
-_SHORT_WAIT = 0.02  # the same, when it is known that requests change in this way
+_SHORT_WAIT = 0.02  # the wait if other requests have already changed as much
 _SAME_TURN, _SAME_SHAPE, _SAME_BUT_TIMES = 1, 2, 3  # results of `_fit`
 _AMBIGUOUS = (
     "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
@@ -33,11 +33,13 @@ _AMBIGUOUS = (
 
 
 class _Recorded(NamedTuple):
+    """A model step that an earlier host has begun."""
+
     name: str
     digests: Digests
     call: int
     end: float
-    """The positions among the entries of the scope. The end of a step that was cut off is infinite."""
+    """`call` and `end` are positions among the scope's entries. The end of a step that was cut off is infinite."""
 
 
 class StepNames:
@@ -58,7 +60,10 @@ class StepNames:
         ] = []  # a recorded request, and the changed one that has its answer
 
     async def name_for(self, request: Digests) -> str:
-        """The caller must begin its step at once. It raises `steps_diverged` where it would have to guess."""
+        """Returns the name of a request's step. The caller must begin that step at once.
+
+        It raises `steps_diverged` where it would have to guess.
+        """
         if not any(step.digests == request for step in self._open):
             await self._let_siblings_choose(request)
             self._check_reassigned(request)
@@ -67,7 +72,7 @@ class StepNames:
         return "model:" + ":".join(request[:3] if request.timeless == request.whole else request)
 
     def _check_reassigned(self, request: Digests) -> None:
-        """Raises if a request has the same right to an answer that another one has got, or more.
+        """Raises if a changed request has got a stored reply that this request fits as well, or better.
 
         Only their order could tell the two apart, and timers can reverse that. The requests of a loop differ only in
         their times, so for these it warns.
@@ -85,6 +90,7 @@ class StepNames:
                 )
 
     async def _let_siblings_choose(self, request: Digests) -> None:
+        """Waits a while, so that parallel requests can take the recorded steps that they fit better."""
         self._waiting[request] += 1
         began = time.monotonic()
         try:
@@ -109,7 +115,7 @@ class StepNames:
         return [step for step in free if _fit(request, step.digests) == best]
 
     def _least_fit(self, step: _Recorded) -> int:
-        """Returns how well a request must fit a step to get its answer."""
+        """Returns how well a request must fit a step to get its reply."""
         if step.name in self._replies.dropped:  # it can be about another dropped reply
             return _SAME_BUT_TIMES
         if step.name in self._replies.droppable and "retried" in self._journal.finished.get(step.name, ()):
@@ -117,8 +123,11 @@ class StepNames:
         return _SAME_TURN
 
     def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
+        """Takes the first candidate, and returns its digests. It raises if the choice could mix up replies."""
         first = candidates[0]
-        if first.digests != request and any(step.end < math.inf for step in candidates):  # else no answer is at stake
+        if first.digests != request and any(
+            step.end < math.inf for step in candidates
+        ):  # else no stored reply can be mixed up
             was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
             competitors = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in competitors):
@@ -131,7 +140,7 @@ class StepNames:
 
 
 def earlier_replies(journal: Journal) -> list[JsonObject]:
-    """Returns the answers that earlier hosts have stored, also inside steps that this host skips."""
+    """Returns the replies that earlier hosts have stored, also inside steps that this host skips."""
     records = journal.finished.copy().items()  # any thread may call this
     return [one["value"] for name, one in records if is_model_call(name) and "value" in one]
 

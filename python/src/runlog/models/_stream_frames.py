@@ -1,4 +1,7 @@
-"""A stream as the provider has sent it. Only deltas of a known form are joined. All other frames stay as they came."""
+"""Stores the frames of a stream in a compact form, so that the SDK gets them as the provider has sent them.
+
+Only consecutive deltas of a known form are joined. All other frames stay as they came.
+"""
 
 import base64
 import functools
@@ -15,25 +18,28 @@ _LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers re
 _NOTHING = "(?!)"
 _REFERENCE = "runlog.same"  # the only member of a reference. It has the path of an equal value in the joined answer
 _SHORT = 300  # the compression takes care of shorter values
-# A stream that adds more to its record, before or after the compression, is rebuilt from the joined answer.
+# A stream that adds more to its record, before or after the compression, is rebuilt from the joined reply.
 _MAX_CHARACTERS, _MAX_BYTES = 4_000_000, 300_000
 
 _Path = list[str | int]
 
 
 class DeltaPatterns(NamedTuple):
-    """Each pattern takes the path of a member of a frame, without the indexes of lists: `.choices.delta.content`."""
+    """Regular expressions that describe the deltas of a wire format.
+
+    Each matches the path of a field in a frame, without the indexes of lists: `.choices.delta.content`.
+    """
 
     grows: str
     """The texts that the next delta continues, and their lists of `logprobs`."""
     model_output: str
-    """Where the model speaks. An unknown member there makes the frame unknown."""
+    """The fields with the model's output. An unknown field there makes the frame unknown."""
     counts: str = _NOTHING
     """Bookkeeping, of which only the newest value matters."""
     substreams: str = _NOTHING
-    """The numbers of choices and calls, whose deltas can alternate."""
+    """The indexes of choices and calls. Each is a substream, and the deltas of substreams can alternate."""
     types: str = ""
-    """Takes the `type` of a frame. No other frame is a delta."""
+    """Matches the `type` of a frame. No other frame is a delta."""
 
 
 class SentFrames:
@@ -42,7 +48,7 @@ class SentFrames:
     def __init__(self, form: DeltaPatterns) -> None:
         self.frames: list[JsonObject] = []
         self._form = form
-        self._open: dict[str, _Delta] = {}  # the delta that each lane can continue
+        self._open: dict[str, _Delta] = {}  # the delta that each substream can continue
 
     def add(self, given: JsonObject) -> None:
         """Takes a copy of the next frame."""
@@ -58,14 +64,16 @@ class SentFrames:
 
 
 class _Delta:
-    """Two deltas have the same kind if they differ only in their slots."""
+    """One frame as a delta. Two deltas have the same `kind` if they differ only in growing texts and bookkeeping."""
 
     def __init__(self, form: DeltaPatterns) -> None:
         self.kind: list[object] = []
         self.substream = ""
         self.grown: set[str] = set()
         self._form = form
-        self._variable_fields: list[tuple[JsonObject, str, bool]] = []  # a member, and whether it grows
+        self._variable_fields: list[
+            tuple[JsonObject, str, bool]
+        ] = []  # an object, the name of its field, and whether it grows
 
     def read(self, value: Any, path: str) -> bool:
         """Returns whether a value has the known form."""
@@ -81,6 +89,7 @@ class _Delta:
         return value in (None, "") or not _fits(self._form.model_output, path) or _fits(_LABELS, path)
 
     def append(self, later: "_Delta") -> None:
+        """Joins a later delta of the same kind into this one's frame."""
         for (holder, name, grows), (other, _, _) in zip(self._variable_fields, later._variable_fields, strict=True):
             if grows:
                 holder[name] += other[name]

@@ -1,4 +1,8 @@
-"""Finds the call of a model for which a library runs a tool. Most libraries give a tool only its arguments."""
+"""Finds the model's tool call for which a library runs a durable tool.
+
+Most libraries give a tool only its arguments, and not the id of the call. So the arguments are compared with the open
+calls of this run, and then with those of earlier runs.
+"""
 
 import asyncio
 import json
@@ -20,7 +24,7 @@ from ._scopes import ExpectedCall, Scopes
 from ._wire import Call, key_of
 
 HEAD_START = 3.0
-"""How many seconds the tools of an answer have to begin, before the library gets another one with an equal call."""
+"""How many seconds the tools of a reply have to begin, before the library gets another one with an equal call."""
 
 durable_names: set[str] = set()
 """The names of all durable tools. Nothing waits for the calls of other tools."""
@@ -47,7 +51,7 @@ class ToolUse:
                     self.arguments[parameter] = to_json(value)
         self.leaves = _leaves(self.arguments)
         self.standalone_step = escape(f"call:{name}:{digest(json.dumps(self.arguments, sort_keys=True))}")
-        """The name of its step if no model has asked for it."""
+        """The name of its step if no call of a model matches."""
 
     def distance_to(self, call: ExpectedCall | EarlierCall) -> tuple[int, int]:
         """Libraries add defaults, and put arguments into objects. So what the tool lacks counts first."""
@@ -56,7 +60,7 @@ class ToolUse:
 
 
 async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
-    """The tools of parallel agents could not tell equal calls apart. So the earlier one must begin first."""
+    """Waits until the tools of earlier, equal calls have begun. Parallel agents could not tell such calls apart."""
     own = [(call.name, _leaves(call.arguments)) for call in calls if call.name in durable_names]
     while own and any(
         scopes.is_free(call.step) and (call.name, _leaves(call.arguments)) in own
@@ -67,7 +71,10 @@ async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
 
 
 async def match_call(execution: Execution, use: ToolUse) -> Choice:
-    """It raises if the call lacks its approval, because the run that gets one would have the effect again."""
+    """Chooses the step and the call for a use of a tool.
+
+    It raises if the call lacks its approval, because the run that gets one would have the effect again.
+    """
     scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
     calls = [] if scopes.is_in_tool() else await earlier.all()
     id = logged_id(use.call_id or "")
@@ -90,6 +97,7 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
 
 
 def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
+    """Takes the call of an earlier run, unless the match is ambiguous or the tool has already run without it."""
     call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
     is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
     own = _next_name(
@@ -124,11 +132,13 @@ def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) ->
     if calls and not matches and not needs_id:
         warn_once("the model has not called a tool %s. If it knows it by another name, set `name`", use.name)
     free = [call for call in matches if scopes.is_free(call.step)]
+    # The same id counts most, then the same name, and then the arguments.
     ranks = [(not id or call.sent_id != id, call.name != use.name, use.distance_to(call)) for call in free]
     return [call for call, rank in zip(free, ranks, strict=True) if rank == min(ranks)]
 
 
 def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> Choice:
+    """Takes one of the best calls. If the match is ambiguous, the step gives no call its result."""
     call = min(best, key=lambda one: (not _is_recorded(execution, one.step), one.may_have_run))
     unsure = f"{use.standalone_step}:unsure"
     steps = [call.step, unsure] if _identifies_call(execution, use, best) else [unsure, call.step]
@@ -144,7 +154,7 @@ def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedC
 
 
 def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> bool:
-    """Returns whether a use leaves no doubt. Taken calls compete, too, because a program can run a tool twice."""
+    """Returns whether a use fits only one call. Taken calls compete, too, because a program can run a tool twice."""
     call, scopes = best[0], execution.shared(Scopes)
     if use.call_id and (use.call_id == call.sent_id or use.call_id in execution.calls):
         return use.call_id == call.sent_id and len(best) == 1
@@ -177,7 +187,10 @@ def _not_approved(call_id: str, state: str | None) -> RunlogError:
 
 
 def _likeliest(calls: list[EarlierCall], use: ToolUse) -> list[EarlierCall]:
-    """A use needs all arguments of an earlier call, because a program can also call a tool by itself."""
+    """Returns the earlier calls that fit a use best.
+
+    A use needs all arguments of an earlier call, because a program can also call a tool by itself.
+    """
     given, distances = use.leaves, {call: use.distance_to(call) for call in calls}
     fitting = [call for call in calls if distances[call][0] == 0]
     group = (
@@ -195,6 +208,7 @@ def _likeliest(calls: list[EarlierCall], use: ToolUse) -> list[EarlierCall]:
 
 
 def _leaves(arguments: Any) -> Counter[tuple[str, str]]:
+    """Counts the plain values in some arguments, each with its name."""
     with suppress(ValueError):
         if isinstance(arguments, str) and arguments.startswith('"'):  # the free text of a custom tool
             arguments = {"input": json.loads(arguments)}

@@ -1,4 +1,4 @@
-"""The results of tools in a request, and their form in the conversation."""
+"""Finds the results of tools in a request to a model, and converts them to the content of AG-UI messages."""
 
 import json
 import re

@@ -1,4 +1,7 @@
-"""The transport for httpx and httpx2. Both have the same interface, so the class of a request selects the package."""
+"""The transport for httpx and httpx2, which makes each request to a model a step.
+
+Both packages have the same interface, so the class of a request selects the package.
+"""
 
 import asyncio
 import contextlib
@@ -38,7 +41,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
     """Makes each request to a model a step. Create it with `transport_for`.
 
     It reads Chat Completions, Responses, Anthropic Messages and Gemini. Readers see text and reasoning at once. The SDK
-    gets the answer when it is stored. Other requests, and requests outside a run, pass through. If a provider repeats
+    gets the reply when it is stored. Other requests, and requests outside a run, pass through. If a provider repeats
     the id of a call in a conversation, the SDK gets a new one, which later histories have, too.
 
     It serves the clients of httpx and httpx2. Inside a run, a synchronous client must be called in a thread.
@@ -152,7 +155,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 
 
 def error_response(request: Any, error: Exception) -> Any:
-    """Returns an answer after which an SDK does not repeat its request."""
+    """Returns a response after which an SDK does not repeat its request."""
     return _response(request, response_for_error(error))
 
 
@@ -162,7 +165,7 @@ def _package_of(request: Any) -> Any:
 
 
 def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelRequest | None]:
-    """Returns the request to send, and what it asks of a model."""
+    """Returns the request to send, without stale thinking, and its parsed form if it calls a model."""
     if id := retrieved_id(request):
         background = run._execution.shared(BackgroundResponses).by_id.get(id)
         return request, retrieval(request, background) if background else None

@@ -1,4 +1,4 @@
-"""Notices that a library has ignored its client. The run would complete, and its chat would lack the replies."""
+"""Warns if a library has ignored the client with the transport. The run would complete without its replies."""
 
 import re
 

@@ -1,4 +1,7 @@
-"""What the wire formats of the providers have in common. A frame is the JSON of one event of a stream."""
+"""The base class for the wire formats of the providers, and its helpers.
+
+A frame is the JSON of one event of a stream.
+"""
 
 import json
 from abc import ABC, abstractmethod
@@ -21,7 +24,7 @@ class Call(NamedTuple):
 
 
 class BrokenStream(ValueError):
-    """Frames are missing, or belong to another answer."""
+    """Frames are missing, or belong to another reply."""
 
 
 class SentCall(NamedTuple):
@@ -40,7 +43,7 @@ class SentReply(NamedTuple):
 
 
 class Result(NamedTuple):
-    """What a request says about a call."""
+    """The result of a tool call, as a request has it."""
 
     id: str | None
     content: Any
@@ -50,12 +53,12 @@ class Result(NamedTuple):
 
 
 Input = list[str] | SentReply | Result
-"""A list has the texts of a message of the user."""
+"""An entry of the conversation in a request. A list has the texts of a user message."""
 
 
 @dataclass
 class WireFormat(ABC):
-    """Reads one answer in one format. It shows the answer while it comes, and joins its deltas."""
+    """Reads one reply in one format. It publishes the reply while it streams, and joins its deltas."""
 
     name: ClassVar[str]
     provider: ClassVar[str]
@@ -64,7 +67,7 @@ class WireFormat(ABC):
     last_event: ClassVar[str | None] = None
     """The data of an event that follows the last frame."""
     echoes: ClassVar[tuple[str, ...]] = ()
-    """The members of a request that its answer repeats. A stream has them in `response`."""
+    """The fields of a request that its reply repeats. A stream has them in `response`."""
 
     request: JsonObject
     live_events: LiveEvents = field(default_factory=LiveEvents)
@@ -73,7 +76,7 @@ class WireFormat(ABC):
 
     @abstractmethod
     def __post_init__(self) -> None:
-        """Begins an empty answer."""
+        """Begins an empty reply."""
 
     def turn(self) -> tuple[list[str], int]:
         """Returns the texts of the user's last message, and the number of results after it."""
@@ -86,7 +89,7 @@ class WireFormat(ABC):
         return [*self.continued(), *user_texts], results
 
     def continued(self) -> list[str]:
-        """Returns the id of the answer that the request continues, if any."""
+        """Returns the id of the reply that the request continues, if any."""
         return []
 
     @abstractmethod
@@ -99,7 +102,7 @@ class WireFormat(ABC):
 
     @abstractmethod
     def read_body(self, body: JsonObject) -> None:
-        """Reads an answer without a stream."""
+        """Reads a reply without a stream."""
 
     def is_complete(self) -> bool:
         """Returns whether the stream may end here."""
@@ -115,15 +118,15 @@ class WireFormat(ABC):
 
     @abstractmethod
     def body(self) -> JsonObject:
-        """Returns the content of the complete answer, in the form that it has without a stream."""
+        """Returns the content of the complete reply, in the form that it has without a stream."""
 
     @abstractmethod
     def calls(self) -> list[Call]:
-        """Returns the calls of the complete answer, without those that the provider has performed itself."""
+        """Returns the calls of the complete reply, without those that the provider has performed itself."""
 
     @abstractmethod
     def tokens(self) -> list[JsonObject]:
-        """Returns the tokens so far for each pass of a model, with the names of AG-UI. Unknown members are None."""
+        """Returns the tokens so far for each pass of a model, with the names of AG-UI. Unknown fields are None."""
 
     def error_in(self, frame: JsonObject) -> Any:
         """Returns the error that a frame or a body reports in spite of the status 200."""
@@ -138,7 +141,7 @@ def texts_of(content: Any) -> list[str]:
 
 
 def text_of(content: Any) -> str:
-    """Joins them."""
+    """Returns the joined texts in the content of a message."""
     return "".join(texts_of(content))
 
 
@@ -156,17 +159,17 @@ def id_in(holder: JsonObject, name: str) -> str | None:
 
 
 def objects_in(values: Any) -> list[JsonObject]:
-    """Returns the objects in a list of a request. The provider must be the one who rejects a wrong request."""
+    """Returns the objects in a value or a list, and ignores the rest. Only the provider rejects a wrong request."""
     return [value for value in (values if isinstance(values, list) else [values]) if isinstance(value, dict)]
 
 
 def update(joined: JsonObject, frame: JsonObject) -> None:
-    """Takes the newest value of each member. Providers send empty values for what they do not repeat."""
+    """Takes the newest value of each field. Providers send empty values for what they do not repeat."""
     joined.update({name: value for name, value in frame.items() if value or joined.get(name) is None})
 
 
 def without(value: JsonObject, *names: str) -> JsonObject:
-    """Returns a copy of an object that lacks some members."""
+    """Returns a copy of an object that lacks some fields."""
     return {name: item for name, item in value.items() if name not in names}
 
 
@@ -177,7 +180,7 @@ def sum_of(*counts: int | None) -> int | None:
 
 
 def openai_tokens(reply: JsonObject, input: str, output: str) -> list[JsonObject]:
-    """Is `Wire.tokens` for both APIs of OpenAI. Each has its own words for input and output."""
+    """Implements `WireFormat.tokens` for both APIs of OpenAI. Each has its own words for input and output."""
     usage = reply.get("usage") or (reply.get("x_groq") or {}).get("usage") or {}
     of_input, of_output = (usage.get(f"{side}_tokens_details") or {} for side in (input, output))
     read, written, total = (usage.get(f"{side}_tokens") for side in (input, output, "total"))

@@ -1,4 +1,7 @@
-"""Finds the agents that the tools of an agent can run, before any of them runs."""
+"""Finds the agents that the tools and handoffs of an agent can run, before any of them runs.
+
+The SDK does not list an agent that a function starts, so this module also searches closures and globals.
+"""
 
 import contextlib
 import functools
@@ -66,6 +69,7 @@ def _references_of(value: object) -> Iterator[object]:
 
 
 def _used_by(function: types.FunctionType) -> Iterator[object]:
+    """Yields the defaults, the closure and the globals of a function, and those of their attributes that it names."""
     names = _names_in(function.__code__)
     used: list[object] = [*(function.__defaults__ or ())]
     for cell in function.__closure__ or ():

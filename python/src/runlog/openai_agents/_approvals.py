@@ -1,4 +1,7 @@
-"""`needs_approval`. A run that asks stores the SDK's state and ends. The run with the answers continues there."""
+"""Turns the SDK's `needs_approval` into interrupts.
+
+A run that needs an approval stores the SDK's RunState and ends. The run with the decisions continues that state.
+"""
 
 import functools
 from collections import defaultdict
@@ -28,6 +31,8 @@ from ._steering import SteeringMessages
 
 
 class _ApprovalRequest(NamedTuple):
+    """A call that waits for an approval. `id` is that of its interrupt."""
+
     id: str
     call_id: str
     """The call that readers see. For a tool of an inner agent, it is the call of that agent."""
@@ -35,6 +40,8 @@ class _ApprovalRequest(NamedTuple):
 
 
 class _Approval(NamedTuple):
+    """A decision in the form that the SDK takes."""
+
     approved: bool
     always: bool = False
 
@@ -47,7 +54,7 @@ class Approvals:
         self.open_calls: set[str] = set()
         """After `resume`: the calls that have waited."""
         self.denied: set[str] = set()
-        """Those that a person has rejected."""
+        """The calls that a person has rejected."""
         self.call_id = ""
         """One of the calls that have waited, with its id in the transcript."""
         self._before = snapshot(context)
@@ -72,7 +79,7 @@ class Approvals:
             self._execution.add_note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
     async def resume(self, *, context_lasts: bool) -> RunState[Any] | None:
-        """Returns the state that this run's answers continue, with their decisions.
+        """Returns the RunState that this run resumes, with its decisions applied.
 
         It also restores the context, unless that lasts. Such a context can have newer changes of later turns.
         """
@@ -114,7 +121,10 @@ class Approvals:
         return bool(due)
 
     async def require_calls(self) -> None:
-        """Keeps the run from ending without the approved calls of the agent's tools. A later `invoke` can run them."""
+        """Makes the run fail at its end if an approved call of the agent's tools has not run.
+
+        A later `invoke` can still run these calls.
+        """
         decisions = [*self._decisions.values()]
         for turn in await self._execution.shared(PausedTurns).remaining():
             decisions += [one for one in turn.decisions.values() if self._has_tool_of(one)]
@@ -167,6 +177,7 @@ class Approvals:
 
 
 def _requests_of(state: RunState[Any]) -> Iterator[_ApprovalRequest]:
+    """Yields the approval requests of a state. Those of inner agents come last."""
     inner = [
         _ApprovalRequest(logged_id(f"{call_id}/{item.call_id}"), logged_id(call_id), item)
         for call_id, result in paused_tools(state).items()

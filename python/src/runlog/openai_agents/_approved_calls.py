@@ -1,4 +1,7 @@
-"""An approved call runs as it was shown, or the run fails. The SDK takes it from the state of the asking run."""
+"""Checks that an approved call runs exactly as the approver has seen it. Otherwise the run fails.
+
+The SDK takes the call from the state of the interrupted run.
+"""
 
 from agents import ToolApprovalItem
 
@@ -36,7 +39,10 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
 
 
 async def check_reviewed(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
-    """Raises if the approver has seen another call. A snapshot can change it before a run asks again."""
+    """Raises if the approver has seen another call.
+
+    A snapshot can change it before a run raises the interrupt again.
+    """
     reviewed = await reviewed_call(execution, decision)
     if reviewed and (reviewed["name"], _arguments(reviewed["arguments"])) != (item.name, _arguments(item.arguments)):
         raise execution.fail(outdated_error(decision.id))

@@ -1,4 +1,4 @@
-"""Copies of agents whose models, tools, handoffs and guardrails are steps."""
+"""Makes copies of the user's agents in which models, tools, handoffs and guardrails are steps."""
 
 import copy
 import dataclasses
@@ -59,6 +59,7 @@ class DurableCopies:
         agent = self._agents[id(original)] = copy.copy(original)
         agent.__class__ = self._class_for(original)
         self._originals[id(agent)] = agent, original
+        # The `__setattr__` of the new class makes each of these durable.
         for name in ("model", "input_guardrails", "output_guardrails", "handoffs"):
             setattr(agent, name, getattr(original, name))
         return agent
@@ -70,7 +71,10 @@ class DurableCopies:
         self._invocation.calls = replace_open_calls(state, self._tool, self._handoff)
 
     def _class_for(self, original: Agent[Any]) -> type[Agent[Any]]:
-        """A library can clone our copy, as Sentry does. A clone has only the fields and the class of its agent."""
+        """Returns a subclass that makes each assigned field durable.
+
+        A library can clone our copy, as Sentry does. A clone has only the fields and the class of its agent.
+        """
         copies, base = self, type(original)
 
         class Durable(base):  # type: ignore[valid-type, misc]
@@ -97,7 +101,7 @@ class DurableCopies:
         return self._originals[id(agent)][1]
 
     async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
-        """Returns the tools of an agent, also those of MCP servers. The SDK asks at the start of each turn."""
+        """Returns the tools of an agent, also those of MCP servers. The SDK calls this at the start of each turn."""
         original = self._invocation.agent = original_of(agent)
         if id(original) not in self._agents:
             check_agent(self._invocation, original)
@@ -108,6 +112,7 @@ class DurableCopies:
         return [durable[id(tool)] for tool in tools]
 
     def _field(self, name: str, value: Any) -> Any:
+        """Returns the durable form of the value of an agent's field."""
         if name == "model":
             return self._model(value)
         if name == "handoffs":
@@ -136,7 +141,7 @@ class DurableCopies:
 
 
 class _Default:
-    """Is like a property, but an object can get a value of its own."""
+    """A descriptor like a property, but an object can get a value of its own."""
 
     def __init__(self, get: Callable[[Any], Any]) -> None:
         self._get = get
@@ -155,6 +160,8 @@ def _copy_of(original: T, copied: T) -> T:
 
 
 class _Provider(ModelProvider):
+    """Wraps each model that the SDK gets by its name."""
+
     def __init__(self, provider: ModelProvider, wrap: Callable[[Model], Model]) -> None:
         self._provider, self._wrap = provider, wrap
 

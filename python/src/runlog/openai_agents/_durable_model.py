@@ -1,4 +1,4 @@
-"""Model calls as steps."""
+"""Wraps the SDK's `Model`, so that each model call is a step."""
 
 import asyncio
 import inspect
@@ -35,7 +35,7 @@ ModelArguments = tuple[tuple[Any, ...], dict[str, Any]]
 async def model_step(
     invocation: Invocation, model: Model, request: ModelArguments, call_model: CallModel
 ) -> tuple[JsonObject, bool]:
-    """Returns the answer of a model, and whether this host has asked for it. The caller can have its own event loop."""
+    """Returns a model's reply, and whether this host has called the model. The caller can have its own event loop."""
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
     streams: list[ModelStream] = []
@@ -104,7 +104,7 @@ class ModelProxy(Model):
         self.original, self._invocation = original, invocation
 
     def __getattr__(self, name: str) -> Any:
-        """The SDK asks models for abilities that are not part of the interface."""
+        """The SDK reads attributes of models that are not part of the interface."""
         return getattr(self.original, name)
 
     def __copy__(self) -> "ModelProxy":
@@ -134,7 +134,7 @@ for _name, _ in inspect.getmembers(Model, inspect.isfunction):
 
 
 class DurableModel(ModelProxy):
-    """Streams the answer of a model into the run and records it. A new host gets the recorded answer."""
+    """Streams a model's reply into the run and records it. A new host gets the recorded reply."""
 
     def __init__(self, model: Model, invocation: Invocation, live_events: LiveEvents, outer: Step | None) -> None:
         """`outer` is the step in which `invoke` was called."""
@@ -151,6 +151,7 @@ class DurableModel(ModelProxy):
         return response_of(value)
 
     async def _call_model(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: ModelStream) -> JsonObject:
+        """Calls the model. Readers get nothing of its reply until the guardrails allow that."""
         attempt, checked = current_attempt.get(), self._live_events.input_is_checked
         assert attempt is not None
         reply_events, guarded = ReplyEvents(attempt, self._invocation.execution), self._invocation.has_output_guardrails
@@ -169,7 +170,8 @@ class DurableModel(ModelProxy):
         async def whole() -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
-        # After a broken stream, the request is that of the SDK alone, which the provider's client repeats.
+        # After a broken stream, the retry does not stream. The provider's client then retries it as it does without
+        # runlog.
         has_broken = self._invocation.execution.journal.failures[attempt.name] > 0
         first, second = (whole, streamed) if has_broken else (streamed, whole)
         try:

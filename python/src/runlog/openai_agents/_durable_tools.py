@@ -1,4 +1,4 @@
-"""Calls of function tools as steps. The SDK also makes function tools of the tools of MCP servers."""
+"""Runs each call of a function tool as a step. The SDK also makes function tools of the tools of MCP servers."""
 
 import copy
 from typing import Any
@@ -55,7 +55,11 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
 
 
 def _approval_rule(tool: FunctionTool) -> Any:
-    """The SDK always asks if `needs_approval` would judge other arguments than the tool gets. It cannot for a copy."""
+    """Returns the `needs_approval` for the copy of a tool.
+
+    The SDK always requires an approval if the rule would see other arguments than the tool gets. It cannot check that
+    for a copy.
+    """
     if not callable(rule := tool.needs_approval):
         return rule
 
@@ -121,6 +125,7 @@ class _Call:
         return min(filter(None, (self._invocation.caller.tool_timeout, own and own + _CANCEL_TIME)), default=None)
 
     async def _run(self, attempt: Attempt) -> Any:
+        """Runs the tool, and returns the value of its step."""
         tool, context = self._tool, self._context
         if live_events := self._invocation.live_events:
             live_events.attempts[self._id] = attempt
@@ -178,6 +183,7 @@ class _Call:
         return result if result and result.interruptions else None
 
     def _may_be_replaced(self) -> bool:
+        """Reports whether a guardrail can still replace or reject the output. Readers then get it later."""
         may_be_final = self._invocation.agent.tool_use_behavior != "run_llm_again"
         return bool(self._tool.tool_output_guardrails) or (may_be_final and self._invocation.has_output_guardrails)
 

@@ -1,4 +1,4 @@
-"""Guardrails as steps. Many ask a model, so a new host could otherwise get another verdict."""
+"""Runs guardrails as steps. Many call a model, so a new host could otherwise get another result."""
 
 import copy
 from typing import Any
@@ -57,7 +57,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
 
 async def _was_no_step(invocation: Invocation, name: str) -> bool:
-    """An earlier version of this package has passed this place without a step."""
+    """Reports whether an earlier version of this package has run this guardrail without a step."""
     if invocation.execution.scopes.is_next(invocation.prefix + name):
         return False
     invocation.execution.scopes.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts

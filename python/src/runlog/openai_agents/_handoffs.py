@@ -1,4 +1,4 @@
-"""Handoffs as steps. Readers see a handoff as a tool call with its result."""
+"""Runs handoffs as steps. Readers see a handoff as a tool call with its result."""
 
 import copy
 from collections.abc import Callable
@@ -78,7 +78,7 @@ def durable_handoff(
 
 
 def _publishing_results(live_events: LiveEvents, input_filter: Callable[[HandoffInputData], Any]) -> Any:
-    """A filter is for the next model. Readers still get the results that it removes."""
+    """Wraps a handoff's `input_filter`. It is for the next model, so readers still get the results that it removes."""
 
     async def filtered(data: HandoffInputData) -> Any:
         await live_events.publish_results(item.raw_item for item in data.new_items)

@@ -1,4 +1,4 @@
-"""Makes the input of a model from the conversation in the log."""
+"""Converts the conversation in the log to the input items of the SDK."""
 
 import json
 from collections import Counter, defaultdict
@@ -24,7 +24,7 @@ def last_handoff(messages: list[JsonObject]) -> str | None:
 
 
 async def read_last_handoff(execution: Execution, messages: list[JsonObject]) -> str | None:
-    """Is `last_handoff`, but also finds one that a summary covers."""
+    """Like `last_handoff`, but it also finds a handoff that a summary covers."""
     if (name := last_handoff(messages)) or not has_summary(messages):
         return name
     whole = await read_branch(
@@ -64,7 +64,7 @@ def input_items(
 ) -> list[Any]:
     """Converts AG-UI messages. Each call gets a result. `stored` has the items to which their layouts refer."""
     results = {message["toolCallId"]: message for message in messages if message["role"] == "tool"}
-    reasoning: defaultdict[str, list[JsonObject]] = defaultdict(list)  # by the id of the answer
+    reasoning: defaultdict[str, list[JsonObject]] = defaultdict(list)  # by the id of the reply
     for message in messages:
         if message["role"] == "reasoning":
             reasoning[message["id"].rpartition("-reasoning-")[0]].append(message)
@@ -93,7 +93,7 @@ def result_items(messages: list[JsonObject]) -> dict[str, JsonObject]:
 
 
 def _plain_items(message: JsonObject, thoughts: list[JsonObject]) -> Iterator[JsonObject]:
-    """Converts an answer without a layout.
+    """Converts a reply without a layout.
 
     OpenAI accepts the id of an item only together with its reasoning, and reasoning only with the item's id.
     """

@@ -1,4 +1,4 @@
-"""Runs an agent of the SDK in a run."""
+"""The public function `invoke`, which runs an agent of the SDK in a run, or resumes it after approvals."""
 
 import asyncio
 import inspect
@@ -54,7 +54,7 @@ async def invoke(
 
     `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. They can belong
     to inner agents and MCP servers. With `start_with_last_agent`, the agent that the last handoff of the conversation
-    has led to answers first. With `steer`, each model call also gets the user's messages from the inbox. With
+    has led to replies first. With `steer`, each model call also gets the user's messages from the inbox. With
     `allow_untrusted_instructions`, the model also gets the system and developer messages of tickets that may not write.
     After `tool_timeout`, a call of a tool fails, and the model gets that as its result. `options` go to `Runner.run`.
 
@@ -64,8 +64,8 @@ async def invoke(
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each model call. Equal ones are stored once in a run.
 
-    If the result has `interruptions`, the run ends as `waiting`. In the run with the answers, `invoke` continues there.
-    With `approvals_need`, only a credential that may write to the thread can give these answers.
+    If the result has `interruptions`, the run ends as `waiting`. In the run with the decisions, `invoke` continues
+    there. With `approvals_need`, only a credential that may write to the thread can give these decisions.
 
     If the agent has something that cannot be made durable, this raises ValueError before the first model call.
     """
@@ -103,6 +103,7 @@ async def invoke(
     if state := await approvals.resume(context_lasts=lasts):
         later = after_call(messages, approvals.call_id)
         if any(message["role"] == "assistant" for message in later) and not approvals.must_go_back():
+            # The model has replied since the interrupt, so the stored state is out of date. Start from the history.
             first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
             steering.inserted = []
         else:
@@ -126,7 +127,7 @@ async def invoke(
 
 
 async def _with_placeholders(run: Run[Any], input: Any, model: str) -> Any:
-    """The host can have made its own input from `run.messages`, with attachments that a provider has rejected."""
+    """Replaces the attachments that a provider has rejected. The host can have made its input from `run.messages`."""
     if not isinstance(input, list) or not any(map(attachments_of, input)):
         return input
     rejected = await rejected_in(run, model)
@@ -134,7 +135,7 @@ async def _with_placeholders(run: Run[Any], input: Any, model: str) -> Any:
 
 
 def _check_options(options: dict[str, Any]) -> None:
-    """`Runner.run` would refuse an unknown option only after the answers to approvals have been stored."""
+    """`Runner.run` would reject an unknown option only after the decisions about approvals have been stored."""
     of_runner = inspect.signature(Runner.run).parameters
     if not any(one.kind is one.VAR_KEYWORD for one in of_runner.values()):
         own = [name for name, one in inspect.signature(invoke).parameters.items() if one.kind is one.KEYWORD_ONLY]

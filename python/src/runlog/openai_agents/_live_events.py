@@ -1,4 +1,8 @@
-"""What readers see of an agent later than its step, or never, because a guardrail can still reject it."""
+"""Publishes the replies and tool results that readers cannot get together with their steps.
+
+A guardrail can still reject such a reply or result, so it is held back until that is known. The SDK also makes some
+results without calling a tool, for example after a denial.
+"""
 
 import asyncio
 from collections.abc import Iterable, Sequence
@@ -23,9 +27,9 @@ class LiveEvents:
 
     def __init__(self, execution: Execution) -> None:
         self.input_is_checked = asyncio.Event()
-        """Until then, readers see nothing of the first answer, and its tools do not begin."""
+        """Until then, readers see nothing of the first reply, and its tools do not begin."""
         self.attempts: dict[str, Attempt] = {}
-        """Those of the tools that have begun on this host, by the ids of their calls."""
+        """The attempts of the tools that have begun on this host, by the ids of their calls."""
         self.held_replies: list[JsonObject] = []
         """The values of model steps, until the output guardrails have passed them."""
         self.held_results: dict[str, JsonObject] = {}
@@ -43,20 +47,20 @@ class LiveEvents:
             self.input_is_checked.set()
 
     def input_has_passed(self) -> None:
-        """Notes the verdict of one guardrail."""
+        """Records that one guardrail has passed the input."""
         self.await_input_guardrails(self._unchecked - 1)
 
     def record_model_call(self) -> None:
-        """Notes the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
+        """Records the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
         if not self.input_is_checked.is_set() and (task := asyncio.current_task()):
             self._first_calls.append(task)
 
     def await_results(self, call_ids: set[str], denied: set[str]) -> None:
-        """Notes the calls of an earlier run that get their results in this one, and the rejected ones among them."""
+        """Records the calls of an earlier run that get their results in this one, and the rejected ones among them."""
         self._awaited, self._denied = set(map(logged_id, call_ids)), set(denied)
 
     def record_result(self, call_id: str) -> None:
-        """Notes that a step has given a call its result."""
+        """Records that a step has given a call its result."""
         self._awaited.discard(call_id)
 
     async def publish_results(self, items: Iterable[Any]) -> None:
@@ -70,7 +74,7 @@ class LiveEvents:
         await self._publish(outputs)
 
     async def finish(self, result: RunResult) -> None:
-        """Shows the rest of a run that no guardrail has stopped."""
+        """Publishes the rest of a run that no guardrail has stopped."""
         await self.publish_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
         for value in self.held_replies:
             await self._publish_reply(value)
@@ -81,7 +85,7 @@ class LiveEvents:
                 await self._publish_reply(reply_value(None, "", [last.raw_item], None))
 
     async def fail(self) -> None:
-        """Ends what a run has left open that ends with an exception."""
+        """After an exception, cancels the waiting model calls, and gives the held results a placeholder."""
         for task in self._first_calls:
             task.cancel()
         await self._publish(dict.fromkeys(self.held_results, _WITHHELD))
@@ -106,14 +110,14 @@ class LiveEvents:
 
     async def _publish(self, outputs: dict[str, Any]) -> None:
         if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
-            return  # an earlier host has shown them. A later answer can have open calls with the same ids
+            return  # an earlier host has published them. A later reply can have open calls with the same ids
         for call_id, output in outputs.items():
             if self._execution.calls.get(call_id, call_id not in self._awaited):
                 continue
             held = self.held_results.pop(call_id, None)
             if held and for_the_model(held["output"]) == output:
                 output, metadata = held["output"], held["metadata"]
-            else:  # the SDK has made this result without the tool, or in place of its output
+            else:  # the SDK has made this result without the tool, or instead of its output
                 metadata = {"denied": True} if call_id in self._denied else {"failed": True}
             self._denied.discard(call_id)
             await self._execution.commit([result_event(call_id, as_text(output), metadata)])

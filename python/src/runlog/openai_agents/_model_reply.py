@@ -1,4 +1,4 @@
-"""Turns the answer of a model into events and into the value of its step."""
+"""Turns the reply of a model into events and into the value of its step."""
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ _REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasonin
 
 
 class ReplyEvents:
-    """One attempt at a model call. It has one assistant message, and one message for each reasoning item."""
+    """The events of one attempt at a model call: one assistant message, and one message for each reasoning item."""
 
     def __init__(self, attempt: Attempt, execution: Execution) -> None:
         self._attempt, self._run_id = attempt, execution.held_run.run_id
@@ -32,7 +32,7 @@ class ReplyEvents:
         self._streamed: set[str] = set()
 
     def stream(self, event: Any) -> None:
-        """Shows text and reasoning as they arrive."""
+        """Publishes text and reasoning as they arrive."""
         if event.type in _TEXT_DELTAS:
             self._write(self._attempt.text, event.delta)
         elif event.type == "response.output_item.added" and event.item.type == "reasoning":
@@ -45,7 +45,7 @@ class ReplyEvents:
             self._write(self._attempt.reasoning(index), separator + event.delta)
 
     def finish(self, value: JsonObject) -> None:
-        """Adds the events of the complete answer to the step."""
+        """Adds the events of the complete reply to the step."""
         items = value["output"]
         # A provider rejects reasoning without the item after it. A reader without the layout lacks the other items.
         whole = all(item["type"] in IN_TRANSCRIPT for item in items)
@@ -99,9 +99,9 @@ def turn_of(decision: object) -> JsonObject:
 
 
 def ensure_call_ids(items: list[JsonObject], key: str, taken: set[str]) -> None:
-    """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
+    """Gives each call a unique id, which the log and the steps need. Some providers give none, or reuse one.
 
-    A call that an answer repeats with its id counts once. `taken` has the ids of the open calls of earlier runs.
+    A call that a reply repeats with its id counts once. `taken` has the ids of the open calls of earlier runs.
     """
     named: dict[str, object] = {}
     repeated: list[int] = []
@@ -117,18 +117,18 @@ def ensure_call_ids(items: list[JsonObject], key: str, taken: set[str]) -> None:
 
 
 def response_of(value: JsonObject) -> ModelResponse:
-    """Returns the answer in the value of a step."""
-    output = Response.construct(output=value["output"]).output  # like the OpenAI client, this accepts unknown members
+    """Returns the reply in the value of a step."""
+    output = Response.construct(output=value["output"]).output  # like the OpenAI client, this accepts unknown fields
     return ModelResponse(output, usage_of(value["usage"]), value["id"], **value.get("turn", {}))
 
 
 def as_input(items: list[JsonObject]) -> list[Any]:
-    """Returns the items of an answer as the SDK gives them to the next model call."""
+    """Returns the items of a reply as the SDK gives them to the next model call."""
     return response_of({"id": None, "output": items, "usage": {}}).to_input_items()
 
 
 def last_events(value: JsonObject) -> list[TResponseStreamEvent]:
-    """Returns the events with which the stream of a stored answer has ended."""
+    """Returns the events with which the stream of a stored reply has ended."""
     reply = response_of(value)
     usage = ResponseUsage.construct(**{name: getattr(reply.usage, name) for name in _USAGE})
     response = Response.construct(id=value["id"], model=value["model"], output=reply.output, usage=usage)

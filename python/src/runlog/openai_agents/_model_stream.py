@@ -1,4 +1,4 @@
-"""Reads the answer of a model, and finds out whether it is whole."""
+"""Reads the stream of a model, and finds out whether its reply is complete."""
 
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -18,14 +18,14 @@ _TRANSIENT_CODES = (
 
 
 class ModelStream:
-    """Collects the answer from the events of a model."""
+    """Collects the reply from the events of a model."""
 
     def __init__(self, model: Model) -> None:
         self._name = name_of_model(model)
         self.usage = usage_of_model(self._name, {})
         """The model and its tokens, as far as they are known. A call that fails can have some."""
         self.end: Any = None
-        """The event with the whole answer. A token limit can have cut that answer off."""
+        """The event with the whole reply. A token limit can have cut that reply off."""
         self.is_broken = False
         """Whether the stream has failed in a way that the same request without a stream need not."""
         self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
@@ -33,7 +33,7 @@ class ModelStream:
         self._awaits_last_chunk = False
 
     async def read(self, events: AsyncIterator[Any], on_event: Callable[[Any], None]) -> JsonObject:
-        """Passes each event on, and returns the value of the step. It raises if the answer is not whole."""
+        """Passes each event on, and returns the value of the step. It raises if the reply is not whole."""
         token = chunk_reader.set(self._add_chunk)
         try:
             async for event in events:
@@ -56,7 +56,7 @@ class ModelStream:
         return reply_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
     def value_of(self, response: ModelResponse) -> JsonObject:
-        """Returns the value of the step for an answer that came as a whole."""
+        """Returns the value of the step for a reply that came as a whole."""
         self.usage = usage_of_model(self._name, tokens_of(response.usage))
         return reply_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
 

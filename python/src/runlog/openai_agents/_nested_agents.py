@@ -1,4 +1,6 @@
-"""Agents that run inside a tool, a handoff or a guardrail. They have steps inside its step. Readers see none.
+"""Makes the agents durable that run inside a tool, a handoff or a guardrail.
+
+Their steps are inside the step of that caller. Readers see none of their messages.
 
 `as_tool` and the functions of tools call `Runner` themselves. Only the SDK's default runner sees all these calls.
 """
@@ -39,6 +41,8 @@ def watch_runner() -> None:
 
 
 class _Runner(AgentRunner):
+    """Wraps the SDK's default runner."""
+
     def __init__(self, runner: AgentRunner) -> None:
         self._runner = runner
 
@@ -70,7 +74,7 @@ def _with_the_users_agents(first: Agent[Any], result: RunResult) -> RunResult:
 
 @contextmanager
 def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterator[Agent[Any]]:
-    """Yields the agent to run in place of the given one, and changes the options and a RunState for it."""
+    """Yields the agent to run instead of the given one, and changes the options and a RunState for it."""
     caller = current_caller.get()
     if caller is None and context_of_caller().run(current_caller.get):
         warn_once("an agent in a thread without its tool's contextvars has no steps. Use asyncio.to_thread")
@@ -111,6 +115,8 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
 
 
 class _InnerModel(ModelProxy):
+    """The model of an inner agent. Its calls are steps without events."""
+
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if self._invocation.caller.ended:
             return await super().get_response(*arguments, **options)
@@ -124,7 +130,7 @@ class _InnerModel(ModelProxy):
         return (super().stream_response if self._invocation.caller.ended else self._stream)(*arguments, **options)
 
     async def _stream(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
-        """Passes the events on as they arrive, but the last one only when the answer is stored."""
+        """Passes the events on as they arrive, but the last one only when the reply is stored."""
         events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()
         ends: list[TResponseStreamEvent] = []
 

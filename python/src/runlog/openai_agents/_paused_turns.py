@@ -1,4 +1,4 @@
-"""Finds the stored states that the decisions of a run continue."""
+"""Finds the stored RunStates that the decisions of a run resume."""
 
 import asyncio
 from typing import NamedTuple
@@ -16,13 +16,13 @@ class PausedTurn(NamedTuple):
 
     interrupted_run_id: str
     value: JsonObject
-    """That of its step `APPROVALS_STEP`."""
+    """The value of its step `APPROVALS_STEP`, with the RunState."""
     decisions: dict[str, Decision]
-    """Those of this run, by the ids of their interrupts. There is at least one."""
+    """The decisions of this run, by the ids of their interrupts. There is at least one."""
 
 
 class PausedTurns:
-    """The invocations of a run share them. Each removes the one that it continues."""
+    """The paused turns that a run resumes. Its invocations share them, and each removes the one that it continues."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution, self._lock = execution, asyncio.Lock()

@@ -71,7 +71,10 @@ tool_state = SDK.require(
 FAKE_RESPONSES_ID: str = SDK.require("agents.models.fake_id", "FAKE_RESPONSES_ID").FAKE_RESPONSES_ID
 
 PUBLIC_AGENT = "_agents_public_agent"
-"""From 0.23 on, a decision about a tool belongs to an agent object. A copy uses those of the agent in this member."""
+"""From 0.23 on, a decision about a tool belongs to an agent object.
+
+A copy uses those of the agent in this attribute.
+"""
 
 
 def agent_of_tool(tool: object) -> Any:
@@ -165,7 +168,7 @@ def replace_current_agent(state: RunState[Any], agent: Agent[Any], is_replaced: 
 
 
 def replace_open_calls(state: RunState[Any], tool: Callable[[Any], Any], handoff: Callable[[Any], Any]) -> list[Any]:
-    """Replaces the tools and handoffs that the last answer of a state has called. It returns the calls of handoffs."""
+    """Replaces the tools and handoffs that the last reply of a state has called. It returns the calls of handoffs."""
     if not (response := state._last_processed_response):
         return []
     for function in response.functions:
@@ -176,7 +179,7 @@ def replace_open_calls(state: RunState[Any], tool: Callable[[Any], Any], handoff
 
 
 def inner_results(state: RunState[Any]) -> dict[str, Any]:
-    """Returns what the SDK keeps for each call in the last answer of a state: the result of an agent, or None."""
+    """Returns what the SDK keeps for each call in the last reply of a state: the result of an agent, or None."""
     response, scope = state._last_processed_response, state._agent_tool_state_scope_id
     calls = [run.tool_call for run in response.functions] if response else []
     return {call.call_id: tool_state.peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
@@ -196,11 +199,12 @@ def set_usage(state: RunState[Any], usage: Usage) -> None:
 chunk_reader: ContextVar[Callable[[Any], None] | None] = ContextVar("runlog_chunk_reader", default=None)
 """Gets the chunks of a stream of Chat Completions, after None for its start.
 
-The SDK makes `response.completed` of any end of such a stream. Only the chunks show whether the answer is whole.
+The SDK makes `response.completed` of any end of such a stream. Only the chunks show whether the reply is whole.
 """
 
 
 def _pass_chunks_on() -> None:
+    """Patches the SDK, so that `chunk_reader` gets the chunks of Chat Completions."""
     module = SDK.require("agents.models.chatcmpl_stream_handler", "ChatCmplStreamHandler.handle_stream")
     handle = module.ChatCmplStreamHandler.handle_stream.__func__
 

@@ -7,9 +7,9 @@ from .._run import Run
 
 
 async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
-    """Judges the whole branch, because a dropped message can show that a file was accepted or rejected.
+    """Checks the whole branch, because a dropped message can show that a file was accepted or rejected.
 
-    The result lacks the content of dropped messages. Otherwise a similar message would get their notes.
+    The result lacks the content of dropped messages. Otherwise a similar message would get their placeholders.
     """
     own = {one.get("id"): one for one in run.messages}
     branch = [own.get(one["id"], one) for one in run._execution.branch["messages"]]

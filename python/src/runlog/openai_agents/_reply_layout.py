@@ -1,9 +1,9 @@
-"""What the transcript lacks of an answer, so that later prompts have the same items as the SDK alone gives the model.
+"""Stores what the transcript lacks of a reply, so that later prompts have the same items as without runlog.
 
-A layout has the `items` of an answer without the texts, arguments and signatures that the transcript has. Other items,
+A layout has the `items` of a reply without the texts, arguments and signatures that the transcript has. Other items,
 such as compactions and calls of hosted tools, can be large, and readers may not see them. They stay in the step record
 of the `run`, and the layout has only their ids. `results` has the order in which the model has got the results of the
-answer before, if that is not the order of the calls.
+reply before, if that is not the order of the calls.
 """
 
 import asyncio
@@ -20,10 +20,10 @@ from .._records._unfinished_steps import with_content
 from .._steps._execution import Execution
 
 METADATA = "openai-agents"
-"""The member of an event's metadata with what the provider needs to get the item back in a later run."""
+"""The field of an event's metadata with what the provider needs to get the item back in a later run."""
 
 LAYOUT = "openai-agents.answer"
-"""The member of the metadata of an answer's message, or of its first call if it has no message."""
+"""The field of the metadata of a reply's message, or of its first call if it has no message."""
 
 IN_TRANSCRIPT = ("reasoning", "message", "function_call")
 
@@ -33,7 +33,7 @@ _TEXTS = {"output_text": "text", "refusal": "refusal"}
 
 
 def layout_of(items: list[JsonObject], results: list[int] | None, run_id: str) -> JsonObject:
-    """Returns the metadata for the items of an answer."""
+    """Returns the metadata for the items of a reply."""
     layout: JsonObject = {"items": [_entry(item) for item in items]} | ({"results": results} if results else {})
     if any(item["type"] not in IN_TRANSCRIPT for item in items):
         layout["run"] = run_id
@@ -63,7 +63,7 @@ def _with_length(part: JsonObject) -> JsonObject:
 
 
 def order_of_results(input: str | list[Any]) -> list[int] | None:
-    """Returns the place of the call of each result that follows the last answer, unless these places are sorted."""
+    """Returns the index of the call of each result after the last reply, or None if these indexes are sorted."""
     calls: list[str] = []
     results: list[str] = []
     for item in reversed(input) if isinstance(input, list) else ():
@@ -91,7 +91,7 @@ def layout_in(message: JsonObject) -> JsonObject:
 
 
 def in_order(results: list[JsonObject], layout: JsonObject) -> list[JsonObject]:
-    """Sorts the results before an answer as the model has got them."""
+    """Sorts the results before a reply as the model has got them."""
     order = layout.get("results")
     positions = range(len(results))
     fits = isinstance(order, list) and len(order) == len(results) and all(at in order for at in positions)
@@ -112,7 +112,7 @@ async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict
 
 
 async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObject) -> list[JsonObject]:
-    """Each later turn needs them again. A run has more items only if it has a newer answer."""
+    """Each later turn needs them again. A run has more items only if it has a newer reply."""
     layout = json.dumps(layout_in(newest_reply))  # it tells the run from a forgotten one with the same ids
     cache, key = cache_of(execution.nodes), (LAYOUT, run_id, newest_reply["id"], layout)
     if known := cache.get(key):
@@ -146,7 +146,7 @@ async def _read_records(execution: Execution, run_id: str) -> list[JsonObject]:
 def items_of(
     message: JsonObject, reasoning: list[JsonObject], stored: Mapping[str, JsonObject]
 ) -> list[JsonObject] | None:
-    """Returns the items of an answer, or None if it has no layout that fits. A page can have changed the message."""
+    """Returns the items of a reply, or None if it has no layout that fits. A frontend can have changed the message."""
     try:
         return [*_filled(layout_in(message)["items"], message, reasoning, stored)]
     except (AttributeError, LookupError, TypeError, ValueError):
@@ -156,6 +156,7 @@ def items_of(
 def _filled(
     entries: list[JsonObject], message: JsonObject, reasoning: list[JsonObject], stored: Mapping[str, JsonObject]
 ) -> Iterator[JsonObject]:
+    """Fills the entries of a layout with the texts, signatures and calls of a message. It raises if they differ."""
     text, calls, thoughts = message.get("content") or "", [*(message.get("toolCalls") or ())], [*reasoning]
     for entry in entries:
         match entry["type"]:

@@ -1,4 +1,4 @@
-"""The SDK's RunState as a text for a step record."""
+"""Converts the SDK's RunState to a text for a step record, and back."""
 
 import base64
 import json
@@ -52,6 +52,7 @@ def paused_tools(state: RunState[Any]) -> dict[str, Any]:
 
 
 def _correct(data: JsonObject, state: RunState[Any]) -> None:
+    """Corrects the JSON of a state, and that of its inner agents, before it is stored."""
     data["context"]["context"] = {}  # the SDK stores a dict itself, with all its secrets
     data["original_input"] = original_input(state)  # the SDK's form of assistant messages fails with Chat Completions
     paused = paused_tools(state)

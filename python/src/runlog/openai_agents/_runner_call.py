@@ -54,7 +54,7 @@ class Invocation:
     live_events: LiveEvents | None = None
     """Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
-    """The function calls in the newest answer of a model."""
+    """The function calls in the newest reply of a model."""
 
     @property
     def execution(self) -> Execution:
@@ -125,5 +125,5 @@ class Invocation:
 
 
 def for_the_sdk(failure: StepFailed) -> Exception:
-    """The SDK, and the code around it, decide by the class of the exception that a step's function has raised."""
+    """Returns the exception that a step's function has raised. The SDK and the code around it decide by its class."""
     return failure.__cause__ if isinstance(failure.__cause__, Exception) and not failure.code else failure

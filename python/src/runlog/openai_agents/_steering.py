@@ -1,4 +1,4 @@
-"""Messages of the user that come while an agent works: with the answer to an approval, or through the inbox."""
+"""Gives a running agent the user messages that come with a decision, or through the inbox (the option `steer`)."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ from ._runner_call import Invocation
 
 
 class SteeringMessages:
-    """The SDK cannot add messages to a run. So each model call gets them here, at the place where they came."""
+    """The SDK cannot add messages to a run. So each model call gets them here, at the position where they came."""
 
     def __init__(self, invocation: Invocation, messages: list[JsonObject], *, steer: bool) -> None:
         """`messages` is the conversation before the run."""
@@ -22,7 +22,7 @@ class SteeringMessages:
         self.inserted: list[JsonObject] = []
         """Each has `items`, the SDK's item `after` which they stand, and the `count` of that item in the input."""
         self.guardrails: list[InputGuardrail[Any]] = []
-        """Those that have checked the input of the run."""
+        """The guardrails that have checked the input of the run."""
         self._invocation, self._steer = invocation, steer
         self._known_ids = {message["id"] for message in messages}
         self._results: dict[str, JsonObject] = {}
@@ -32,7 +32,7 @@ class SteeringMessages:
         self._results = result_items(messages)
 
     async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
-        """Returns the SDK's input with all late messages. It raises if a guardrail rejects new ones."""
+        """Returns the SDK's input with all these messages. It raises if a guardrail rejects new ones."""
         new, self.waiting = input_items(self.waiting + await self._read_inbox()), []
         if new:
             last = input[-1] if input else None

@@ -1,4 +1,4 @@
-"""What tools and guardrails return, as JSON."""
+"""Converts what tools and guardrails return to JSON for step records, and back."""
 
 import json
 from contextlib import suppress
@@ -13,7 +13,7 @@ from .._events import to_bytes, to_text
 from ._private_api import output_schema_of
 
 HELD = "%held"
-"""The only member of the value of a tool's step that has given its call no result."""
+"""The only field of the value of a tool's step that has given its call no result."""
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 _MAX_OBJECT_BYTES = 100_000  # a step record shares its room with the changes of the context
@@ -46,7 +46,7 @@ def for_the_model(output: Any, **schema: Any) -> Any:
 
 
 def encoded(output: Any) -> JsonObject:
-    """Returns the member `object`, from which a new host makes an output with its types. It is empty if it cannot."""
+    """Returns the field `object`, from which a new host makes an output with its types. It is empty if it cannot."""
     try:
         stored = {"object": encode(output)}
         return stored if len(to_bytes(stored)) <= _MAX_OBJECT_BYTES else {}
