@@ -75,11 +75,9 @@ class _RetryWithoutStream:
         unstreamed = without_stream(model, options, is_async=is_async) if streams and is_broken else None
         if not unstreamed:
             raise error
-        self.options, self._live_events, self._id = (
-            unstreamed,
-            streams[-1].live_events,
-            unstreamed["run_manager"].run_id,
-        )
+        self.options = unstreamed
+        self._live_events = streams[-1].live_events
+        self._id = unstreamed["run_manager"].run_id
         self._live_events.restart(self._id)
 
     def publish(self, result: ChatResult) -> ChatResult:

@@ -134,7 +134,9 @@ class OldChat:
         return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
 
     async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
-        thread_and_namespace, id = [saver.store.execution.held_run.thread_id, namespace], saved.checkpoint["id"]
+        """Returns the operations that copy a checkpoint and its pending writes into the run."""
+        thread_and_namespace = [saver.store.execution.held_run.thread_id, namespace]
+        id = saved.checkpoint["id"]
 
         def copy(
             id: str, parent_id: str | None, values: JsonObject, writes: Sequence[PendingWrite]
@@ -152,12 +154,10 @@ class OldChat:
             return [*copy(id, None, await self._state_values(saved) | values, pending)]
         # The channels of a subgraph can be unknown until it runs. It then computes a DeltaChannel from this parent.
         seeds, deltas = await self._deltas(saved)
-        parent = (
-            [*copy(_DELTA_PARENT_ID, None, await self._with_transcripts(saved, seeds), deltas)]
-            if seeds or deltas
-            else []
-        )
-        return [*parent, *copy(id, _DELTA_PARENT_ID if parent else None, values, pending)]
+        if not seeds and not deltas:
+            return [*copy(id, None, values, pending)]
+        parent = [*copy(_DELTA_PARENT_ID, None, await self._with_transcripts(saved, seeds), deltas)]
+        return [*parent, *copy(id, _DELTA_PARENT_ID, values, pending)]
 
     async def _state_values(self, saved: CheckpointTuple) -> JsonObject:
         """Reads a checkpoint of the outer graph through its channels, which compute the values that it lacks."""

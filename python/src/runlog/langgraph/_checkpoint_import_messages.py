@@ -59,15 +59,18 @@ class _Turn:
         """
         unused = self.inputs.copy()
         for at, one in enumerate(self.added):
-            yield one._replace(turn=number, is_user_input=one.role == "user" and (at == 0 or unused[one.text] > 0))
-            unused[one.text] -= one.role == "user"
+            is_user = one.role == "user"
+            yield one._replace(turn=number, is_user_input=is_user and (at == 0 or unused[one.text] > 0))
+            if is_user:
+                unused[one.text] -= 1
 
 
 async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) -> OldTurns:
     """Splits a chat into turns. It needs at least one checkpoint with its messages, the newest first."""
     saved, value = await anext(checkpoints)
     newest = state = chat_messages_in(value)
-    turns, final = [_Turn(saved.config)], {one.id: one for one in state if one.id}
+    turns = [_Turn(saved.config)]
+    final = {one.id: one for one in state if one.id}  # the newest version of each message
     async for parent, value in checkpoints:
         before = [final.setdefault(one.id, one) if one.id else one for one in chat_messages_in(value)]
         turns[-1].added[:0] = _added(before, state)

@@ -47,18 +47,19 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
     `conversation` and `first_input` each end with a new message. It raises if the position is ambiguous, or has no
     checkpoint.
     """
-    logged, new_ids = (
-        chat_messages_in(conversation[:-1]),
-        {one["id"] for one in conversation[-1:] if one["role"] == "user"},
-    )
+    logged = chat_messages_in(conversation[:-1])
+    new_ids = {one["id"] for one in conversation[-1:] if one["role"] == "user"}
+    # If the new message has the id of an old one, the old chat counts only up to that message.
     end = next((at for at, one in enumerate(old.messages) if one.id in new_ids), len(old.messages))
-    stored, repeats_id = old.messages[:end], end < len(old.messages)
+    stored = old.messages[:end]
+    repeats_id = end < len(old.messages)
     # Each possible position of the first replaced message, with the number of logged messages before it.
     cuts = {_next_user_input(stored, one.stored): one.logged for one in _matches(stored, logged, old.is_complete)}
     if repeats_id and (end in cuts or not cuts):
         cuts = {end: cuts.get(end, 0)}
     if not cuts:
-        if stored and not old.is_complete and any(a.is_user_input and not b.is_user_input for a, b in pairwise(logged)):
+        has_replied_turn = any(one.is_user_input and not following.is_user_input for one, following in pairwise(logged))
+        if stored and not old.is_complete and has_replied_turn:
             raise _error(_UNCLEAR)
         cuts = dict.fromkeys(_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
     if len(cuts) > 1:

@@ -91,12 +91,18 @@ class Saver(BaseCheckpointSaver[int]):
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
-        held_run, step = self.store.execution.held_run, None
+        held_run = self.store.execution.held_run
         continues = held_run.lease_number > 1 or held_run.is_retry
-        for change in reversed(self.store.history) if self._live_events and continues else ():
-            for operation in reversed(change.operations) if change.run_id == held_run.run_id else ():
+        if not self._live_events or not continues:
+            return None
+        step = None
+        for change in reversed(self.store.history):
+            if change.run_id != held_run.run_id:
+                continue
+            for operation in reversed(change.operations):
                 if operation[:3] == ["checkpoint", held_run.thread_id, namespace]:
-                    metadata = self.load(operation[5])[1]
+                    body = operation[5]
+                    _, metadata = self.load(body)
                     step = int(metadata["step"])
                     if metadata.get("source") == "input":
                         return step
@@ -186,13 +192,15 @@ class Saver(BaseCheckpointSaver[int]):
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
         restored = self._insert_taken_back(namespace, checkpoint) if self._live_events else []
-        steering_ids = await self.steering.add(namespace, parent_id, checkpoint) if self.steering and parent_id else []
+        steering_ids: list[str] = []
+        if self.steering and parent_id:
+            steering_ids = await self.steering.add(namespace, parent_id, checkpoint)
+
+        # A channel keeps the stored value of the parent, unless LangGraph or this package has changed it.
         unversioned = ["messages"] if steering_ids or namespace in self._edited else []
         self._edited.discard(namespace)
         unchanged = parent.values.keys() - {*new_versions, *restored, *unversioned} if parent else set()
-        changed = {
-            channel: value for channel, value in checkpoint["channel_values"].items() if channel not in unchanged
-        }
+        changed = {name: value for name, value in checkpoint["channel_values"].items() if name not in unchanged}
         update = self._update_for_checkpoint(
             namespace, changed, may_be_cached=metadata.get("source") == "loop" and not restored
         )
@@ -203,7 +211,8 @@ class Saver(BaseCheckpointSaver[int]):
         body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
         operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
         operations += [["told", namespace, channel] for channel in restored]
-        operations += [[*self.invocation, steering_ids]] if steering_ids else []
+        if steering_ids:
+            operations.append([*self.invocation, steering_ids])
         await self.store.commit(operations, update.events, corrections=update.corrections)
         return _config(thread, namespace, checkpoint["id"])
 
@@ -228,7 +237,8 @@ class Saver(BaseCheckpointSaver[int]):
             if channel == INTERRUPT and isinstance(value, list | tuple):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
         operations += settle_operations(writes, self.store.state.effects)
-        operations += self.contexts.end_node(task_id, writes) if self.contexts else []
+        if self.contexts:
+            operations += self.contexts.end_node(task_id, writes)
         corrections = [one._replace(started_calls=frozenset(self.store.state.effects)) for one in update.corrections]
         counters = self.limit_counters.take_unstored(namespace, task_id) if self.limit_counters else []
         await self.store.commit(
@@ -299,14 +309,15 @@ class Saver(BaseCheckpointSaver[int]):
                 yield task_id, channel, self.load(stored)
 
     def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
-        """Adds the messages that were taken back, and returns the changed channels. They use the checkpoint's lists."""
-        return [
-            channel
-            for (its_namespace, channel), (last_id, taken_back_messages) in self.store.state.taken_back_messages.items()
-            if its_namespace == namespace
-            and isinstance(messages := checkpoint["channel_values"].get(channel), list)
-            and insert_taken_back(messages, last_id, self.load(taken_back_messages))
-        ]
+        """Inserts the messages that were taken back into the checkpoint's lists. It returns the changed channels."""
+        changed = []
+        for (its_namespace, channel), (last_id, stored) in self.store.state.taken_back_messages.items():
+            if its_namespace != namespace:
+                continue
+            messages = checkpoint["channel_values"].get(channel)
+            if isinstance(messages, list) and insert_taken_back(messages, last_id, self.load(stored)):
+                changed.append(channel)
+        return changed
 
     def _checkpoint_keys(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
         """Yields the thread, the namespace and the id of each checkpoint that `alist` selects, the newest first."""

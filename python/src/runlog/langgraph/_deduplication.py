@@ -15,6 +15,8 @@ Piece = bytes | tuple[int, ...]
 
 _MIN_BYTES, _MAX_BYTES = 64, 1024  # uniform data has few marks, and each change stores a whole piece again
 _UNCUT_BYTES = 1024
+_BOUNDARY = b"\x5a"  # the value of the rolling hash that ends a piece
+_MEAN_GROUP, _MAX_GROUP = 8, 64  # numbers in a group
 _MIXER = 0x9E3779B97F4A7C15  # an odd number with well-mixed bits
 
 
@@ -55,7 +57,7 @@ def _cut(data: bytes) -> Iterator[bytes]:
     hashes = (int.from_bytes(data, "little") * _MIXER).to_bytes(len(data) + 8, "little")
     start = 0
     while start < len(data):
-        end = hashes.find(b"\x5a", start + _MIN_BYTES, start + _MAX_BYTES)
+        end = hashes.find(_BOUNDARY, start + _MIN_BYTES, start + _MAX_BYTES)
         end = start + _MAX_BYTES if end < 0 else end
         yield data[start:end]
         start = end
@@ -66,8 +68,8 @@ def _group(numbers: list[int]) -> Iterator[tuple[int, ...]]:
     group: list[int] = []
     for number in numbers:
         group.append(number)
-        ends_group = (number * _MIXER >> 32) % 8 == 0
-        if (ends_group and len(group) > 1) or len(group) == 64:
+        ends_group = (number * _MIXER >> 32) % _MEAN_GROUP == 0
+        if (ends_group and len(group) > 1) or len(group) == _MAX_GROUP:
             yield tuple(group)
             group = []
     if group:

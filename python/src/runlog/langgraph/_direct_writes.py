@@ -24,8 +24,9 @@ def watch_writes(config: RunnableConfig) -> Writes:
     def write(writes: Writes) -> None:
         # `interrupt()` would store the call's resume values as those of the node. The node's next interrupt would then
         # get one of them.
-        recorded.extend(kept := [one for one in writes if one[0] != RESUME])
-        send(kept)
+        without_resume = [one for one in writes if one[0] != RESUME]
+        recorded.extend(without_resume)
+        send(without_resume)
 
     set_writer(config, write)
     return recorded

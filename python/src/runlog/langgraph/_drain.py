@@ -92,9 +92,13 @@ class DrainHandler(BaseCallbackHandler):
         self._execution.gate.end(namespace)
 
     def _around(self, namespace: str) -> list[str]:
-        """The namespace of a subgraph with `checkpointer=True` lacks the ids of the tasks around it."""
-        return [
-            node
-            for node in [*self._must_finish]
-            if f"{namespace}|".startswith((f"{node}|", re.sub(r":[^|]*", "", node) + "|"))
-        ]
+        """Returns the running nodes around a namespace.
+
+        The namespace of a subgraph with `checkpointer=True` lacks the ids of the tasks around it.
+        """
+        around = []
+        for node in [*self._must_finish]:
+            without_task_ids = re.sub(r":[^|]*", "", node)
+            if f"{namespace}|".startswith((f"{node}|", without_task_ids + "|")):
+                around.append(node)
+        return around

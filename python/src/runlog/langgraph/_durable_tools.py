@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import ToolCall, ToolMessage
@@ -100,6 +100,13 @@ class _Call:
         return ToolMessage(content, tool_call_id=tool_call["id"] or "", name=tool_call["name"], status="error")
 
 
+class _Failure(NamedTuple):
+    """The exception of a call. It is stored only if nothing retries the call."""
+
+    published_id: str | None
+    record: JsonObject
+
+
 class ToolCalls(BaseCallbackHandler):
     """The tool calls of one invocation. As a callback handler, it also learns when their nodes begin and end."""
 
@@ -130,12 +137,15 @@ class ToolCalls(BaseCallbackHandler):
             can_release=lambda: drain.can_cut_off(self._current_namespace()),
         )
         self._fatal: Exception | None = None
+        # These three are keyed by the namespace of a node. A node has a lock for each id of a call, its interrupts by
+        # their ids, and a count of its equal calls.
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
         self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
-        self._failures: dict[str, tuple[str | None, JsonObject]] = {}
+        # These two are keyed by the key of a call.
+        self._failures: dict[str, _Failure] = {}
         self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # their tools run, or were cancelled
-        self._nodes: dict[uuid.UUID, str] = {}
+        self._nodes: dict[uuid.UUID, str] = {}  # the namespace of each running node, by LangChain's run id
 
     @contextmanager
     def as_current(self) -> Iterator[None]:
@@ -368,10 +378,13 @@ class ToolCalls(BaseCallbackHandler):
             if corrections := self._live_events.of_earlier_call(call.id, call.edit, has_interrupted=has_interrupted):
                 await self._store.commit([], corrections=corrections)
         record, held_run = {"begin": name}, self._execution.held_run
-        if self._store.decisions():  # a run with another answer needs the call and its key
-            record |= {"call": call.key} | ({"firstRunId": held_run.first_run_id} if held_run.is_retry else {})
-        operations = [] if call.repeat else [["tool_begin", call.key]]
-        operations += [["settle", call.id]] if call.id in self._store.state.effects else []
+        if self._store.decisions():  # a run with another decision needs the call and its key
+            record["call"] = call.key
+            if held_run.is_retry:
+                record["firstRunId"] = held_run.first_run_id
+        operations: list[Operation] = [] if call.repeat else [["tool_begin", call.key]]
+        if call.id in self._store.state.effects:
+            operations.append(["settle", call.id])
         if operations:
             await self._store.commit(operations, record=self._execution.with_host(record))
         else:
@@ -413,7 +426,8 @@ class ToolCalls(BaseCallbackHandler):
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
                 fields = error_fields(error, held_run.run_id)
-                self._failures[call.key] = call.published_id, {"step": attempt.name, **fields, **attempt.measures()}
+                record = {"step": attempt.name, **fields, **attempt.measures()}
+                self._failures[call.key] = _Failure(call.published_id, record)
                 mark_failed_step(error, held_run.run_id, attempt.name)
             raise
         del self._unfinished[call.key]

@@ -49,13 +49,15 @@ def new_for_graph(
 
     Such replies were imported, or come from another agent. `run_ids` has the runs of the graph.
     """
-    last = max((n for n, message in enumerate(conversation) if message["id"] in given), default=-1)
-    return [
-        message
-        for n, message in enumerate(conversation)
-        if message["id"] not in given
-        and (message["role"] == "user" or (_is_reply(message) and n > last and not writing_run_of(message, run_ids)))
-    ]
+    last_given = max((at for at, message in enumerate(conversation) if message["id"] in given), default=-1)
+    new = []
+    for at, message in enumerate(conversation):
+        if message["id"] in given:
+            continue
+        is_others_reply = _is_reply(message) and at > last_given and not writing_run_of(message, run_ids)
+        if message["role"] == "user" or is_others_reply:
+            new.append(message)
+    return new
 
 
 def is_from_subagent(message: JsonObject) -> bool:
@@ -86,16 +88,18 @@ def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], stat
 
     A reply has another id in the state, so the model would get it twice.
     """
-    by_id, ids, messages = {one["id"]: one for one in conversation}, {one.id for one in state}, list[Any]()
+    by_id = {one["id"]: one for one in conversation}
+    ids_in_state = {one.id for one in state}
+    messages: list[Any] = []
     for at, one in enumerate(input, 1):
         is_listed = isinstance(one, dict) and one == by_id.get(one.get("id"))
         if not is_listed or one["role"] in ("system", "developer"):
             messages.append(one)
-        elif one["role"] in ("user", "assistant") and one["id"] not in ids:
-            is_known = one["role"] == "assistant" and any(is_same_reply(one, old) for old in state)
-            messages += (
-                [] if is_known else _converted(one if at == len(input) else with_placeholders(one), conversation)
-            )
+        elif one["role"] in ("user", "assistant") and one["id"] not in ids_in_state:
+            if one["role"] == "assistant" and any(is_same_reply(one, old) for old in state):
+                continue
+            is_last = at == len(input)
+            messages += _converted(one if is_last else with_placeholders(one), conversation)
     return messages
 
 
@@ -120,9 +124,8 @@ def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[
 
 
 def _result_of(call: JsonObject, conversation: Sequence[JsonObject]) -> ToolMessage:
-    result = result_for(
-        call["id"], [one for one in conversation if one.get("toolCallId") == call["id"]], MISSING_RESULT
-    )
+    results = [one for one in conversation if one.get("toolCallId") == call["id"]]
+    result = result_for(call["id"], results, MISSING_RESULT)
     result.tool_call_id = provider_id(call)
     return result
 

@@ -63,8 +63,9 @@ class GraphState:
         """By the index of a change in the history: the runs of other branches that have republished its messages."""
         self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
         """By run, invocation and the namespace of the graph that has got the context."""
-        self._paused_call: str | None = None  # `ask` follows its `tool_pause`
-        self._paused_task: str | None = None  # or its `writes`
+        # An `ask` operation belongs to the `tool_pause` or the `writes` right before it.
+        self._paused_call: str | None = None
+        self._paused_task: str | None = None
         self._task_interrupts: dict[str, list[str]] = {}
 
     def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
@@ -134,7 +135,8 @@ class GraphState:
             case ["tool_result", call, result]:
                 self.tools_in_progress.discard(call)
                 self.tool_results[call] = result
-                if "|" not in (node := call.rsplit(" ", 3)[0]):
+                node = call.rsplit(" ", 3)[0]  # the key of a call begins with the namespace of its node
+                if "|" not in node:
                     self.results_of_step.append((node, result))
             case ["effects", effects]:
                 self.effects = {**effects}

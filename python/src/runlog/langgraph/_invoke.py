@@ -132,7 +132,8 @@ async def invoke(
         raise RuntimeError("a run can invoke only one graph at a time. Inside a node, use the subgraph's ainvoke")
     store.invoking = True
     try:
-        steering, has_cache = SteeringMessages(store, steer=steer), any(one.cache is not None for one in graphs)
+        steering = SteeringMessages(store, steer=steer)
+        has_cache = any(one.cache is not None for one in graphs)
         usage = UsageRecorder(store, stores_instructions=stores)
         invocation = _Invocation(run, graph, config, name, steering, usage, has_cache, needs, timeout, streams_custom)
         state = await invocation.run(input, _coerced(context, graph.context_schema), model, old_chat)
@@ -226,21 +227,23 @@ class _Invocation:
         name, run_id = self._name, self._run_id
         invocations = self._store.state.invocations[run_id]
         names = [*invocations]
-        reopened = (
-            await ReopenedInterrupts.read(self._saver)
-            if names[:1] in ([], [name]) and self._store.decisions()
-            else None
-        )
+        reopened = None
+        is_first_invocation = not names or names[0] == name
+        if is_first_invocation and self._store.decisions():
+            reopened = await ReopenedInterrupts.read(self._saver)
         is_finished = name in names[:-1]  # an earlier host has begun the next invocation
         has_messages = bool(self._run._input.get("messages"))
         if not invocations and not await check_decisions(self._graph, self._store, reopened, has_messages=has_messages):
             return await self._values(None)
         if reopened:
-            reopened = reopened if is_finished else await reopened.prepare(self._live_events)
+            if not is_finished:
+                reopened = await reopened.prepare(self._live_events)
             self._contexts.run_ids = reopened.run_ids
         if is_finished:
             self._contexts.restore("", context)
-            return await self._values(invocations[names[names.index(name) + 1]])
+            # The final state is the checkpoint at which the next invocation began.
+            next_name = names[names.index(name) + 1]
+            return await self._values(invocations[next_name])
 
         if "messages" in self._graph.channels:
             await self._unsaved_replies.take_over()
@@ -264,9 +267,8 @@ class _Invocation:
             self._store.with_next.append([*self._saver.invocation, given])
             if reopened:  # later runs find the tools of this run only if it has a state
                 await self._store.commit([])
-        earlier = EarlierCalls(
-            self._saver, self._live_events, self._contexts, reopened.calls().open if reopened else {}
-        )
+        open_calls = reopened.calls().open if reopened else {}
+        earlier = EarlierCalls(self._saver, self._live_events, self._contexts, open_calls)
         calls = ToolCalls(
             self._saver, self._live_events, self._contexts, self._drain, earlier, decisions, self._timeout
         )
@@ -443,7 +445,8 @@ class _Invocation:
 
     def _add_interrupt(self, interrupt: Interrupt, call_id: str | None) -> None:
         fields = {"id": interrupt.id, "reason": "input_required", "message": interrupt_text(interrupt.value)}
-        fields |= {"toolCallId": call_id} if call_id else {}
+        if call_id:
+            fields["toolCallId"] = call_id
         self._execution.add_note({"interrupt": with_metadata(fields, self._needs)})
 
     def _newest(self) -> str | None:

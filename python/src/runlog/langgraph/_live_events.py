@@ -208,7 +208,8 @@ class LiveEvents(BaseCallbackHandler):
             self.record_writes(namespace, writes)
             return ReaderUpdate()
         for _, value in writes:  # an earlier message can have results with the old ids
-            if isinstance(last := value[-1] if isinstance(value, list) and value else value, AIMessage):
+            last = value[-1] if isinstance(value, list) and value else value
+            if isinstance(last, AIMessage):
                 ensure_call_ids(last)
         with self._lock:
             replies = self._take_replies(task_id)
@@ -224,9 +225,7 @@ class LiveEvents(BaseCallbackHandler):
         """Returns a correction if an earlier run has left other arguments for a call than its tool gets now."""
         with self._lock:
             correction = self._tracker.current_call(call_id, edit)
-        messages = reversed(self._execution.branch["messages"])
-        calls = ((one.get("content") or "", call) for one in messages for call in one.get("toolCalls") or ())
-        text, old = next(((text, call["function"]) for text, call in calls if is_call(call["id"], call_id)), ("", None))
+        text, old = _newest_call(self._execution.branch["messages"], call_id)
         if not correction or not old:
             return []
         if (
@@ -264,7 +263,8 @@ class LiveEvents(BaseCallbackHandler):
 
     def _hide(self, namespace: str, reply: BaseMessage) -> None:
         """Hides a reply. The results of its calls are hidden, too, even if no node writes that reply."""
-        self._hidden_messages.add(visible := visible_form(reply))
+        visible = visible_form(reply)
+        self._hidden_messages.add(visible)
         if visible.calls:
             with self._lock:
                 self._tracker.record_state(namespace, {"": reply}, is_checkpoint=False)
@@ -363,6 +363,15 @@ class LiveEvents(BaseCallbackHandler):
 
     def _new_message(self, subagent: str | None) -> LiveMessage:
         return LiveMessage(self._execution.writer, self._execution.next_message_id(), "assistant", subagent=subagent)
+
+
+def _newest_call(messages: list[JsonObject], call_id: str) -> tuple[str, JsonObject | None]:
+    """Returns the text of the newest message with a call, and the `function` of that call."""
+    for message in reversed(messages):
+        for call in message.get("toolCalls") or ():
+            if is_call(call["id"], call_id):
+                return message.get("content") or "", call["function"]
+    return "", None
 
 
 def _reply_with(message: AIMessage, replies: list[_Reply]) -> _Reply | None:

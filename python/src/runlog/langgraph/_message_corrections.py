@@ -138,7 +138,8 @@ class _Edit:
             self._needs_snapshot = True
             return
         id = {"messageId": message["id"]}
-        self._events += withdrawal_events(message["id"]) if had_text else []
+        if had_text:
+            self._events += withdrawal_events(message["id"])
         if text:
             content = {"type": "TEXT_MESSAGE_CONTENT", **id, "delta": text}
             self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]

@@ -108,7 +108,8 @@ class MessageTracker:
 
         `reply_ids` has the ids of its models' replies. These messages are new, even if a provider reuses an id.
         """
-        changes, graph, updates = Changes(), _graph(namespace), dict[Key, _Entry]()
+        changes, graph = Changes(), _graph(namespace)
+        updates: dict[Key, _Entry] = {}
         subagent = self._subgraphs.subagent_at(namespace)
         for channel, value, is_chat in self._channels(namespace, writes):
             written = {key: (message, item) for key, message, item in self._messages(channel, value)}
@@ -119,7 +120,8 @@ class MessageTracker:
             for key, (message, item) in written.items():
                 if key in updates:
                     continue
-                entry, old = _Entry(visible_form(message), namespace, channel, is_chat, item), self._entries.get(key)
+                entry = _Entry(visible_form(message), namespace, channel, is_chat, item)
+                old = self._entries.get(key)
                 is_subagents_text = old is not None and self._is_text_of_subagent(old)
                 if not old or key in reply_ids:
                     changes.new.append(WrittenMessage(message, channel, is_chat))

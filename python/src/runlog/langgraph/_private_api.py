@@ -161,7 +161,8 @@ def streaming_handler() -> BaseCallbackHandler:
 
 def without_stream(model: BaseChatModel, options: dict[str, Any], *, is_async: bool) -> dict[str, Any] | None:
     """Returns the options with which a call does not stream, if it streams only because of its handlers."""
-    plain = options | {"run_manager": (manager := copy.copy(options["run_manager"]))}
+    manager = copy.copy(options["run_manager"])
+    plain = options | {"run_manager": manager}
     manager.handlers = [one for one in manager.handlers if not isinstance(one, _handlers._StreamingCallbackHandler)]
     before, after = (model._should_stream(async_api=is_async, **one) for one in (options, plain))
     return plain if before and not after else None

@@ -30,13 +30,20 @@ class RejectedAttachments:
 
     def replace_in(self, value: Any) -> Any:
         """Changes the user's messages in a value, and returns it. A model's call can name the same URL."""
-        for message in messages_in(value) if self._messages else ():
+        if not self._messages:
+            return value
+        for message in messages_in(value):
             role = field_of(message, "role") or field_of(message, "type")
-            if role in ("user", "human") and isinstance(blocks := field_of(message, "content"), list):
-                self._restore_accepted(field_of(message, "id"), blocks)
-                for at, block in enumerate(blocks if self._rejected else ()):
-                    if is_attachment(block) and self._is_rejected(field_of(message, "id"), attachment_name(block)):
-                        blocks[at] = {**ATTACHMENT_PLACEHOLDER}
+            blocks = field_of(message, "content")
+            if role not in ("user", "human") or not isinstance(blocks, list):
+                continue
+            id = field_of(message, "id")
+            self._restore_accepted(id, blocks)
+            if not self._rejected:
+                continue
+            for at, block in enumerate(blocks):
+                if is_attachment(block) and self._is_rejected(id, attachment_name(block)):
+                    blocks[at] = {**ATTACHMENT_PLACEHOLDER}
         return value
 
     def replace_in_copy(self, messages: list[Any]) -> list[Any]:
@@ -59,10 +66,11 @@ class RejectedAttachments:
         alike = [key for key, original in self._originals.items() if _texts_of(original) == _texts_of(blocks)]
         alike = [key for key in alike if key in self._suspected] or alike
         original = self._originals.get(id) or (self._originals[alike[0]] if len(alike) == 1 else [])
-        for at, block in enumerate(original if len(original) == len(blocks) else ()):
-            if blocks[at] == ATTACHMENT_PLACEHOLDER and not self._is_rejected(
-                id if id in self._originals else alike[0], attachment_name(block)
-            ):
+        if len(original) != len(blocks):
+            return
+        original_id = id if id in self._originals else alike[0]
+        for at, block in enumerate(original):
+            if blocks[at] == ATTACHMENT_PLACEHOLDER and not self._is_rejected(original_id, attachment_name(block)):
                 blocks[at] = copy.deepcopy(block)
 
     def _is_rejected(self, id: str, name: str) -> bool:

@@ -127,7 +127,8 @@ class ReopenedInterrupts:
         """
         load, thread = self._saver.load, self._execution.held_run.thread_id
         for namespace, stored in self._paused(self._state_at_interrupt):
-            yield (values := {channel: load(value) for channel, value in stored.items()})
+            values = {channel: load(value) for channel, value in stored.items()}
+            yield values
             if not isinstance(values.get("messages"), list):
                 yield from map(load, self._state_at_interrupt.written(thread, namespace, "messages"))
 
@@ -150,14 +151,17 @@ class ReopenedInterrupts:
             return
         for namespace, values in self._paused(self._state_at_interrupt):
             newest = state.checkpoints[thread, namespace].get(state.newest_checkpoint(thread, namespace) or "")
-            for channel in values.keys() & (newest.values if newest else {}):
+            if not newest:
+                continue
+            for channel in values.keys() & newest.values:
                 before = self._saver.load(values[channel])
-                if newest and _is_conversation(before) and before[-1].id:
-                    waiting = state.taken_back_messages.get((namespace, channel))
-                    messages = [*(self._saver.load(waiting[1]) if waiting else ())]
-                    messages += self._added(before, self._saver.load(newest.values[channel]))
-                    if messages:
-                        yield ["untold", namespace, channel, before[-1].id, self._saver.dump(messages)]
+                if not _is_conversation(before) or not before[-1].id:
+                    continue
+                waiting = state.taken_back_messages.get((namespace, channel))
+                messages = [*self._saver.load(waiting[1])] if waiting else []
+                messages += self._added(before, self._saver.load(newest.values[channel]))
+                if messages:
+                    yield ["untold", namespace, channel, before[-1].id, self._saver.dump(messages)]
 
     def _added(self, before: list[BaseMessage], after: Any) -> list[BaseMessage]:
         """Returns the model's new messages, each with the results of its calls."""
@@ -178,7 +182,8 @@ class ReopenedInterrupts:
         for namespace, values in self._paused(self._state_at_interrupt):
             live_events.record_state(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
         for index, change in [*enumerate(self._store.history)][self._start :]:
-            is_published, whole = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())}), ReaderUpdate()
+            is_published = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())})
+            whole = ReaderUpdate()
             for operation in change.operations:
                 match operation:
                     case ["writes", _, namespace, _, task_id, writes]:

@@ -32,17 +32,22 @@ def consent_in(payload: Any) -> bool | None:
         return bool(payload)
     if isinstance(payload, str):
         word = payload.strip().lower()
-        return True if word in (*_YES, "yes") else False if word in (*_NO, "no") else None
+        if word in (*_YES, "yes"):
+            return True
+        return False if word in (*_NO, "no") else None
     if not isinstance(payload, dict):
         return None
     if denies(payload):
         return False
     if isinstance(decisions := payload.get("decisions"), list):
         consents = {consent_in(decision) for decision in decisions}
-        return False if consents == {False} else True if True in consents else None
-    return next(
-        (consent_in(payload[name]) for name in ("approved", "type", "action") if payload.get(name) is not None), None
-    )
+        if consents == {False}:
+            return False
+        return True if True in consents else None
+    for name in ("approved", "type", "action"):
+        if payload.get(name) is not None:
+            return consent_in(payload[name])
+    return None
 
 
 def forbids_effect(payload: Any, *, repeat: bool) -> bool:

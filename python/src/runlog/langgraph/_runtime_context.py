@@ -119,6 +119,7 @@ class RuntimeContexts(BaseCallbackHandler):
             namespace = next((namespace for namespace in self._nodes if namespace.endswith(task_id)), None)
             if namespace is None:
                 return []
+            # A node that has raised an interrupt or was cancelled runs again.
             cut_off = any(
                 channel == INTERRUPT or (channel == ERROR and not isinstance(value, Exception))
                 for channel, value in writes
@@ -139,7 +140,8 @@ class RuntimeContexts(BaseCallbackHandler):
         """Watches a tool. After its end, the list has operations that must be stored next, also after an exception."""
         operations: list[Operation] = []
         with self._lock:
-            self._begin(work := _Work(f"tool {name}", self._around(f"{namespace}|"), call_id))
+            work = _Work(f"tool {name}", self._around(f"{namespace}|"), call_id)
+            self._begin(work)
         token, cut_off = _tools.set((*_tools.get(), work)), False
         try:
             yield operations

@@ -22,12 +22,14 @@ async def check_decisions(
     It returns False if the run only closes older interrupts. The graph must not run then, because it would raise its
     open interrupts again.
     """
-    thread, decisions = {"thread_id": store.execution.held_run.thread_id}, store.decisions()
+    thread = {"thread_id": store.execution.held_run.thread_id}
+    decisions = store.decisions()
     overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}
-    open_interrupts = (
-        (await graph.aget_state({"configurable": thread})).interrupts if overtaken or store.replaced else ()
-    )
-    ignored = {id: overtaken[id] for id in overtaken if all(one.id != id for one in open_interrupts)} | store.replaced
+    open_ids: set[str] = set()
+    if overtaken or store.replaced:
+        state = await graph.aget_state({"configurable": thread})
+        open_ids = {one.id for one in state.interrupts}
+    ignored = {id: overtaken[id] for id in overtaken if id not in open_ids} | store.replaced
     brings_more = has_messages or bool(decisions.keys() - ignored.keys())
     for id, decision in ignored.items():
         if consent := consent_in(decision):
@@ -42,4 +44,4 @@ async def check_decisions(
         if not paused.tasks:
             advice = "Invoke the graph that has asked before any other, and keep its node names."
             raise store.execution.fail(skipped_call_error(approved[0], advice))
-    return brings_more or not open_interrupts
+    return brings_more or not open_ids

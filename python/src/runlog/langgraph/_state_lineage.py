@@ -15,6 +15,9 @@ GRAPH_STEP = "%graph"  # no name of a user's step begins like this, because `%` 
 Chain = dict[str, list[JsonObject]]
 """The records of graphs and of tools by run, the oldest run first."""
 
+RunLink = list[Any]
+"""The field `after` of a record: the id of the run on which a run builds, and the number of texts of that run."""
+
 
 def encoded_operations(record: JsonObject) -> str:
     """Returns the text of `Format` in a record, or an empty string."""
@@ -31,11 +34,9 @@ class StateLineage:
     def __init__(self, execution: Execution, runs: Chain) -> None:
         self._execution, self._runs = execution, runs
         held_run, branch = execution.held_run, execution.branch["runIds"]
-        retried = (
-            branch[branch.index(held_run.first_run_id) :]
-            if held_run.is_retry and held_run.first_run_id in branch
-            else []
-        )
+        retried = []
+        if held_run.is_retry and held_run.first_run_id in branch:
+            retried = branch[branch.index(held_run.first_run_id) :]
         self.own_runs: set[str] = {*retried, held_run.run_id}
         """The run, and the failed runs that it retries."""
 
@@ -44,9 +45,8 @@ class StateLineage:
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
         runs: defaultdict[str, list[JsonObject]] = defaultdict(list)
-        for stored in await read_thread_step_records(
-            execution.nodes, execution.held_run.thread_id, execution.held_run.retry_timeout
-        ):
+        held_run = execution.held_run
+        for stored in await read_thread_step_records(execution.nodes, held_run.thread_id, held_run.retry_timeout):
             record = record_content(stored)
             if encoded_operations(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
                 runs[stored["runId"]].append(record)
@@ -64,12 +64,16 @@ class StateLineage:
 
     async def of_sibling_run(self, chain: Chain, interrupt_ids: Collection[str]) -> Chain | None:
         """Returns the chain of the newest run of another branch that has resumed an interrupt of `chain` and failed."""
-        newer = [*self._runs][[*self._runs].index([*chain][-1]) + 1 :]
-        interrupted_run = [*chain][: len(chain) - len(await self.failed_at_end(chain, interrupt_ids))][-1:]
+        all_runs, in_chain = [*self._runs], [*chain]
+        newer = all_runs[all_runs.index(in_chain[-1]) + 1 :]
+        failed = await self.failed_at_end(chain, interrupt_ids)
+        # The last run before the failed ones has raised the interrupts. Both chains must have the same.
+        interrupted_run = in_chain[: len(chain) - len(failed)][-1:]
         for run_id in reversed(newer):
             if await self.failed_decisions(run_id, interrupt_ids):
                 other = self._ending_with(run_id)
-                if [*other][: -len(await self.failed_at_end(other, interrupt_ids))][-1:] == interrupted_run:
+                other_failed = await self.failed_at_end(other, interrupt_ids)
+                if [*other][: -len(other_failed)][-1:] == interrupted_run:
                     return other
         return None
 
@@ -97,7 +101,7 @@ class StateLineage:
     def _ending_with(self, newest: str) -> Chain:
         """Follows the `after` links from a run back to the first one. It raises if a run is missing."""
         chain: Chain = {}
-        link: list[Any] | None = [newest, None]
+        link: RunLink | None = [newest, None]
         while link:
             run_id, count = link
             records = [] if run_id in chain else self._runs.get(run_id, [])

@@ -17,13 +17,17 @@ from ._human_in_the_loop import approval_for, review_in
 from ._message_corrections import Correction, correction_events
 from ._record_format import Operation, RecordFormat
 from ._resume_values import Decisions, decisions_in
-from ._state_lineage import GRAPH_STEP, Chain, StateLineage, encoded_operations
+from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
 _MODEL_CALLS = 200  # and for this many outcomes of model calls
 # Between the last writes of a step and its checkpoint, LangGraph waits for no I/O. It needs fewer turns of the event
 # loop than these. The wait must have a limit, because LangGraph does not say when it makes no checkpoint.
 _TURNS_TO_CHECKPOINT = 12
+
+
+CounterUpdate = list[Any]
+"""An entry of a record's `counters`: the invocation, the namespace of a graph, and the counters by their names."""
 
 
 class Change(NamedTuple):
@@ -42,7 +46,7 @@ class _Commit:
     events: list[JsonObject]
     record: JsonObject | None
     corrections: Sequence[Correction]
-    counters: list[Any]
+    counters: list[CounterUpdate]
     expects_checkpoint: bool = False
     stored: "asyncio.Task[None]" = field(init=False)
 
@@ -91,12 +95,11 @@ class StateStore:
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
         self.lineage: StateLineage | None = None
-        self._reviews: dict[
-            str, JsonObject
-        ] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
+        # The requests of HumanInTheLoopMiddleware, by the ids of their interrupts.
+        self._reviews: dict[str, JsonObject] = {}
         self._lock = asyncio.Lock()
         self._waiting: _Commit | None = None  # the newest commit, until its append begins
-        self._after: list[Any] | None = None
+        self._after: RunLink | None = None
         self._count = 0  # of the texts in this run
 
     async def load(self) -> None:
@@ -112,7 +115,8 @@ class StateStore:
             if self.execution.journal.has_decisions:
                 await self._read_decisions()
             self.own_runs = lineage.own_runs
-            self._build(chain := lineage.of_branch())
+            chain = lineage.of_branch()
+            self._build(chain)
             may_decide_again = self.own_runs.isdisjoint(chain) and self.decisions()
             if may_decide_again and (other := await lineage.of_sibling_run(chain, self.state.raised_in)):
                 self._build(other)
@@ -153,7 +157,7 @@ class StateStore:
         record: JsonObject | None = None,
         *,
         corrections: Sequence[Correction] = (),
-        counters: Sequence[Any] = (),
+        counters: Sequence[CounterUpdate] = (),
         expects_checkpoint: bool = False,
     ) -> None:
         """Stores operations in one append with events, and applies them. They become part of `record` if it is given.
@@ -167,7 +171,8 @@ class StateStore:
         )
         self.with_next = []
         if not (self._waiting and self._waiting.join(commit)):
-            self._waiting, commit.stored = commit, asyncio.create_task(self._commit(commit))
+            commit.stored = asyncio.create_task(self._commit(commit))
+            self._waiting = commit
         await asyncio.shield(self._waiting.stored)
 
     async def flush(self) -> None:
@@ -199,11 +204,11 @@ class StateStore:
 
     async def _append(self, commit: _Commit, operations: str) -> None:
         text, run_id = self.format.encode(operations), self.execution.held_run.run_id
-        record = (
-            {**commit.record, "graph": text}
-            if commit.record
-            else {"step": f"{GRAPH_STEP}#{self._count + 1}", "value": text}
-        )
+        record: JsonObject
+        if commit.record:
+            record = {**commit.record, "graph": text}
+        else:
+            record = {"step": f"{GRAPH_STEP}#{self._count + 1}", "value": text}
         optional_fields = {
             "after": self._count == 0 and self._after,
             "counters": commit.counters,

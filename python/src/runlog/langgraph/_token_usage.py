@@ -75,7 +75,8 @@ class UsageRecorder(BaseCallbackHandler):
         """Stores the outcomes that no record of the graph has followed, also if somebody has cancelled the run."""
         writer, outcomes = self._execution.writer, self._store.model_calls
         while outcomes:
-            (writer.add_after_stop if writer.held_run.has_stopped else writer.stream)(step_record(outcomes.pop(0)))
+            append = writer.add_after_stop if writer.held_run.has_stopped else writer.stream
+            append(step_record(outcomes.pop(0)))
 
     def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: JsonObject) -> None:
         if not (call := self._calls.pop(run_id, None)):

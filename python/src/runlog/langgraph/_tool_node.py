@@ -164,7 +164,12 @@ def _protections_in(wrapper: object) -> Iterator[_Protection]:
     seen: dict[int, object] = {}
     level = [wrapper]
     for _ in range(_SEARCH_DEPTH):
-        level = [seen.setdefault(id(value), value) for value in level if id(value) not in seen]
+        unseen = []
+        for value in level:
+            if id(value) not in seen:
+                seen[id(value)] = value  # the reference keeps the id in use
+                unseen.append(value)
+        level = unseen
         yield from (value for value in level if isinstance(value, _Protection))
         level = [inner for value in level for inner in _used_by(value) if _may_wrap(inner)]
 

@@ -75,8 +75,12 @@ class StartedCall:
 
     def begin(self, record: JsonObject, decisions: Decisions) -> None:
         """Records a new attempt."""
-        self.records, self.context = self._for_next_attempt(), [] if self.result else self.context
-        self.answers, self.call, self.result, self.error = decisions, record.get("call"), None, None
+        self.records = self._for_next_attempt()
+        if self.result:
+            self.context = []
+        self.answers = decisions
+        self.call = record.get("call")
+        self.result = self.error = None
 
     def _for_next_attempt(self) -> list[JsonObject]:
         """Returns the records that a new attempt continues.
@@ -99,7 +103,7 @@ class StartedCalls:
         """The newest call for each id, unless the graph has got its result."""
         self._load = load
         self._known_ids = {field_of(message, "id") for message in messages_in([*values_at_interrupt])} - {None}
-        self._made: set[str] = set()
+        self._made: set[str] = set()  # the ids of the calls that the model has made since the interrupt
         self._running: set[str] = set()
         self._start_with(effects)
 
@@ -126,7 +130,9 @@ class StartedCalls:
         self.open, self._made, self._running = {**self.before_interrupt}, set(), set()
 
     def _read_step(self, change: Change, name: str, decisions: Decisions, own: bool) -> None:
-        record, (tool, slash, inner) = change.record, name.partition("/")
+        """Reads the record of a tool's step, or of a step inside it. Only the name of an inner step has a slash."""
+        record = change.record
+        tool, slash, inner = name.partition("/")
         call_id = unquote(tool.removeprefix("tool:").rpartition("#")[0])
         if not slash and "begin" in record:
             if call_id not in self.open:

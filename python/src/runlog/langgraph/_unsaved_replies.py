@@ -81,11 +81,13 @@ class UnsavedReplies:
         execution, corrections = self._execution, []
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)
-        for reply in () if all(map(is_unsaved_reply, texts)) else filter(is_unsaved_reply, texts):
-            if writing_run_of(reply, [execution.held_run.run_id]):
-                await execution.commit(withdrawal_events(reply["id"]))
-            else:
-                corrections.append(_removal(reply, transcript))
+        has_saved_reply = not all(map(is_unsaved_reply, texts))
+        if has_saved_reply:
+            for reply in filter(is_unsaved_reply, texts):
+                if writing_run_of(reply, [execution.held_run.run_id]):
+                    await execution.commit(withdrawal_events(reply["id"]))
+                else:
+                    corrections.append(_removal(reply, transcript))
         execution.provisional.ids -= {*self._published_ids}
         return corrections
 
@@ -120,10 +122,10 @@ class UnsavedReplies:
 
     async def _read_transcript(self) -> list[JsonObject]:
         held_run = self._execution.held_run
-        path, scope = run_path(held_run.run_id, "/transcript"), "branch" if held_run.is_retry else None
-        return [
-            *(await self._execution.nodes.read(path, scope=scope, retry_timeout=held_run.retry_timeout))["messages"]
-        ]
+        scope = "branch" if held_run.is_retry else None
+        path = run_path(held_run.run_id, "/transcript")
+        transcript = await self._execution.nodes.read(path, scope=scope, retry_timeout=held_run.retry_timeout)
+        return [*transcript["messages"]]
 
     def _own_texts(self, transcript: list[JsonObject]) -> list[JsonObject]:
         texts = (one for one in transcript if one["role"] == "assistant" and one.get("content"))

@@ -15,7 +15,7 @@ from langgraph.types import Send
 from .._api_types import JsonObject
 from ._live_events import node_namespace
 from ._private_api import NO_TASK
-from ._state_store import StateStore
+from ._state_store import CounterUpdate, StateStore
 
 _COUNTERS = ("run_model_call_count", "run_tool_call_count")
 _SHELL = "shell_session_resources"
@@ -45,10 +45,11 @@ class LimitCounters(BaseCallbackHandler):
         if namespace and isinstance(outputs, dict) and (names := outputs.keys() & _COUNTERS):
             self._unstored[namespace.rpartition(":")[2]] = {name: outputs[name] for name in names}
 
-    def take_unstored(self, namespace: str, task_id: str) -> list[Any]:
+    def take_unstored(self, namespace: str, task_id: str) -> list[CounterUpdate]:
         """Returns what must be stored with the writes of a node."""
         self._earlier.pop(namespace, None)  # the graph has continued
-        return [[self._invocation, namespace, counters]] if (counters := self._unstored.pop(task_id, None)) else []
+        counters = self._unstored.pop(task_id, None)
+        return [[self._invocation, namespace, counters]] if counters else []
 
     def writes(self, namespace: str) -> list[PendingWrite]:
         """Returns the writes that restore the counters of an earlier host."""

@@ -73,7 +73,8 @@ class Anthropic(WireFormat):
                 if self._message:
                     raise BrokenStream("the stream begins a second message")
                 self._entries.append(frame)
-                self.read_body({"content": []} | frame["message"])  # it has content if the provider's code calls a tool
+                # The message already has content if code that the provider runs calls a tool.
+                self.read_body({"content": []} | frame["message"])
             case kind:
                 self._entries.append(frame)
                 self._usage |= {name: count for name, count in (frame.get("usage") or {}).items() if count is not None}

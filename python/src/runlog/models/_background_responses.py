@@ -4,17 +4,33 @@ With `background: true`, OpenAI first responds with the status "queued". The pro
 it has ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
 """
 
+from typing import TypedDict
+
 from .._api_types import JsonObject
 from .._steps._execution import Execution
 from ._step_names import earlier_replies
+
+
+class _Started(TypedDict):
+    id: str
+    model: str
+    isSilent: bool
+
+
+class BackgroundResponse(_Started, total=False):
+    """The field `background` of a stored reply. `hasEnded` says that a retrieval has found the end."""
+
+    hasEnded: bool
 
 
 class BackgroundResponses:
     """The responses that a run has begun in the background."""
 
     def __init__(self, execution: Execution) -> None:
-        known = [answer["background"] for answer in earlier_replies(execution.journal) if "background" in answer]
-        self.by_id: dict[str, JsonObject] = {one["id"]: {**one} for one in known}
+        self.by_id: dict[str, BackgroundResponse] = {}
+        for reply in earlier_replies(execution.journal):
+            if "background" in reply:
+                self.by_id[reply["background"]["id"]] = reply["background"].copy()
 
 
 def is_unfinished(request: JsonObject, body: JsonObject) -> bool:

@@ -43,19 +43,20 @@ class ExtraEvents:
 
         Those that must follow the record are listed in `stored["late"]`.
         """
-        taken, characters, count = self._execution.shared(Scopes).call_ids, 0, 0
+        taken = self._execution.shared(Scopes).call_ids
+        characters = count = 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
             position: JsonObject = {"at": at}
             if extra.activity:
                 position["messageId"] = live_events.next_id()
             elif extra.name:
-                if not (isinstance(id := extra.id, str) and re.fullmatch("[!-~]{1,200}", id)) or id in taken:
+                id = extra.id
+                is_valid = isinstance(id, str) and re.fullmatch("[!-~]{1,200}", id)
+                if not is_valid or id in taken:
                     id = f"call_{attempt.step.key[:16]}_{len(calls_in(request, stored)) + at}"
                 taken.add(id)
-                position |= {
-                    "callId": id,
-                    "messageId": live_events.parents.pop(0) if live_events.parents else attempt.text.id,
-                }
+                parent_id = live_events.parents.pop(0) if live_events.parents else attempt.text.id
+                position |= {"callId": id, "messageId": parent_id}
                 if extra.result is None:
                     stored.setdefault("openCalls", []).append([extra.id, id])
             else:
@@ -64,9 +65,8 @@ class ExtraEvents:
             characters, count = characters + len(to_text(events)), count + len(events)
             # The log can reject a result without its call. The reply must not be lost because of that.
             if characters > _MAX_CHARACTERS or count > _MAX_EVENTS or "messageId" not in position:
-                stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})["places"].append(
-                    position
-                )
+                deferred = stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})
+                deferred["places"].append(position)
             else:
                 attempt.events += events
 
@@ -116,7 +116,9 @@ def _events_of(extra: Extra, position: JsonObject) -> list[JsonObject]:
 
 def _readable(value: Any) -> Any:
     """Leaves out what only the provider can read. The record has it."""
+    if isinstance(value, list):
+        return [*map(_readable, value)]
     if not isinstance(value, dict):
-        return [*map(_readable, value)] if isinstance(value, list) else value
+        return value
     data = "data" if value.get("type") == "base64" else None
     return {name: _readable(one) for name, one in value.items() if name != data and not name.startswith("encrypted_")}

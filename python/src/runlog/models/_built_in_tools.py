@@ -58,7 +58,8 @@ def extras_of(wire: WireFormat) -> list[Extra]:
     for extra in read(wire):
         calls = (one for one in extras if one.name and one.result is None and (not extra.id or one.id == extra.id))
         if source := (extra.activity or {}).get("sourceId"):
-            extras += [] if source in sources else [extra]
+            if source not in sources:
+                extras.append(extra)
             sources.add(source)
         elif not (extra.activity or extra.name) and (call := next(calls, None)):
             call.result, call.has_failed = extra.result, extra.has_failed
@@ -68,7 +69,8 @@ def extras_of(wire: WireFormat) -> list[Extra]:
 
 
 def _of_chat(wire: WireFormat) -> Iterator[Extra]:
-    message = _object_at(_object_at(body := wire.body(), "choices"), "message")
+    body = wire.body()
+    message = _object_at(_object_at(body, "choices"), "message")
     tools = {str(tool.get("index", id(tool))): tool for tool in objects_in(message.get("executed_tools"))}
     for tool in tools.values():  # a stream repeats each with its output
         yield Extra(None, str(tool.get("name") or tool.get("type")), tool.get("arguments"), tool.get("output") or "")
@@ -105,7 +107,8 @@ def _of_responses(wire: WireFormat) -> Iterator[Extra]:
 
 
 def _of_built_in_item(item: JsonObject) -> list[Extra]:
-    is_request = (kind := str(item.get("type"))).endswith("_request")
+    kind = str(item.get("type"))
+    is_request = kind.endswith("_request")
     given = {} if is_request else item
     arguments = given.get("arguments", without(item, *_BOOKKEEPING, *_OUTCOME))
     call = Extra(item.get("call_id") or item.get("id"), str(given.get("name") or kind.removesuffix("_call")), arguments)
@@ -149,7 +152,9 @@ def _of_gemini(wire: WireFormat) -> Iterator[Extra]:
         elif file := _object_at(part, "fileData"):
             yield _file(file.get("fileUri"), file.get("mimeType"), kind)
         elif not part.keys() & {"text", "functionCall"}:
-            yield from [_unknown("google", name) for name in part if not name.startswith("thought")][:1]
+            names = [name for name in part if not name.startswith("thought")]
+            if names:
+                yield _unknown("google", names[0])
     chunks = objects_in(_object_at(candidate, "groundingMetadata").get("groundingChunks"))
     cited, urls = (
         _object_at(candidate, "citationMetadata"),

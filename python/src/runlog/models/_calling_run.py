@@ -21,7 +21,9 @@ ADVICE = "Name the run or the step with transport_for and bind_to_run"
 def run_of_caller() -> Run[Any] | None:
     """Returns the caller's run, or None outside agents. It raises `run_ended` if the caller's step has ended."""
     context = context_of_caller()
-    run, attempt, bound_scope = context.get(run_of_agent), context.get(current_attempt), context.get(bound_to)
+    run = context.get(run_of_agent)
+    attempt = context.get(current_attempt)
+    bound_scope = context.get(bound_to)
     if attempt and attempt.returned and bound_scope is attempt.step:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)

@@ -143,11 +143,19 @@ class _Choice:
     def _call_for(self, delta: JsonObject) -> JsonObject:
         """Returns the call that a delta continues, or a new one."""
         index = delta.get("index")
-        call, has_name = self._calls_by_index.get(index), bool((delta.get("function") or {}).get("name"))
-        if call is None or (has_name and (call.get("id") != delta["id"] if delta.get("id") else index is None)):
+        call = self._calls_by_index.get(index)
+        has_name = bool((delta.get("function") or {}).get("name"))
+        if call is None or (has_name and _begins_another_call(delta, call)):
             call = self._calls_by_index[index] = {"index": len(self.calls)}
             self.calls.append(call)
         return call
+
+
+def _begins_another_call(delta: JsonObject, call: JsonObject) -> bool:
+    """Some providers give all calls the index 0, or none. Then a name with another id begins a new call."""
+    if delta.get("id"):
+        return bool(call.get("id") != delta["id"])
+    return delta.get("index") is None
 
 
 def _add(joined: JsonObject, delta: JsonObject) -> None:
@@ -169,7 +177,9 @@ def _add(joined: JsonObject, delta: JsonObject) -> None:
 
 def _as_parts(content: Any) -> list[Any]:
     """Mistral sends its thinking as a list of parts, and then goes on with strings."""
-    return content if isinstance(content, list) else [{"type": "text", "text": content}] if content else []
+    if isinstance(content, list):
+        return content
+    return [{"type": "text", "text": content}] if content else []
 
 
 def _extend(joined: list[Any], entries: list[Any]) -> None:
@@ -197,8 +207,10 @@ def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
     delta = choice["delta"]
     rest = {name: value for name, value in without(delta, "role", "content", "tool_calls").items() if value}
     deltas = [without(delta, "tool_calls", *rest) | ({"content": ""} if delta.get("content") else {})]
-    deltas += [rest] if rest else []
-    deltas += [{"content": delta["content"]}] if delta.get("content") else []
+    if rest:
+        deltas.append(rest)
+    if delta.get("content"):
+        deltas.append({"content": delta["content"]})
     for call in delta.get("tool_calls") or ():
         kind = _kind_of(call)
         field = _ARGUMENTS[kind]
@@ -209,7 +221,8 @@ def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
             deltas.append({"tool_calls": [call]})
     parts: list[JsonObject] = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]
     if choice.get("logprobs") and len(parts) > 1:  # they belong to the text
-        next((part for part in parts if part["delta"].get("content")), parts[-1])["logprobs"] = choice["logprobs"]
+        with_text = next((part for part in parts if part["delta"].get("content")), parts[-1])
+        with_text["logprobs"] = choice["logprobs"]
         choice = choice | {"logprobs": None}
     yield from parts
     yield choice | {"delta": {}}
@@ -229,5 +242,6 @@ def _call_of(call: JsonObject) -> Call:
 
 
 def _sent_call_of(call: JsonObject) -> SentCall:
-    called = object_in(call, kind := _kind_of(call))
+    kind = _kind_of(call)
+    called = object_in(call, kind)
     return SentCall(id_in(call, "id"), called.get("name"), called.get(_ARGUMENTS[kind]))

@@ -141,6 +141,7 @@ class _Tool:
         try:
             return await perform(execution, name, function, options)
         except StepFailed as failure:
-            if failure.code or not isinstance(raised := failure.__cause__, Exception):
+            raised = failure.__cause__
+            if failure.code or not isinstance(raised, Exception):
                 raise
         raise raised  # libraries decide by its class what the model gets

@@ -62,7 +62,8 @@ def status_error(request: ModelRequest, status: int, headers: Mapping[str, str],
     """Returns the error for a response with an error status."""
     is_transient = status in (408, 409) or status >= 500 or (status == 429 and "insufficient_quota" not in body)
     is_transient = {"true": True, "false": False}.get(headers.get("x-should-retry", ""), is_transient)
-    if len(body := request.without_secrets(body)) > _MAX_BODY:
+    body = request.without_secrets(body)
+    if len(body) > _MAX_BODY:
         body = _error_body("long_error", body[: _MAX_BODY // 6])  # escapes can make it six times as long
     return ModelError(status, body, is_transient=is_transient, headers=headers)
 
@@ -100,7 +101,8 @@ def response_for_error(error: Exception) -> SdkResponse:
         if not body.lstrip().startswith(("{", "[")):
             headers["content-type"] = "text/plain; charset=utf-8"
     else:
-        status, body = 504 if error.code == STEP_TIMEOUT else 502, _error_body(error.code or "no_answer", str(error))
+        status = 504 if error.code == STEP_TIMEOUT else 502
+        body = _error_body(error.code or "no_answer", str(error))
     return SdkResponse(status, headers, body.encode(errors="backslashreplace"))
 
 
@@ -109,8 +111,14 @@ def _error_body(kind: str, message: str) -> str:
 
 
 def _delay_ms(headers: Mapping[str, str], body: str) -> float | None:
+    """Returns how long the provider wants the client to wait before a retry, if it says so."""
     after, in_body = headers.get("retry-after", ""), _RETRY_DELAY.search(body)
-    for text, factor in ((headers.get("retry-after-ms", ""), 1), (after, 1000), (in_body[1] if in_body else "", 1000)):
+    delays = (  # each with the milliseconds of its unit
+        (headers.get("retry-after-ms", ""), 1),
+        (after, 1000),
+        (in_body[1] if in_body else "", 1000),
+    )
+    for text, factor in delays:
         with suppress(ValueError):
             if 0 <= float(text) < math.inf:
                 return float(text) * factor

@@ -81,9 +81,12 @@ class Gemini(WireFormat):
     def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
         """If the SDK calls functions, it hides a chunk with a call from the program, and needs the calls at the end."""
         [response] = joined
-        if len(response.get("candidates", ())) != 1 or not (parts := _parts_of(candidate := response["candidates"][0])):
+        candidates = response.get("candidates", ())
+        if len(candidates) != 1 or not _parts_of(candidates[0]):
             yield response
             return
+        candidate = candidates[0]
+        parts = _parts_of(candidate)
         head, content = without(response, "usageMetadata"), candidate["content"]
         index = {name: candidate[name] for name in candidate.keys() & {"index"}}
         leading = [*itertools.takewhile(lambda part: not part.get("functionCall"), parts[:-1])]
@@ -135,7 +138,8 @@ def _add(joined: JsonObject, candidate: JsonObject) -> None:
         for field, value in candidate[name].items():
             grown[field] = [*grown.get(field, ()), *value] if isinstance(value, list) else value
     if candidate.get("content") is not None:
-        update(content := joined.setdefault("content", {}), without(candidate["content"], "parts"))
+        content = joined.setdefault("content", {})
+        update(content, without(candidate["content"], "parts"))
         for part in _parts_of(candidate):
             parts = content.setdefault("parts", [])
             if parts and _is_plain(parts[-1]) and _is_plain(part) and parts[-1].get("thought") == part.get("thought"):
@@ -148,7 +152,8 @@ def _add(joined: JsonObject, candidate: JsonObject) -> None:
 
 def _add_call(parts: list[JsonObject], part: JsonObject) -> None:
     """Adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths."""
-    if (given := part["functionCall"]).get("name"):
+    given = part["functionCall"]
+    if given.get("name"):
         parts.append({"functionCall": without(given, "partialArgs", "willContinue")})
     if last := next((one for one in reversed(parts) if one.get("functionCall")), None):
         last |= without(part, "functionCall")

@@ -67,11 +67,8 @@ async def history_for(
 
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with placeholders for the attachments that the model has rejected."""
-    nodes, held_run, end = (
-        execution.nodes,
-        execution.held_run,
-        await execution.shared(EarlierCalls).store_denials() or {},
-    )
+    nodes, held_run = execution.nodes, execution.held_run
+    end = await execution.shared(EarlierCalls).store_denials() or {}
     query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:

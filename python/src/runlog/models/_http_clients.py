@@ -8,7 +8,7 @@ import os
 import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from http.cookiejar import CookieJar, DefaultCookiePolicy
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from .._runtime._threads import outside_runs, running_loop
 
@@ -17,22 +17,31 @@ T = TypeVar("T")
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
 
 
+class _ClientKey(NamedTuple):
+    """What a client's connections belong to."""
+
+    loop: asyncio.AbstractEventLoop | None
+    kind: str
+    """`Client` or `AsyncClient`."""
+    package: Any
+    """The module httpx or httpx2."""
+    process_id: int
+
+
 class HttpClients:
     """A cache with one client of each class for each process and event loop, because connections belong to these."""
 
     def __init__(self, transport: Any = None) -> None:
         self._transport, self._lock = transport, threading.Lock()
-        self._clients: dict[tuple[Any, str, Any, int], Any] = {}
+        self._clients: dict[_ClientKey, Any] = {}
 
     def get(self, http: Any, kind: str) -> Any:
         """Returns a `Client` or an `AsyncClient` of httpx or httpx2."""
-        key = self._loop_for(kind), kind, http, os.getpid()
+        key = _ClientKey(self._loop_for(kind), kind, http, os.getpid())
         with self._lock:
             if key not in self._clients or self._clients[key].is_closed:
-                self._clients = {old: one for old, one in self._clients.items() if not (old[0] and old[0].is_closed())}
-                no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))  # a redirect would get those of others
-                limits = http.Limits(**_LIMITS)
-                self._clients[key] = getattr(http, kind)(transport=self._transport, limits=limits, cookies=no_cookies)
+                self._drop_clients_of_closed_loops()
+                self._clients[key] = self._new_client(http, kind)
             return self._clients[key]
 
     async def get_async(self, http: Any) -> Any:
@@ -50,14 +59,29 @@ class HttpClients:
         The program's own transport stays in the run, because it can need its step.
         """
         work = send(*arguments)
-        return await (outside_runs().run(asyncio.create_task, work) if self._transport is None else work)
+        if self._transport is not None:
+            return await work
+        return await outside_runs().run(asyncio.create_task, work)
 
     def remove(self, kind: str) -> list[Any]:
         """Returns the clients that the caller can close, and forgets them."""
         with self._lock:
-            return [self._clients.pop(key) for key in [*self._clients] if key[:2] == (self._loop_for(kind), kind)]
+            loop = self._loop_for(kind)
+            keys = [key for key in self._clients if key.loop == loop and key.kind == kind]
+            return [self._clients.pop(key) for key in keys]
 
-    def _loop_for(self, kind: str) -> object:
+    def _new_client(self, http: Any, kind: str) -> Any:
+        # Runs share a client. With cookies, a redirect would get those of other users.
+        no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))
+        limits = http.Limits(**_LIMITS)
+        client_class = getattr(http, kind)
+        return client_class(transport=self._transport, limits=limits, cookies=no_cookies)
+
+    def _drop_clients_of_closed_loops(self) -> None:
+        self._clients = {key: one for key, one in self._clients.items() if not (key.loop and key.loop.is_closed())}
+
+    def _loop_for(self, kind: str) -> asyncio.AbstractEventLoop | None:
+        """Returns the event loop to which a client is tied. Only an async client with its own connections has one."""
         return running_loop() if kind == "AsyncClient" and self._transport is None else None
 
 

@@ -22,7 +22,8 @@ class LiveEvents:
         self._attempt = attempt
         self._reasoning_messages: dict[Hashable, LiveMessage] = {}
         self._text_part: Hashable = None
-        self._first_id, self._message_count = attempt.text.id if attempt else "", 1
+        self._first_id = attempt.text.id if attempt else ""
+        self._message_count = 1
         self._tools: set[str] = set()
         self.parents: list[str] = []
         """The ids of the messages that have the calls of built-in tools, in their order."""
@@ -69,12 +70,14 @@ class LiveEvents:
         return f"{self._first_id}-{self._message_count}"
 
     def _next_text(self, attempt: Attempt) -> None:
-        self._message_count += attempt.text.started
+        if attempt.text.started:
+            self._message_count += 1
         attempt.next_text()
 
     def _reasoning_message(self, attempt: Attempt, part: Hashable) -> LiveMessage:
-        if (part := (part, len(self.parents))) not in self._reasoning_messages:
+        key = (part, len(self.parents))  # reasoning after a built-in tool is a new message
+        if key not in self._reasoning_messages:
             self._next_text(attempt)  # what follows must stand after this reasoning
-            self._reasoning_messages[part] = attempt.reasoning(len(self._reasoning_messages))
-            self._reasoning_messages[part].start()
-        return self._reasoning_messages[part]
+            self._reasoning_messages[key] = attempt.reasoning(len(self._reasoning_messages))
+            self._reasoning_messages[key].start()
+        return self._reasoning_messages[key]

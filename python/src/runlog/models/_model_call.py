@@ -22,13 +22,13 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from .._steps._scope import current_framework
 from ._anthropic import Anthropic
-from ._background_responses import BackgroundResponses
+from ._background_responses import BackgroundResponse, BackgroundResponses
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE, run_of_caller
 from ._failures import SdkResponse
 from ._live_events import LiveEvents
 from ._pending_tool_calls import EarlierCall, EarlierCalls
-from ._reply_record import ResponseReader, calls_in, response_of
+from ._reply_record import ResponseReader, StoredReply, calls_in, response_of
 from ._request import ModelRequest
 from ._result_pairing import ResultPairing, position_of
 from ._scopes import ExpectedCall, Scopes
@@ -71,7 +71,7 @@ class Exchange:
         return self.reader
 
 
-Send = Callable[[Exchange], Awaitable[JsonObject]]
+Send = Callable[[Exchange], Awaitable[StoredReply]]
 """Sends the request, and returns what `ResponseReader.stored` does."""
 
 
@@ -95,7 +95,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
         raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
     scopes = execution.shared(Scopes)
     scope, extras = scopes.current(), execution.shared(ExtraEvents)
-    is_silent = request.retrieves["isSilent"] if request.retrieves else settings.is_silent or scopes.is_in_tool()
+    is_silent = _is_silent(request, settings, scopes)
     # A call that is part of a request has a result, also if no tool has run.
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
     pairing, results = execution.shared(ResultPairing), results_in(request.wire(request.body).inputs())
@@ -103,7 +103,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
         await pairing.store_results(results, is_silent=is_silent)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
-    async def call_model(step: Step) -> JsonObject:
+    async def call_model(step: Step) -> StoredReply:
         attempt = step._work
         attempt.is_model_call = True
         await _store_results(execution, await extras.results_in(request.body))
@@ -131,16 +131,26 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
         pairing.expect(request.wire(request.body), stored, position_of(results))
         await let_equal_calls_begin(scopes, calls.values())
         sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
-        now, reply_token = time.monotonic(), object()
-        scopes.expect(
-            [ExpectedCall(id, *call, is_silent, reply_token, now) for id, call in zip(calls, sent, strict=True)]
-        )
+        now = time.monotonic()
+        reply_token = object()  # it only tells the calls of this reply from those of others
+        expected = [
+            ExpectedCall(id, call.id, call.name, call.arguments, is_silent, reply_token, now)
+            for id, call in zip(calls, sent, strict=True)
+        ]
+        scopes.expect(expected)
     return response_of(request, stored)
+
+
+def _is_silent(request: ModelRequest, settings: Settings, scopes: Scopes) -> bool:
+    """Returns whether the reply stays out of the conversation. A retrieval follows the request that began it."""
+    if request.retrieves:
+        return request.retrieves["isSilent"]
+    return settings.is_silent or scopes.is_in_tool()
 
 
 async def _fetch_reply(
     execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool
-) -> JsonObject:
+) -> StoredReply:
     """Sends the request, and puts its reply into the conversation."""
     origin = {"model": request.model, "messageId": attempt.text.id}
     exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt))
@@ -155,8 +165,13 @@ async def _fetch_reply(
             attempt.count(tokens)
     if not exchange.is_new_reply:
         if not request.retrieves:
-            stored["background"] = {"id": stored["body"].get("id"), "model": request.model, "isSilent": is_silent}
-            execution.shared(BackgroundResponses).by_id[stored["background"]["id"]] = {**stored["background"]}
+            background: BackgroundResponse = {
+                "id": stored["body"].get("id"),
+                "model": request.model,
+                "isSilent": is_silent,
+            }
+            stored["background"] = background
+            execution.shared(BackgroundResponses).by_id[background["id"]] = background.copy()
         return stored
     if request.retrieves:
         stored["background"] = request.retrieves

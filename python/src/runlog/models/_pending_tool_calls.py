@@ -111,13 +111,18 @@ class EarlierCalls:
         journal, messages = self._execution.journal, objects_in(self._execution.branch["messages"])
         with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
         begun = {tool.call_id for tool in journal.earlier.tools}
-        replies = enumerate(one for one in reversed(messages) if one.get("role") == "assistant")
-        made = {call.get("id", ""): (age, call) for age, one in replies for call in objects_in(one.get("toolCalls"))}
+        replies = [one for one in reversed(messages) if one.get("role") == "assistant"]
+        made: dict[str, tuple[int, JsonObject]] = {}  # each call by its id, with the number of replies after it
+        for age, reply in enumerate(replies):
+            for call in objects_in(reply.get("toolCalls")):
+                made[call.get("id", "")] = age, call
         open_ids = [id for id in made if id in begun or id not in with_result]
-        interrupts, calls = await self._read_interrupts([*made]) if open_ids else [], []
+        interrupts = await self._read_interrupts([*made]) if open_ids else []
+        calls = []
         for id in open_ids:
             age, call = made[id]
-            name, arguments = ((call.get("function") or {}).get(field, "") for field in ("name", "arguments"))
+            function = call.get("function") or {}
+            name, arguments = function.get("name", ""), function.get("arguments", "")
             interrupt_state = next((state for state in _INTERRUPT_STATES if (id, state) in interrupts), None)
             calls.append(
                 EarlierCall(id, name, arguments, interrupt_state, id in begun, journal.has_decisions or age == 0)
@@ -131,9 +136,8 @@ class EarlierCalls:
         for entry in reversed(before):
             named = logged_id(entry["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, without_suffix(id))), None)
-            found.append(
-                (call_id, self._record_decision(call_id or "", entry, by_interrupt.pop(entry["interruptId"], None)))
-            )
+            decision = by_interrupt.pop(entry["interruptId"], None)
+            found.append((call_id, self._record_decision(call_id or "", entry, decision)))
         return found
 
     def _record_decision(self, call_id: str, entry: JsonObject, decision: Decision | None) -> str:
@@ -142,7 +146,8 @@ class EarlierCalls:
             return str(entry["status"]) if entry["status"] in ("pending", "expired") else "closed"
         if decision.is_cancel:
             return "cancelled"
-        if denies(payload := decision.payload):
+        payload = decision.payload
+        if denies(payload):
             self.denied.add(call_id)
             return "approved" if self._was_misread(call_id, payload) else "denied"
         if not decision.approves:

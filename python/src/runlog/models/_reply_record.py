@@ -21,6 +21,20 @@ _MAX_ERROR_BYTES = 1 << 20
 _REPLY_FIELDS = ("choices", "output", "content", "candidates", "usage", "usageMetadata")  # other JSON has none of these
 
 
+StoredReply = JsonObject
+"""The value of a model's step. Its main fields are:
+
+- `format`: the name of the wire format.
+- `headers`: the provider's request ids.
+- `body` for a reply without a stream, or `frames` for a joined stream.
+- `sent`: the compressed frames as they came, if `frames` cannot rebuild them.
+- `echoed`: the fields that the reply has repeated from the request. They are not stored.
+- `messageId`: the reply's message in the conversation. A silent reply has none.
+- `callIds`: the ids of the calls in the log, if they differ from those of the provider.
+- `background`: a `BackgroundResponse`.
+"""
+
+
 class ResponseReader:
     """Reads one HTTP response. Its methods raise ModelError."""
 
@@ -54,14 +68,16 @@ class ResponseReader:
         """Returns whether the outcome is known, also if the connection breaks now."""
         return self._is_error or self.wire.is_over
 
-    def stored(self) -> JsonObject:
+    def stored(self) -> StoredReply:
         """Returns the value of the step, when the body has ended."""
         if self._is_error:
             raise status_error(self._request, self._status, self._headers, self._content.decode(errors="replace"))
         with self._reading():
             stored = {"format": self.wire.name, "headers": request_ids_in(self._headers), **self._content_to_store()}
-            stored |= {"echoed": echoed} if (echoed := self._remove_echoes(stored)) else {}
-            if (frames := stored.get("frames")) and self._sent.frames != [*self.wire.replay(frames)]:
+            if echoed := self._remove_echoes(stored):
+                stored["echoed"] = echoed
+            frames = stored.get("frames")
+            if frames and self._sent.frames != [*self.wire.replay(frames)]:
                 stored["sent"] = packed(self._sent.frames, frames)
             # Each host must be able to read what is stored.
             response_of(self._request, stored)
@@ -82,12 +98,13 @@ class ResponseReader:
         return {"provider": self.wire.provider, "model": model, **counts} if counts else {}
 
     def _begin(self, *, has_end: bool) -> None:
-        background = self._request.retrieves or {}
-        self.is_new_reply = has_end and not background.get("hasEnded")
-        if self.is_new_reply:
-            background["hasEnded"] = True
-        else:
+        """Decides whether the reply is new. Readers get nothing of one that is not."""
+        background = self._request.retrieves
+        self.is_new_reply = has_end and not (background and background.get("hasEnded"))
+        if not self.is_new_reply:
             self.wire.live_events = LiveEvents()
+        elif background:
+            background["hasEnded"] = True
 
     def _content_to_store(self) -> JsonObject:
         """Reads the rest of the response. It returns `body` or `frames`."""
@@ -154,11 +171,13 @@ class ResponseReader:
             raise no_reply_error(self._request, reason) from None
 
 
-def response_of(request: ModelRequest, stored: JsonObject) -> SdkResponse:
+def response_of(request: ModelRequest, stored: StoredReply) -> SdkResponse:
     """Returns the HTTP response for the value of a step."""
     wire, stored = request.wire(request.body), copy.deepcopy(stored)
     joined, sent = stored.get("frames"), stored.get("sent")
-    stream = [] if not joined else unpacked(sent, joined) if sent else [*wire.replay(joined)]
+    stream: list[JsonObject] = []
+    if joined:
+        stream = unpacked(sent, joined) if sent else [*wire.replay(joined)]
     responses = [stored.get("body"), *(frame.get("response") for frame in stream)]
     _set_echoes(responses, stored.get("echoed", []), request.body)
     # This JSON is ASCII. The SDK of Google would split a line at U+2028.
@@ -172,24 +191,24 @@ def response_of(request: ModelRequest, stored: JsonObject) -> SdkResponse:
     return SdkResponse(200, stored["headers"] | {"content-type": kind}, text.encode())
 
 
-def wire_of(request: ModelRequest, stored: JsonObject) -> WireFormat:
+def wire_of(request: ModelRequest, stored: StoredReply) -> WireFormat:
     """Reads the value of a step."""
     return _read(request.wire(request.body), stored)
 
 
-def calls_in(request: ModelRequest, stored: JsonObject) -> list[Call]:
+def calls_in(request: ModelRequest, stored: StoredReply) -> list[Call]:
     """Returns the calls in the value of a step, with the ids that they have in the log."""
     return [call._replace(id=id) for id, call in sent_calls_in(request.wire(request.body), stored)]
 
 
-def sent_calls_in(wire: WireFormat, stored: JsonObject) -> list[tuple[Any, Call]]:
+def sent_calls_in(wire: WireFormat, stored: StoredReply) -> list[tuple[Any, Call]]:
     """Returns pairs of a call's id in the log and the call with the provider's id. `wire` must be a new one."""
     calls = _read(wire, stored).calls()
     ids = stored.get("callIds") or [call.id for call in calls]
     return [(id, call._replace(name=str(call.name or "unnamed"))) for call, id in zip(calls, ids, strict=True)]
 
 
-def _read(wire: WireFormat, stored: JsonObject) -> WireFormat:
+def _read(wire: WireFormat, stored: StoredReply) -> WireFormat:
     if "body" in stored:
         wire.read_body(stored["body"])
     for frame in wire.replay(stored["frames"]) if "frames" in stored else ():

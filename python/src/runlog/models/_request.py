@@ -4,7 +4,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import dicts_in, parse_object
@@ -15,9 +15,11 @@ from ._openai_responses import Responses
 from ._request_digests import hash_forms
 from ._wire import WireFormat
 
-_WIRES: dict[
-    str, tuple[type[WireFormat], tuple[str, ...]]
-] = {  # by the end of a path. A body must have one of the members
+if TYPE_CHECKING:  # that module imports this one
+    from ._background_responses import BackgroundResponse
+
+# The wire formats by the end of a path. The body must have one of the fields.
+_WIRES: dict[str, tuple[type[WireFormat], tuple[str, ...]]] = {
     "/chat/completions": (Chat, ("messages",)),
     "/responses": (Responses, ("model", "prompt", "input")),
     "/messages": (Anthropic, ("messages",)),
@@ -51,7 +53,7 @@ class ModelRequest:
 
     def __init__(self, wire: type[WireFormat], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
         self.wire, self.body = wire, body
-        self.retrieves: JsonObject | None = None
+        self.retrieves: BackgroundResponse | None = None
         """The background response that this request retrieves, if it does."""
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
@@ -81,10 +83,11 @@ def may_call_model(request: Any) -> bool:
 
 def retrieved_id(request: Any) -> str | None:
     """Returns the id of the response that a request retrieves, if it does."""
-    return found[1] if request.method == "GET" and (found := _RETRIEVAL.search(request.url.path)) else None
+    found = _RETRIEVAL.search(request.url.path) if request.method == "GET" else None
+    return found[1] if found else None
 
 
-def retrieval(request: Any, background: JsonObject) -> ModelRequest:
+def retrieval(request: Any, background: "BackgroundResponse") -> ModelRequest:
     """Returns the request for a response that the run has begun in the background."""
     body = {"model": background["model"], "previous_response_id": background["id"], "background": True}
     parsed = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
@@ -124,7 +127,8 @@ def digest(text: str) -> str:
 
 def _secrets_of(request: Any, body: JsonObject) -> set[str]:
     """Returns each key as it is, and as a URL and JSON spell it."""
-    query = [part.partition("=")[::2] for part in request.url.query.decode().split("&")]
+    parts = (part.partition("=") for part in request.url.query.decode().split("&"))
+    query = [(name, value) for name, _, value in parts]  # still percent-encoded
     named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_strings_in(body)]
     values = [request.url.password, *(value for name, value in named if _SECRET_NAME.search(name))]
     words = {word for value in values for word in value.split() if len(word) >= _SHORTEST_SECRET}

@@ -62,7 +62,7 @@ class ResultPairing:
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        self._calls: dict[tuple[str | None, str, str], _Call] = {}
+        self._calls: dict[tuple[str | None, str, str], _Call] = {}  # by reply, id and key
         self._skipped = earlier_replies(execution.journal)
 
     def expect(self, wire: WireFormat, stored: JsonObject, request_position: str | None) -> None:
@@ -137,7 +137,11 @@ class ResultPairing:
         is_denied = bool(call.earlier and call.earlier.interrupt_state in ("denied", "cancelled"))
         key = f"result {call.id}"
         if not execution.calls.get(call.id) and not execution.held_run.is_read_only:
-            metadata = {"denied": True} if is_denied else {"failed": True} if sent.result.has_failed else None
+            metadata = None
+            if is_denied:
+                metadata = {"denied": True}
+            elif sent.result.has_failed:
+                metadata = {"failed": True}
             execution.journal.published_keys.add(key)
             await self._store(result_event(call.id, content, metadata), key)
         is_durable = call.name in durable_names or call.id in execution.begun_calls  # the program has declined the call

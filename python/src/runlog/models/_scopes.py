@@ -82,8 +82,9 @@ class Scopes:
 
     def record_begun_steps(self) -> None:
         """Records the scope of each step that has begun, on any host."""
-        begun = self._execution.journal.begun
-        self._scope_of_step |= {name.rpartition("/")[2].rpartition("#")[0]: scope_of(name) for name in begun}
+        for name in self._execution.journal.begun:
+            step = name.rpartition("/")[2].rpartition("#")[0]  # without the scope and the number
+            self._scope_of_step[step] = scope_of(name)
 
     def is_free(self, step: str) -> bool:
         """Returns whether the caller may take the step of a call. A scope that this host has skipped can have it."""

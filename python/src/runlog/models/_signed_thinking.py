@@ -62,7 +62,8 @@ def setup_of(request: JsonObject) -> str:
 
 def digest_of(messages: Any) -> str:
     """Returns the digest for thinking that follows some messages."""
-    return ["", *(digest for _, digest in _with_digests(messages))][-1]
+    digests = [digest for _, digest in _with_digests(messages)]
+    return digests[-1] if digests else ""
 
 
 def is_as_signed(messages: list[JsonObject], conversation: Iterable[Any]) -> bool:
@@ -126,4 +127,5 @@ def _digest(before: str, value: object) -> str:
 
 def _number_of(text: str) -> float:
     """JavaScript writes 5.0 as 5."""
-    return int(number) if (number := float(text)).is_integer() else number
+    number = float(text)
+    return int(number) if number.is_integer() else number

@@ -3,12 +3,16 @@
 import codecs
 import re
 from collections.abc import Iterator
+from typing import NamedTuple
 
 _LINE_END = re.compile(rb"\r\n|\r|\n")
 
 
-ServerSentEvent = tuple[str, str]
-"""A name and its data."""
+class ServerSentEvent(NamedTuple):
+    """One event. Its name is empty if it has none."""
+
+    name: str
+    data: str
 
 
 class EventParser:
@@ -44,4 +48,4 @@ class EventParser:
             name, data = self._name, b"\n".join(self._data)
             self._name, self._data = b"", []
             if data:
-                yield name.decode(errors="replace"), data.decode(errors="replace")
+                yield ServerSentEvent(name.decode(errors="replace"), data.decode(errors="replace"))

@@ -55,9 +55,8 @@ class StepNames:
             if entry.kind == "call" and is_model_call(entry.name)
         ]
         self._waiting = Counter[Digests]()
-        self._reassigned: list[
-            tuple[Digests, Digests]
-        ] = []  # a recorded request, and the changed one that has its answer
+        # Pairs of a recorded request and the changed request that has got its reply.
+        self._reassigned: list[tuple[Digests, Digests]] = []
 
     async def name_for(self, request: Digests) -> str:
         """Returns the name of a request's step. The caller must begin that step at once.

@@ -16,7 +16,8 @@ from .._api_types import JsonObject
 
 _LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers repeat these beside each delta
 _NOTHING = "(?!)"
-_REFERENCE = "runlog.same"  # the only member of a reference. It has the path of an equal value in the joined answer
+# The only field of a reference. It has the path of an equal value in the joined reply.
+_REFERENCE = "runlog.same"
 _SHORT = 300  # the compression takes care of shorter values
 # A stream that adds more to its record, before or after the compression, is rebuilt from the joined reply.
 _MAX_CHARACTERS, _MAX_BYTES = 4_000_000, 300_000
@@ -53,14 +54,17 @@ class SentFrames:
     def add(self, given: JsonObject) -> None:
         """Takes a copy of the next frame."""
         frame, delta = json.loads(json.dumps(given)), _Delta(self._form)
-        if not (_fits(self._form.types, str(frame.get("type"))) and delta.read(frame, "") and delta.grown):
+        is_delta = _fits(self._form.types, str(frame.get("type"))) and delta.read(frame, "") and delta.grown
+        if not is_delta:
             self._open.clear()
-        elif (last := self._open.get(delta.substream)) and last.kind == delta.kind:
-            last.append(delta)
+            self.frames.append(frame)
             return
+        last = self._open.get(delta.substream)
+        if last and last.kind == delta.kind:
+            last.append(delta)
         else:
             self._open[delta.substream] = delta
-        self.frames.append(frame)
+            self.frames.append(frame)
 
 
 class _Delta:
@@ -97,7 +101,8 @@ class _Delta:
                 holder[name] = other[name]
 
     def _read_field(self, holder: JsonObject, name: str, path: str) -> bool:
-        value, kind = holder[name], list if ".logprobs" in path else str
+        value = holder[name]
+        kind = list if ".logprobs" in path else str
         grows = bool(value) and isinstance(value, kind) and _fits(self._form.grows, path)
         self.kind.append((name, grows))
         if not grows and not _fits(self._form.counts, path):
@@ -125,11 +130,16 @@ def _join_parts(parts: list[Any]) -> None:
 def packed(sent: list[JsonObject], joined: list[JsonObject]) -> str | None:
     """Returns the stored form of a stream, if it has one. Frames repeat most of each other, so they are compressed."""
     paths: dict[str, _Path] = {}
-    _map_long(joined, [], paths.__setitem__)
-    text = json.dumps(_map_long(sent, [], lambda long, _: long in paths and {_REFERENCE: paths[long]}))
+    _map_long(joined, [], paths.__setitem__)  # this only collects the paths of the long values
+
+    def reference_to(long: str, _: _Path) -> JsonObject | None:
+        return {_REFERENCE: paths[long]} if long in paths else None
+
+    text = json.dumps(_map_long(sent, [], reference_to))
     if len(text) > _MAX_CHARACTERS or f'"{_REFERENCE}":' in json.dumps(sent):
         return None
-    return base64.b64encode(data).decode() if len(data := zlib.compress(text.encode())) <= _MAX_BYTES else None
+    data = zlib.compress(text.encode())
+    return base64.b64encode(data).decode() if len(data) <= _MAX_BYTES else None
 
 
 def unpacked(stored: str, joined: Any) -> list[JsonObject]:

@@ -10,7 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
@@ -29,11 +29,25 @@ HEAD_START = 3.0
 durable_names: set[str] = set()
 """The names of all durable tools. Nothing waits for the calls of other tools."""
 
-Choice = tuple[str, str | None]
-"""The escaped name of the step of a use, and the id of the call that gets its result."""
+
+class Choice(NamedTuple):
+    """The step as which a tool runs."""
+
+    step: str
+    """The escaped name."""
+    call_id: str | None
+    """The call that gets the step's result."""
+
 
 CALL_ID = "tool_call_id"  # a parameter in LangChain, and an attribute of the context in OpenAI Agents and Pydantic AI
 _ID_ADVICE = f"Pass the id of the call as {CALL_ID}"
+
+
+class _Distance(NamedTuple):
+    """How the arguments of a tool differ from those of a call. Each field counts leaves, which are plain values."""
+
+    lacking: int
+    extra: int
 
 
 class ToolUse:
@@ -44,7 +58,8 @@ class ToolUse:
         self.call_id: str | None = None
         self.arguments: dict[str, Any] = {}
         for parameter, value in arguments.items():
-            if isinstance(id := value if parameter == CALL_ID else getattr(value, CALL_ID, None), str):
+            id = value if parameter == CALL_ID else getattr(value, CALL_ID, None)
+            if isinstance(id, str):
                 self.call_id = id
             elif parameter not in ("self", "cls"):
                 with suppress(TypeError, ValueError):  # then it does not come from a model
@@ -53,20 +68,24 @@ class ToolUse:
         self.standalone_step = escape(f"call:{name}:{digest(json.dumps(self.arguments, sort_keys=True))}")
         """The name of its step if no call of a model matches."""
 
-    def distance_to(self, call: ExpectedCall | EarlierCall) -> tuple[int, int]:
+    def distance_to(self, call: ExpectedCall | EarlierCall) -> _Distance:
         """Libraries add defaults, and put arguments into objects. So what the tool lacks counts first."""
         wanted = _leaves(call.arguments)
-        return (wanted - self.leaves).total(), (self.leaves - wanted).total()
+        return _Distance(lacking=(wanted - self.leaves).total(), extra=(self.leaves - wanted).total())
 
 
 async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
     """Waits until the tools of earlier, equal calls have begun. Parallel agents could not tell such calls apart."""
     own = [(call.name, _leaves(call.arguments)) for call in calls if call.name in durable_names]
-    while own and any(
-        scopes.is_free(call.step) and (call.name, _leaves(call.arguments)) in own
-        for call in scopes.current().calls
-        if time.monotonic() < call.given_at + HEAD_START
-    ):
+
+    def has_equal_open_call() -> bool:
+        for call in scopes.current().calls:
+            is_recent = time.monotonic() < call.given_at + HEAD_START
+            if is_recent and scopes.is_free(call.step) and (call.name, _leaves(call.arguments)) in own:
+                return True
+        return False
+
+    while own and has_equal_open_call():
         await asyncio.sleep(0.005)
 
 
@@ -88,36 +107,35 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
     if best := _calls_of_this_run(execution, use, needs_id=named is not None):
         return _take_from_this_run(execution, use, best)
     if not named and use.call_id in execution.calls:
-        return use.standalone_step, None
+        return Choice(use.standalone_step, None)
     fitting = [named] if named else _likeliest([call for call in free if call.name == use.name], use)
     if len({call.has_begun for call in fitting}) > 1:
         reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
         raise execution.fail(RunlogError("ambiguous_call", reason))
-    return _take_earlier(execution, use, fitting, free) if fitting else (use.standalone_step, None)
+    return _take_earlier(execution, use, fitting, free) if fitting else Choice(use.standalone_step, None)
 
 
 def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
     """Takes the call of an earlier run, unless the match is ambiguous or the tool has already run without it."""
     call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
     is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
-    own = _next_name(
-        execution, use.standalone_step
-    )  # commit 55acc7f4 has run the tool as this step, which must keep its key
+    # An older version of this package has run the tool as this step, which must keep its key.
+    own = _next_name(execution, use.standalone_step)
     if is_new and (own in journal.begun or own in journal.earlier.others):
-        return use.standalone_step, None
+        return Choice(use.standalone_step, None)
     if call not in free:
         advice = "To try again, use the option retry"
         raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
     if not call.has_begun and call.interrupt_state not in (None, "approved"):
         raise _not_approved(call.id, call.interrupt_state)
     if is_new and _differ(best):
-        return use.standalone_step, None
+        return Choice(use.standalone_step, None)
     if is_new and call.id in execution.shared(EarlierCalls).unclear:
         advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
         warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
     scopes.take(call.step)
     scopes.call_ids.add(call.id)
-    return call.step, call.id
+    return Choice(call.step, call.id)
 
 
 def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) -> list[ExpectedCall]:
@@ -150,7 +168,8 @@ def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedC
         warn_once("the arguments of the tool %s do not show its call. %s", use.name, _ID_ADVICE)
         call.may_have_run = True
     execution.shared(Scopes).take(step)
-    return step, call.id if step == call.step and not call.is_silent else None
+    gives_result = step == call.step and not call.is_silent
+    return Choice(step, call.id if gives_result else None)
 
 
 def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> bool:
@@ -158,12 +177,18 @@ def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall
     call, scopes = best[0], execution.shared(Scopes)
     if use.call_id and (use.call_id == call.sent_id or use.call_id in execution.calls):
         return use.call_id == call.sent_id and len(best) == 1
-    lacking, extra = use.distance_to(call)
+    distance = use.distance_to(call)
+
+    def fits_as_well(other: ExpectedCall) -> bool:
+        if distance.lacking or distance.extra:
+            return use.distance_to(other).extra <= distance.extra
+        return use.distance_to(other) == (0, 0)
+
+    in_scope = next(scope.calls for scope in scopes.enclosing() if call in scope.calls)
     competitors = [
         one
-        for one in next(scope.calls for scope in scopes.enclosing() if call in scope.calls)
-        if one.name == call.name and (one.reply is call.reply or scopes.is_free(one.step))
-        if (use.distance_to(one)[1] <= extra if lacking or extra else use.distance_to(one) == (0, 0))
+        for one in in_scope
+        if one.name == call.name and (one.reply is call.reply or scopes.is_free(one.step)) and fits_as_well(one)
     ]
     is_paired = execution.calls.get(call.id) and not _is_recorded(execution, call.step)
     return not is_paired and not _differ(competitors) and all(one.reply is call.reply for one in competitors)
@@ -192,16 +217,13 @@ def _likeliest(calls: list[EarlierCall], use: ToolUse) -> list[EarlierCall]:
     A use needs all arguments of an earlier call, because a program can also call a tool by itself.
     """
     given, distances = use.leaves, {call: use.distance_to(call) for call in calls}
-    fitting = [call for call in calls if distances[call][0] == 0]
-    group = (
-        [call for call in fitting if call.interrupt_state == "approved"]
-        or [call for call in fitting if not call.interrupt_state and (call.is_due or call.has_begun)]
-        or [
-            call
-            for call in fitting
-            if call.interrupt_state not in (None, "closed") and (_leaves(call.arguments) or not given)
-        ]
-    )
+    fitting = [call for call in calls if distances[call].lacking == 0]
+    approved = [call for call in fitting if call.interrupt_state == "approved"]
+    without_interrupt = [call for call in fitting if not call.interrupt_state and (call.is_due or call.has_begun)]
+    group = approved or without_interrupt
+    if not group:
+        with_interrupt = [call for call in fitting if call.interrupt_state not in (None, "closed")]
+        group = [call for call in with_interrupt if _leaves(call.arguments) or not given]
     if not group and any(call.interrupt_state == "approved" for call in calls):
         warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)
     return [call for call in group if distances[call] == min(distances[other] for other in group)]

@@ -76,8 +76,10 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not parsed:
             return await client.send(request, stream=True)
-        if _is_plain_poll(run, request, parsed) and not _has_end(parsed, polled := await client.send(request)):
-            return polled
+        if _is_plain_poll(run, request, parsed):
+            polled = await client.send(request)
+            if not _has_end(parsed, polled):
+                return polled
         caller = asyncio.get_running_loop()  # the connections belong to it
 
         async def send(exchange: Exchange) -> JsonObject:
@@ -107,8 +109,10 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not parsed:
             return client.send(request, stream=True)
-        if _is_plain_poll(run, request, parsed) and not _has_end(parsed, polled := client.send(request)):
-            return polled
+        if _is_plain_poll(run, request, parsed):
+            polled = client.send(request)
+            if not _has_end(parsed, polled):
+                return polled
 
         def send(exchange: Exchange) -> JsonObject:
             with _connected(request, exchange):

@@ -42,7 +42,9 @@ def reachable(start: object, *, into_agents: bool = True) -> list[object]:
     found: list[object] = [start]
     known = {id(start)}
     for one in found:
-        for reference in _references_of(one) if into_agents or not isinstance(one, Agent) else ():
+        if isinstance(one, Agent) and not into_agents:
+            continue
+        for reference in _references_of(one):
             if id(reference) not in known:
                 known.add(id(reference))
                 found.append(reference)

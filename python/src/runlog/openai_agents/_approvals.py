@@ -146,16 +146,14 @@ class Approvals:
         turns = await self._execution.shared(PausedTurns).remaining()
         if not (own := [turn for turn in turns if turn.value["agent"] == self._agent.name]):
             return None
-        for older in (
-            one
-            for turn in own
-            if turn.interrupted_run_id != own[0].interrupted_run_id
-            for one in turn.decisions.values()
-        ):
-            if is_due(self._execution, older):
-                cause = "The approved call cannot run, because this run also answers a later turn."
-                remedy = f"Answer the interrupt {older.id} in a run of its own."
-                raise self._execution.fail(RunlogError("interrupt_outdated", f"{cause} {remedy}"))
+        for turn in own:
+            if turn.interrupted_run_id == own[0].interrupted_run_id:
+                continue
+            for older in turn.decisions.values():
+                if is_due(self._execution, older):
+                    cause = "The approved call cannot run, because this run also answers a later turn."
+                    remedy = f"Answer the interrupt {older.id} in a run of its own."
+                    raise self._execution.fail(RunlogError("interrupt_outdated", f"{cause} {remedy}"))
         turns.remove(own[0])
         return own[0]
 

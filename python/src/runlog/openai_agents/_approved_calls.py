@@ -59,4 +59,5 @@ def check_performed(execution: Execution, decision: Decision) -> None:
 
 
 def _arguments(text: str | None) -> object:
-    return text if (value := parse_object(text or "{}")) is None else value
+    value = parse_object(text or "{}")
+    return text if value is None else value

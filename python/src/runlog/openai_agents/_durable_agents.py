@@ -36,7 +36,8 @@ class DurableCopies:
     def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
         self._invocation, self._wrap_model = invocation, wrap_model
         self._agents: dict[int, Agent[Any]] = {}
-        self._originals: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # the first member keeps the id in use
+        # Each copy and its original, by the id of the copy. The reference to the copy keeps that id in use.
+        self._originals: dict[int, tuple[Agent[Any], Agent[Any]]] = {}
 
     def config(self) -> RunConfig:
         """Returns the `run_config` for the copies."""

@@ -5,7 +5,7 @@ import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine
 from functools import partial
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from agents import Model, ModelResponse
 from agents.items import TResponseStreamEvent
@@ -28,15 +28,21 @@ from ._runner_call import Invocation, for_the_sdk
 CallModel = Callable[[ModelStream], Coroutine[Any, Any, JsonObject]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
 
-ModelArguments = tuple[tuple[Any, ...], dict[str, Any]]
-"""The arguments and the options with which the SDK calls a model."""
+
+class ModelArguments(NamedTuple):
+    """The arguments with which the SDK calls a model."""
+
+    positional: tuple[Any, ...]
+    named: dict[str, Any]
 
 
 async def model_step(
     invocation: Invocation, model: Model, request: ModelArguments, call_model: CallModel
 ) -> tuple[JsonObject, bool]:
     """Returns a model's reply, and whether this host has called the model. The caller can have its own event loop."""
-    execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
+    execution = invocation.execution
+    name = f"{invocation.prefix}model"
+    caller = asyncio.get_running_loop()
 
     streams: list[ModelStream] = []
     # An inner agent streams only if its caller wants that. That caller has got the events already.
@@ -46,9 +52,10 @@ async def model_step(
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _request_body_of(model, request))
-        prompt = request[0][1] if len(request[0]) > 1 else request[1].get("input")
+        prompt = request.positional[1] if len(request.positional) > 1 else request.named.get("input")
         step._work.prompt_mark = prompt_mark_of(execution, prompt, name_of_model(model))
-        streams.append(stream := ModelStream(model))
+        stream = ModelStream(model)
+        streams.append(stream)
         try:
             return await in_loop(caller, call_model(stream)) | step._work.prompt_mark
         finally:
@@ -77,7 +84,7 @@ async def model_step(
 def _request_body_of(model: Model, request: ModelArguments) -> JsonObject:
     """Returns a call of a model in the form of a provider's request."""
     names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
-    given = dict(zip(names, request[0], strict=False)) | request[1]
+    given = dict(zip(names, request.positional, strict=False)) | request.named
     tools = [*(tool.name for tool in given["tools"]), *(handoff.tool_name for handoff in given["handoffs"])]
     settings, schema = vars(given["model_settings"]), given["output_schema"]
     return {
@@ -145,7 +152,7 @@ class DurableModel(ModelProxy):
         if current_step() is not self._outer:  # a step uses the model of the agent's copy
             return await super().get_response(*arguments, **options)
         call_model = partial(self._call_model, arguments, options)
-        value, _ = await model_step(self._invocation, self.original, (arguments, options), call_model)
+        value, _ = await model_step(self._invocation, self.original, ModelArguments(arguments, options), call_model)
         if value.get("held"):
             self._live_events.held_replies.append(value)
         return response_of(value)

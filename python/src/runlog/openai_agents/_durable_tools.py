@@ -121,8 +121,10 @@ class _Call:
         return self._outputs[0] if self._outputs else await self._recalled(outcome)
 
     def _timeout(self) -> float | None:
+        """Returns the shorter of `tool_timeout` and the tool's own limit, if there is any."""
         own = self._tool.timeout_seconds
-        return min(filter(None, (self._invocation.caller.tool_timeout, own and own + _CANCEL_TIME)), default=None)
+        limits = (self._invocation.caller.tool_timeout, own and own + _CANCEL_TIME)
+        return min(filter(None, limits), default=None)
 
     async def _run(self, attempt: Attempt) -> Any:
         """Runs the tool, and returns the value of its step."""

@@ -34,7 +34,8 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
         outputs = []
 
         async def work(_: Attempt) -> JsonObject:
-            outputs.append(output := await awaited(guardrail.guardrail_function(*arguments)))
+            output = await awaited(guardrail.guardrail_function(*arguments))
+            outputs.append(output)
             outcome = bool(output.tripwire_triggered) if of_agent else output.behavior
             return {"verdict": outcome, **encoded(output.output_info)}
 

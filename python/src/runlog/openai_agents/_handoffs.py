@@ -34,7 +34,8 @@ def durable_handoff(
 
         async def work(attempt: Attempt) -> Any:
             try:
-                chosen.append(agent := await handoff.on_invoke_handoff(context, arguments))
+                agent = await handoff.on_invoke_handoff(context, arguments)
+                chosen.append(agent)
             except Exception as error:
                 if not describe_failure:
                     raise

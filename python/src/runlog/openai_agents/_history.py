@@ -46,12 +46,15 @@ def with_numbered_calls(items: list[Any]) -> list[Any]:
     Some providers use an id again. The transcript then adds something to it, but the SDK of the same run does not. So a
     later prompt would not begin with the earlier one. The SDK would also keep only the last result with such an id.
     """
-    uses, newest, numbered = Counter[str](), dict[str, str](), list[Any]()
+    uses: Counter[str] = Counter()
+    newest: dict[str, str] = {}  # the numbered id of the newest call with each id
+    numbered: list[Any] = []
     item_ids: set[str] = set()  # the SDK drops an item that an input repeats
     for item in items:
         kind, id = item.get("type"), item.get("call_id")
         if kind == "function_call" and item.get("id") not in item_ids:
-            uses[sent := without_suffix(id)] += 1
+            sent = without_suffix(id)
+            uses[sent] += 1
             newest[id] = f"{sent}--{uses[sent]}" if uses[sent] > 1 else sent
             item_ids |= {item.get("id")} - {None, FAKE_RESPONSES_ID}
         is_of_call = kind in ("function_call", "function_call_output") and id in newest

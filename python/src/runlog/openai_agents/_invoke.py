@@ -72,7 +72,8 @@ async def invoke(
     _check_options(options)
     agent, config = original_of(agent), config_of(options.pop("run_config", None))
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
-    context = given.context if isinstance(given := options.get("context"), RunContextWrapper) else given
+    given = options.get("context")
+    context = given.context if isinstance(given, RunContextWrapper) else given
     stores = flag_of(store_instructions, "store_instructions")
     if flag_of(start_with_last_context, "start_with_last_context") and context is None:
         raise ValueError("start_with_last_context needs a context, such as context={}")

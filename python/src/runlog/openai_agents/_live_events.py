@@ -112,7 +112,8 @@ class LiveEvents:
         if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
             return  # an earlier host has published them. A later reply can have open calls with the same ids
         for call_id, output in outputs.items():
-            if self._execution.calls.get(call_id, call_id not in self._awaited):
+            has_result = self._execution.calls.get(call_id, call_id not in self._awaited)
+            if has_result:
                 continue
             held = self.held_results.pop(call_id, None)
             if held and for_the_model(held["output"]) == output:

@@ -79,13 +79,17 @@ class ModelStream:
         """Some providers send no reason for the end, but a last chunk that has only the tokens."""
         if chunk is None:
             self._has_begun = self._awaits_last_chunk = True
-        elif any(one.finish_reason for one in chunk.choices) if chunk.choices else getattr(chunk, "usage", None):
+        elif chunk.choices:
+            if any(one.finish_reason for one in chunk.choices):
+                self._awaits_last_chunk = False
+        elif getattr(chunk, "usage", None):
             self._awaits_last_chunk = False
 
 
 def name_of_model(model: Model | str | None) -> str:
     """Returns an empty text if the model does not tell its name."""
-    return name if isinstance(name := getattr(model, "model", model), str) else ""
+    name = getattr(model, "model", model)
+    return name if isinstance(name, str) else ""
 
 
 def usage_of_model(model: str, tokens: JsonObject) -> JsonObject:

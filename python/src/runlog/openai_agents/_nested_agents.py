@@ -124,10 +124,12 @@ class _InnerModel(ModelProxy):
         async def call_model(stream: ModelStream) -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
-        return response_of(await self._step((arguments, options), call_model))
+        return response_of(await self._step(ModelArguments(arguments, options), call_model))
 
     def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
-        return (super().stream_response if self._invocation.caller.ended else self._stream)(*arguments, **options)
+        if self._invocation.caller.ended:
+            return super().stream_response(*arguments, **options)
+        return self._stream(*arguments, **options)
 
     async def _stream(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
         """Passes the events on as they arrive, but the last one only when the reply is stored."""
@@ -136,11 +138,14 @@ class _InnerModel(ModelProxy):
 
         async def call_model(stream: ModelStream) -> JsonObject:
             def on_event(event: TResponseStreamEvent) -> None:
-                (ends.append if event is stream.end else events.put_nowait)(event)
+                if event is stream.end:
+                    ends.append(event)
+                else:
+                    events.put_nowait(event)
 
             return await stream.read(self.original.stream_response(*arguments, **options), on_event)
 
-        step = asyncio.create_task(self._step((arguments, options), call_model))
+        step = asyncio.create_task(self._step(ModelArguments(arguments, options), call_model))
         step.add_done_callback(lambda _: events.put_nowait(None))
         try:
             while event := await events.get():

@@ -53,8 +53,10 @@ class PausedTurns:
         records = await read_step_records(
             nodes, run_id, held_run.thread_id, resumes=False, retry_timeout=held_run.retry_timeout
         )
+        retried = [stored["event"] for stored in records.retried]
+        own = [record for _, _, _, record in records.rows]
         return [
             record["value"]
-            for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.rows))
+            for record in (*retried, *own)
             if record.get("step", "").rpartition("/")[2].startswith(f"{APPROVALS_STEP}#") and "value" in record
         ]

@@ -15,9 +15,8 @@ async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     branch = [own.get(one["id"], one) for one in run._execution.branch["messages"]]
     files = (await read_rejected(run._execution, branch, model)).files
     kept = {file for file in files if branch[file.index]["id"] in own}
-    moved = {attachment_name(part) for one in run.messages for part in attachments_of(one)} - {
-        file.name for file in kept
-    }
+    names_in_messages = {attachment_name(part) for one in run.messages for part in attachments_of(one)}
+    moved = names_in_messages - {file.name for file in kept}  # the agent has put them into other messages
     return RejectedMessages(
         [own.get(one["id"], {"id": one["id"]}) for one in branch],
         [file for file in files if file in kept or file.name in moved],

@@ -177,7 +177,8 @@ def _filled(
                 )
                 yield from_transcript | entry | {"call_id": provider_id(call)}
             case _:
-                yield (item := stored[entry["id"]])
+                item = stored[entry["id"]]
+                yield item
                 for part in item["content"] if item["type"] == "message" else ():
                     _, text = _split(text, len(part.get("text") or part.get("refusal") or ""))
     if text or calls:

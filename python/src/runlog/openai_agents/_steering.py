@@ -33,7 +33,8 @@ class SteeringMessages:
 
     async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
         """Returns the SDK's input with all these messages. It raises if a guardrail rejects new ones."""
-        new, self.waiting = input_items(self.waiting + await self._read_inbox()), []
+        inbox = self.waiting + await self._read_inbox()
+        new, self.waiting = input_items(inbox), []
         if new:
             last = input[-1] if input else None
             self.inserted.append({"items": new, "after": last, "count": input.count(last)})
