@@ -93,12 +93,12 @@ def assert_each_turn_has_paid_once(host: Host, messages: list[Any]) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-async def test_a_row_survives_a_kill_and_answers_again(host: Host, name: str) -> None:
+async def test_a_row_survives_a_kill_and_replies_again(host: Host, name: str) -> None:
     assert_each_turn_has_paid_once(host, await two_turns(host, serving(agent_of(NAMES[name]) + NOTES_PAYMENTS)))
 
 
 def with_shop(client: str) -> str:
-    """Returns the program for Strands with the MCP server in place of its own tool."""
+    """Returns the program for Strands with the MCP server instead of its own tool."""
     imports = "import mcp, sys\n"
     server = f"mcp.StdioServerParameters(command=sys.executable, args={SHOP!r}, env=dict(os.environ))"
     agent = replaced(agent_of("Strands"), "strands.tool(tool)", f"{client}lambda: mcp.stdio_client({server}))")

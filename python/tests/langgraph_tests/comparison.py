@@ -27,7 +27,7 @@ from stage import Stage
 
 
 class Script(BaseChatModel):
-    """Answers a user with one round of calls after the other, and then with a text that it never says again."""
+    """Replies to a user with one round of calls after the other, and then with a text that it never says again."""
 
     text: str = "Done"
     rounds: list[list[tuple[str, Any]]] = []  # noqa: RUF012
@@ -77,7 +77,7 @@ class Case:
     build: Callable[[], Any]
     """Returns the graph. Each of the three comparisons builds its own."""
     turns: Sequence[Any] = ("Hello",)
-    """A text is a message. Everything else answers all open questions."""
+    """A text is a message. Everything else resumes all open interrupts."""
     keeps_removed: bool = True
     """Whether readers keep the messages that leave the state."""
     is_parallel: bool = False
@@ -89,7 +89,7 @@ class Case:
     edit: dict[str, Any] | None = None
     """What a reviewer makes of the only call. Readers get that, also if the graph keeps the call of the model."""
     payload: Any = None
-    """What runlog gets in place of each decision in `turns`."""
+    """What runlog gets instead of each decision in `turns`."""
     raises: tuple[type[Exception], ...] = ()
     options: dict[str, Any] = field(default_factory=dict)
 
@@ -217,7 +217,7 @@ async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None, 
         else:
             results.append(type(outcome.error).__name__ if outcome.error else _result(outcome.result))
     shown = await transcript(stage)
-    if outcome.status == "completed" and not moves:  # readers have the very answers that the graph has
+    if outcome.status == "completed" and not moves:  # readers have the very replies that the graph has
         assert [one for one in outcome.result["messages"] if one.type == "ai" and visible(one, case) not in shown] == []
     usage = stage.cluster.get("/v1/stats", threadId=stage.thread_id)["usage"]
     return _seen(case, since, results, shown, sum(one["inputTokens"] for one in usage))

@@ -20,7 +20,7 @@ from runlog.langgraph import durable_tools, invoke
 
 
 class Model(BaseChatModel):
-    """Calls the tools that the user names with `!`, and answers after their results. It never says the same twice."""
+    """Calls the tools that the user names with `!`, and replies after their results. It never says the same twice."""
 
     label: str = "model"
     reuses_ids: bool = False

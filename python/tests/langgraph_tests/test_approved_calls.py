@@ -96,7 +96,7 @@ async def test_a_replaced_call_never_runs(stage: Stage, kind: type[Shop]) -> Non
 
 
 @both_kinds
-async def test_a_graph_without_the_node_that_asked_does_not_start(stage: Stage, kind: type[Shop]) -> None:
+async def test_a_graph_without_the_interrupted_node_does_not_start(stage: Stage, kind: type[Shop]) -> None:
     [request] = await (shop := kind(stage)).ask()
     other = runs(sequence(lambda _: ledger.note("other")))
     outcome = await stage.turn(other, {"resume": [shop.decision(request)]}, "failed")
@@ -104,7 +104,7 @@ async def test_a_graph_without_the_node_that_asked_does_not_start(stage: Stage, 
     assert (await shop.decide(request), shop.paid) == ("completed", [1])
 
 
-async def test_the_run_that_asked_has_closed_the_call_itself(stage: Stage) -> None:
+async def test_the_interrupted_run_has_closed_the_call_itself(stage: Stage) -> None:
     async def twice(run: runlog.Run) -> None:
         await shop.agent(run)
         await shop.agent(run)
@@ -124,7 +124,7 @@ async def test_a_new_call_with_the_id_of_a_stopped_one_runs(stage: Stage, kind: 
 
 @pytest.mark.parametrize("kind", [InTheTool, InParallelNodes])
 @pytest.mark.parametrize("text", [None, "Another text"])
-async def test_a_call_that_is_asked_again_shows_what_will_run(stage: Stage, kind: type[Shop], text: Any) -> None:
+async def test_a_call_that_interrupts_again_shows_what_will_run(stage: Stage, kind: type[Shop], text: Any) -> None:
     first, _ = await (shop := kind(stage)).ask("Refund Refund")
     await shop.rewrite(REWRITTEN, text)
     await shop.decide(first, "deny")

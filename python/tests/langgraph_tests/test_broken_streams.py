@@ -1,4 +1,4 @@
-"""Each prompt begins with the one before, and half an answer never gets into one. The model is the real ChatOpenAI."""
+"""Each prompt begins with the one before, and half a reply never gets into one. The model is the real ChatOpenAI."""
 
 import itertools
 import json
@@ -36,7 +36,10 @@ class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
 
 
 class Provider:
-    """Each of `faults` spoils one stream. The question `Go` gets calls, and the text `BROKEN` gets the status 400."""
+    """Each of `faults` spoils one stream.
+
+    The user message `Go` gets calls, and the text `BROKEN` gets the status 400.
+    """
 
     def __init__(self, *faults: str) -> None:
         self.prompts: list[Any] = []
@@ -98,12 +101,12 @@ def blocking(model: ChatOpenAI) -> Any:
 @pytest.mark.parametrize("build", [create_agent, lambda model: blocking(model).compile()], ids=["async", "blocking"])
 @pytest.mark.parametrize("fault", ["ends", "breaks", "breaks at once", "fails", "is empty"])
 @pytest.mark.short
-async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, fault: str, build: Any) -> None:
+async def test_a_broken_stream_is_withdrawn_and_retried(stage: Stage, fault: str, build: Any) -> None:
     outcome = await stage.turn(runs(build(Provider(fault).model())))
     assert [outcome.result["messages"][-1].text] == await stage.contents("assistant") == ["Answer 2"]
 
 
-async def test_a_model_that_always_streams_fails_with_half_an_answer(stage: Stage) -> None:
+async def test_a_model_that_always_streams_fails_with_half_a_reply(stage: Stage) -> None:
     outcome = await stage.turn(runs(create_agent(Provider("ends").model(streaming=True))), status="failed")
     assert ("before its reply was complete" in str(outcome.error), await stage.messages("assistant")) == (True, [])
 
@@ -191,7 +194,7 @@ async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Sta
     assert "GOOD" in str(provider.prompts[4])
 
 
-async def test_an_answer_may_name_the_url_of_a_rejected_attachment(stage: Stage) -> None:
+async def test_a_reply_may_name_the_url_of_a_rejected_attachment(stage: Stage) -> None:
     fetch = {"type": "server_tool_use", "id": "1", "name": "web_fetch", "input": {"url": "http://127.0.0.1/BROKEN.pdf"}}
     seen = []
 

@@ -140,7 +140,7 @@ async def test_messages_that_the_app_imports_too_count_once(stage: Stage, id_pre
 
 
 @pytest.mark.parametrize("is_answered_later", [False, True])
-async def test_an_imported_message_without_an_answer_counts_once(stage: Stage, is_answered_later: bool) -> None:
+async def test_an_imported_message_without_a_reply_counts_once(stage: Stage, is_answered_later: bool) -> None:
     graph, config = await with_old_chat(stage.thread_id), config_of(stage.thread_id)
     await graph.ainvoke({"messages": [HumanMessage("Open")]}, config, interrupt_before=["n0"])
     rows = await rows_of(graph, stage.thread_id)

@@ -29,7 +29,7 @@ def texts(outcome: runlog.Outcome) -> list[str]:
 
 
 @pytest.mark.parametrize("is_lost", [False, True])
-async def test_a_stopped_answer(stage: Stage, is_lost: bool) -> None:
+async def test_a_stopped_reply(stage: Stage, is_lost: bool) -> None:
     await stage.turn(graphs.agent, "First")
     run_id = await stage.ask("Second")
     if is_lost:
@@ -47,7 +47,7 @@ async def test_a_stopped_answer(stage: Stage, is_lost: bool) -> None:
 
 
 @pytest.mark.parametrize("passes_messages", [False, True])
-async def test_imported_answers_and_those_of_other_agents(stage: Stage, passes_messages: bool) -> None:
+async def test_imported_replies_and_those_of_other_agents(stage: Stage, passes_messages: bool) -> None:
     async def agent(run: runlog.Run) -> Any:
         return await invoke(run, graphs.chat(), {"messages": run.messages} if passes_messages else None)
 
@@ -85,7 +85,7 @@ def reviewed() -> Any:
     ],
     ids=["cancelled", "approved in a subgraph", "before the model", "after the model"],
 )
-async def test_a_message_that_comes_with_an_answer(
+async def test_a_message_that_comes_with_a_decision(
     stage: Stage, build: Any, resume: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await stage.turn(runs(graph := build()), "Hello", "waiting")
@@ -102,7 +102,7 @@ async def test_a_message_that_comes_with_an_answer(
     assert last_prompt().endswith("['human', 'And Bergen']]")
 
 
-async def test_the_log_has_the_arguments_of_the_last_answer(stage: Stage) -> None:
+async def test_the_log_has_the_arguments_of_the_last_decision(stage: Stage) -> None:
     """The reviewer lowers a refund, the run fails before the tool, and then the reviewer approves the whole amount."""
 
     @wrap_tool_call
@@ -176,7 +176,7 @@ async def test_the_copy_of_an_inner_agent_is_not_the_conversation(stage: Stage) 
     assert await stage.contents() == texts(outcome)
 
 
-async def test_a_text_stays_in_a_run_without_another_answer(stage: Stage) -> None:
+async def test_a_text_stays_in_a_run_without_another_reply(stage: Stage) -> None:
     async def write(state: features.Routed) -> Any:
         return {"topic": (await Script(text="A joke").ainvoke(state["messages"])).text}
 

@@ -97,7 +97,7 @@ async def test_another_decision_does_not_pay_again(stage: Stage, point: str, res
     await user.begin(runs(deep_agent(Cashier(), [payments.pay], interrupt_on={"pay": True})))
     await user.fail(user.answers(YES), point, "lost")
     await user.send(user.answers(last))
-    await user.assert_told(result)
+    await user.assert_results(result)
     assert ledger.entries("amount") == ["amount 900"]
 
 

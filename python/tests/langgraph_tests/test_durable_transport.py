@@ -11,7 +11,7 @@ from runlog.models import DurableTransport
 from stage import Stage
 
 
-async def test_an_answer_is_shown_and_counted_once(stage: Stage) -> None:
+async def test_a_reply_is_published_and_counted_once(stage: Stage) -> None:
     usage = {"prompt_tokens": 3, "completion_tokens": 1, "total_tokens": 4}
     answer = {"choices": [{"message": {"role": "assistant", "content": "Hi"}}], "usage": usage}
     transport = DurableTransport(httpx.MockTransport(lambda _: httpx.Response(200, json=answer)))

@@ -79,7 +79,7 @@ async def test_middleware_inside_the_step_gets_its_decision(stage: Stage, monkey
 
 
 @pytest.mark.parametrize("option", ["interrupt_before", "interrupt_after"])
-async def test_breakpoints_are_refused(stage: Stage, option: str) -> None:
+async def test_breakpoints_are_rejected(stage: Stage, option: str) -> None:
     graph = chain(says("Here"), chain(says("There")).compile(**{option: ["n0"]})).compile()
     assert option in str((await stage.turn(lambda run: invoke(run, graph), status="failed")).error)
     assert ledger.entries() == []

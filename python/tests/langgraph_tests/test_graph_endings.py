@@ -89,7 +89,7 @@ async def test_a_timeout_of_the_graph_times_its_tools_out(
     assert (retried.result["messages"][2].text == "done") == repeat
 
 
-async def test_tool_timeout_refuses_tools_that_it_cannot_limit(stage: Stage) -> None:
+async def test_tool_timeout_rejects_tools_that_it_cannot_limit(stage: Stage) -> None:
     graph = chat(tools=ToolNode([weather]))
     outcome = await stage.turn(lambda run: invoke(run, graph, tool_timeout=1), status="failed")
     assert "durable_tools" in str(outcome.error)

@@ -1,4 +1,4 @@
-"""The code of the guide, with LangChain's real clients of the providers. conformance/models/mock.js answers them."""
+"""The code of the guide, with LangChain's real clients of the providers. conformance/models/mock.js serves them."""
 
 import asyncio
 import os
@@ -150,7 +150,7 @@ async def test_a_tag_in_the_constructor_survives_create_agent(stage: Stage, mock
 
 
 @pytest.mark.parametrize("fault", ["reset", "cut", "error"])
-async def test_a_broken_stream_is_asked_again(stage: Stage, mock: Mock, fault: str) -> None:
+async def test_a_broken_stream_is_retried(stage: Stage, mock: Mock, fault: str) -> None:
     mock.script({"text": "A reply of many pieces, number {n}"}, faults=[{fault: 6}])
     await stage.turn(agent)
     assert await stage.contents("assistant") == ["A reply of many pieces, number 2"]

@@ -130,7 +130,7 @@ async def test_a_hidden_user_message_does_not_hide_an_interrupt(stage: Stage) ->
     assert (await app.send(app.rows, "failed")).error.code == "interrupt_in_checkpointer"
 
 
-async def test_the_answer_to_an_interrupt_is_not_hidden(stage: Stage) -> None:
+async def test_the_decision_about_an_interrupt_is_not_hidden(stage: Stage) -> None:
     app = await App(stage, BOTH, lambda _: {"messages": [interrupt("How?")]}).chat("Pay")
     await app.graph.ainvoke(Command(resume="Card"), app.config)
     assert (await app.send(app.rows, "failed")).error.code == "edit_in_checkpointer"

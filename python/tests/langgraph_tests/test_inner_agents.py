@@ -103,7 +103,7 @@ async def test_the_tools_of_a_synchronous_agent_are_steps(stage: Stage, agent: A
     assert (await stage.contents("tool")).count(INTERRUPTED) == 1
 
 
-async def test_synchronous_calls_ask_together_and_get_their_own_answers(stage: Stage) -> None:
+async def test_synchronous_calls_interrupt_together_and_get_their_own_decisions(stage: Stage) -> None:
     agent = runs(delegating(lambda _: clerk().invoke(order("!sign !mail !refund"))))
     await stage.turn(agent, "!delegate", "waiting")
     asked = await stage.interrupts()
@@ -113,7 +113,7 @@ async def test_synchronous_calls_ask_together_and_get_their_own_answers(stage: S
 
 
 @pytest.mark.parametrize("handles_errors", [False, True])
-async def test_calls_that_wait_for_a_thread_ask_with_the_others(stage: Stage, handles_errors: bool) -> None:
+async def test_calls_that_wait_for_a_thread_interrupt_with_the_others(stage: Stage, handles_errors: bool) -> None:
     tools = ToolNode(TOOLS, awrap_tool_call=durable_tools(no_repeat=["mail"]), handle_tool_errors=handles_errors)
 
     def node(_: MessagesState, config: RunnableConfig) -> None:
@@ -129,7 +129,7 @@ async def test_calls_that_wait_for_a_thread_ask_with_the_others(stage: Stage, ha
 
 
 @pytest.mark.parametrize("text", ["!sign !print_out", "!print_out !sign"])
-async def test_a_question_hides_no_exception_of_another_call(stage: Stage, text: str) -> None:
+async def test_an_interrupt_hides_no_exception_of_another_call(stage: Stage, text: str) -> None:
     @tool
     def print_out() -> str:
         """Prints the contract."""
@@ -140,7 +140,7 @@ async def test_a_question_hides_no_exception_of_another_call(stage: Stage, text:
     assert str(outcome.error) == "no paper"
 
 
-async def test_a_handoff_of_a_later_call_waits_for_the_answer(stage: Stage) -> None:
+async def test_a_handoff_of_a_later_call_waits_for_the_decision(stage: Stage) -> None:
     @tool
     def hand_off() -> Any:
         """Goes to another node."""
@@ -155,7 +155,7 @@ async def test_a_handoff_of_a_later_call_waits_for_the_answer(stage: Stage) -> N
     assert ledger.entries() == ["other"]
 
 
-async def test_a_subclass_that_runs_calls_in_order_stops_at_a_question(stage: Stage) -> None:
+async def test_a_subclass_that_runs_calls_in_order_stops_at_an_interrupt(stage: Stage) -> None:
     class InOrder(ToolNode):
         def _func(self, input: Any, config: RunnableConfig, runtime: Any) -> None:
             for call in input["messages"][-1].tool_calls:
@@ -167,7 +167,7 @@ async def test_a_subclass_that_runs_calls_in_order_stops_at_a_question(stage: St
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_a_wrapper_does_not_get_the_answer_for_a_tool(stage: Stage, is_async: bool) -> None:
+async def test_a_wrapper_does_not_get_the_decision_for_a_tool(stage: Stage, is_async: bool) -> None:
     durable = durable_tools()
 
     async def reviewed(request: Any, execute: Any) -> Any:

@@ -37,7 +37,7 @@ async def test_finished_tools_do_not_run_again_after_an_interrupt(stage: Stage, 
     assert (ledger.entries("weather"), ledger.entries("book")) == (["weather"], ["book"])
 
 
-async def test_each_parallel_tool_gets_its_own_answers(stage: Stage) -> None:
+async def test_each_parallel_tool_gets_its_own_decisions(stage: Stage) -> None:
     async def reply(message: str, payload: str, status: str) -> None:
         asked = next(one for one in await stage.interrupts() if one["message"] == message)
         await stage.turn(graphs.agent, resume_input(asked, payload), status)
@@ -68,7 +68,7 @@ async def test_interrupts_in_parallel_nodes_and_subgraphs(stage: Stage) -> None:
     assert await stage.contents("assistant") == ["b: 2", "a: None"]
 
 
-async def test_a_question_in_place_of_an_answer(stage: Stage) -> None:
+async def test_a_user_message_instead_of_a_decision(stage: Stage) -> None:
     await stage.turn(graphs.agent, "!weather !refund", "waiting")
     state = (await stage.turn(graphs.agent, "Forget it")).result["messages"]
     assert await stage.contents() == [message.text for message in state]
@@ -209,7 +209,7 @@ async def test_durable_tools_without_a_run() -> None:
 
 
 def completion(request: httpx.Request) -> httpx.Response:
-    """Answers as the Chat Completions API does."""
+    """Responds as the Chat Completions API does."""
     deltas: list[dict[str, Any]] = [{"role": "assistant", "content": f"{uuid.uuid4()} "}, {"content": "done"}]
     if json.loads(request.content)["messages"][-1]["role"] == "user":
         for index, name in enumerate(["weather", "refund"]):
@@ -232,7 +232,7 @@ async def test_create_agent_with_the_openai_client(stage: Stage) -> None:
     assert ledger.entries() == ["weather", "refund true"]
 
 
-async def test_a_graph_refuses_summarize(stage: Stage) -> None:
+async def test_a_graph_rejects_summarize(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         with pytest.raises(TypeError, match="SummarizationMiddleware"):
             await graphs.agent(run)

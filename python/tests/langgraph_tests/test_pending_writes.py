@@ -1,4 +1,4 @@
-"""Some calls finish, another one asks, and the user sends a new message in place of a decision."""
+"""Some calls finish, another one raises an interrupt, and the user sends a new message instead of a decision."""
 
 import operator
 from typing import Annotated, Any

@@ -151,5 +151,5 @@ async def test_a_second_approval_does_not_pay_again(stage: Stage, last: Any) -> 
     await user.begin(runs(payments.with_middleware()))
     await user.fail(user.answers(APPROVAL), "model 2", "lost")
     await user.send(user.answers(last))
-    await user.assert_told("paid 900")
+    await user.assert_results("paid 900")
     assert ledger.entries("amount") == ["amount 900"]

@@ -75,7 +75,7 @@ async def test_a_synchronous_subgraph_finishes_with_its_node(stage: Stage) -> No
 
 
 @pytest.mark.parametrize("asks_model", [False, True])
-async def test_steps_in_a_node_stop_unless_the_node_would_lose_an_answer(stage: Stage, asks_model: bool) -> None:
+async def test_steps_in_a_node_stop_unless_the_node_would_lose_a_reply(stage: Stage, asks_model: bool) -> None:
     async def agent(run: runlog.Run) -> None:
         async def node(state: MessagesState) -> Any:
             answers = [await Model().ainvoke(state["messages"])] if asks_model else []
@@ -142,7 +142,7 @@ ASKING = {
 
 
 @pytest.mark.parametrize("shape", ASKING)
-async def test_a_queued_message_takes_the_place_of_an_answer(stage: Stage, shape: str) -> None:
+async def test_a_queued_message_replaces_a_decision(stage: Stage, shape: str) -> None:
     """The model checks that each call in its history has a result."""
     states = asyncio.Queue[Any]()
 

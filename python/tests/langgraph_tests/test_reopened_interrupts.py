@@ -1,4 +1,4 @@
-"""A question that is open again, because the run with its answer did not complete."""
+"""An interrupt that is open again, because the run with its decision did not complete."""
 
 import asyncio
 import contextlib
@@ -25,7 +25,7 @@ AFTER, BESIDE = "after", "beside"  # where a run is, seen from the failed run be
 
 
 class Chat:
-    """A user who answers the same questions several times."""
+    """A user who decides on the same interrupts several times."""
 
     def __init__(self, stage: Stage, beside: bool) -> None:
         self.stage, self.beside = stage, beside
@@ -80,8 +80,8 @@ class Chat:
         messages = (await self.stage.log.transcript(self.last, scope="branch"))["messages"]
         return [message["content"] for message in messages if message["role"] == "tool"]
 
-    async def assert_told(self, *results: str) -> None:
-        """The model's last call and the page have these results."""
+    async def assert_results(self, *results: str) -> None:
+        """The model's last call and the frontend have these results."""
         assert ledger.entries("model reads")[-1] == f"model reads {' + '.join(results)}"
         assert set(await self.results()) == set(results)
         assert len(await self.results()) == len(results) * (2 if ledger.entries("outer") else 1)
@@ -117,7 +117,7 @@ async def test_a_no_after_the_payment_tells_of_the_payment(user: Chat, graph: An
     await user.fail(user.answers(YES), "model 2")
     await user.fail(user.answers(YES), "model 2")
     await user.send(user.answers(NO))
-    await user.assert_told("paid 900")
+    await user.assert_results("paid 900")
     assert keys() == (1, 1)
 
 
@@ -132,7 +132,7 @@ async def test_a_yes_after_a_no_pays(user: Chat, graph: Any) -> None:
     await user.begin(runs(graph()))
     await user.fail(user.answers(NO), "model 2")
     await user.send(user.answers(YES))
-    await user.assert_told("paid 900")
+    await user.assert_results("paid 900")
     assert keys() == (1, 1)
 
 
@@ -149,29 +149,29 @@ async def test_a_yes_after_a_no_pays(user: Chat, graph: Any) -> None:
     ],
     indirect=["user"],
 )
-async def test_another_answer_does_not_finish_a_payment(
+async def test_another_decision_does_not_finish_a_payment(
     user: Chat, graph: Any, how: str, last: Any, result: str
 ) -> None:
     await user.begin(runs(graph()))
     await user.fail(user.answers(YES), "pay", how)
     await user.send(user.answers(last))
-    await user.assert_told(result)
+    await user.assert_results(result)
     assert keys() == (1, 1)
 
 
-async def test_a_cancelled_question_rejects_all_calls(user: Chat) -> None:
+async def test_a_cancelled_interrupt_rejects_all_calls(user: Chat) -> None:
     await user.begin(runs(with_middleware()), "!pay !ship")
     await user.send(user.answers(None))
     assert [result.startswith("User rejected") for result in await user.results()] == [True, True]
 
 
 @cases((with_middleware, BESIDE), (in_the_tool, AFTER), (in_an_inner_agent, BESIDE))
-async def test_the_same_answer_continues_with_the_same_key(user: Chat, graph: Any) -> None:
+async def test_the_same_decision_continues_with_the_same_key(user: Chat, graph: Any) -> None:
     await user.begin(runs(graph()))
     await user.fail(user.answers(YES), "pay", "lost")
     await user.fail(user.answers(YES), "pay")
     await user.send(user.answers(YES))
-    await user.assert_told("paid 900")
+    await user.assert_results("paid 900")
     assert keys() == (3, 1)
 
 
@@ -182,7 +182,7 @@ async def test_no_repeat_holds_in_all_later_runs(user: Chat, graph: Any) -> None
     await user.fail(user.answers(YES), "model 2")
     await user.fail(user.answers(NO), "model 2")
     await user.send(user.answers(YES))
-    await user.assert_told(INTERRUPTED)
+    await user.assert_results(INTERRUPTED)
     assert keys() == (1, 1)
 
 
@@ -192,7 +192,7 @@ async def test_an_edit_after_an_exception_counts(user: Chat, graph: Any) -> None
     await user.fail(user.answers(YES), "pay")
     await user.fail(user.answers(EDIT), "model 2")
     await user.send(user.answers(YES))
-    await user.assert_told("paid 90")
+    await user.assert_results("paid 90")
     assert (ledger.entries("amount"), keys()) == (["amount 900", "amount 90"], (2, 1))
 
 
@@ -205,7 +205,7 @@ async def test_an_edit_after_an_exception_counts(user: Chat, graph: Any) -> None
     ],
     indirect=["user"],
 )
-async def test_a_message_in_place_of_an_answer(user: Chat, graph: Any, point: str, result: str) -> None:
+async def test_a_message_instead_of_a_decision(user: Chat, graph: Any, point: str, result: str) -> None:
     await user.begin(runs(graph()))
     await user.fail(user.answers(NO), "model 2")
     await user.fail(user.answers(YES), point, "lost")
@@ -220,7 +220,7 @@ async def test_later_calls_of_a_failed_run_keep_their_keys(user: Chat, reuses_id
     await user.fail(user.answers(YES), "receipt", "lost")
     await user.fail(user.answers(YES), "model 2")
     state = await user.send(user.answers(YES))
-    await user.assert_told("paid 900", "receipt sent")
+    await user.assert_results("paid 900", "receipt sent")
     assert (keys(), keys("receipt"), state["messages"][2].artifact) == ((1, 1), (2, 1), 900)
 
 
@@ -239,19 +239,19 @@ async def test_one_of_two_decisions_changes(user: Chat) -> None:
     await user.begin(runs(with_middleware()), "!pay !ship")
     await user.fail(user.answers({"decisions": YES["decisions"] + NO["decisions"]}), "pay", "lost")
     await user.send(user.answers({"decisions": YES["decisions"] * 2}))
-    await user.assert_told("paid 900", "shipped")
+    await user.assert_results("paid 900", "shipped")
     assert (keys(), keys("ship")) == ((2, 1), (1, 1))
 
 
-async def test_a_question_that_the_failed_run_has_not_answered(user: Chat) -> None:
+async def test_an_interrupt_that_the_failed_run_has_not_resumed(user: Chat) -> None:
     await user.begin(runs(in_the_tool()), "!pay !ship")
     await user.fail(user.answers(pay=YES), "pay", "lost")
     await user.send(user.answers(pay=YES, ship=YES))
-    await user.assert_told("paid 900", "shipped")
+    await user.assert_results("paid 900", "shipped")
     assert (keys(), keys("ship")) == ((2, 1), (1, 1))
 
 
-async def test_a_repeated_answer_does_not_answer_the_next_question(user: Chat) -> None:
+async def test_a_repeated_decision_does_not_resume_the_next_interrupt(user: Chat) -> None:
     async def node(_: MessagesState) -> None:
         interrupt("Pay?")
         await payments.reach("between")
@@ -264,7 +264,7 @@ async def test_a_repeated_answer_does_not_answer_the_next_question(user: Chat) -
 
 
 @pytest.mark.parametrize("depth", [1, 2])
-async def test_a_new_host_does_not_use_an_answer_for_the_next_question(
+async def test_a_new_host_does_not_use_a_decision_for_the_next_interrupt(
     stage: Stage, depth: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def node(_: MessagesState) -> Any:
@@ -280,12 +280,12 @@ async def test_an_edit_after_the_payment_does_not_pay_again(user: Chat) -> None:
     await user.begin(runs(with_middleware(no_repeat=["pay"])))
     await user.fail(user.answers(YES), "model 2")
     await user.send(user.answers(EDIT))
-    await user.assert_told("paid 900")
+    await user.assert_results("paid 900")
     assert ledger.entries("amount") == ["amount 900"]
 
 
 @pytest.mark.parametrize(("repeat", "first", "orders"), [(False, "no", 1), (False, "reject", 2), (True, "slow", 1)])
-async def test_only_a_refusal_lets_a_finished_tool_run_again(user: Chat, repeat: bool, first: str, orders: int) -> None:
+async def test_only_a_denial_lets_a_finished_tool_run_again(user: Chat, repeat: bool, first: str, orders: int) -> None:
     @tool
     async def order() -> str:
         """Orders in any case."""
@@ -300,7 +300,7 @@ async def test_only_a_refusal_lets_a_finished_tool_run_again(user: Chat, repeat:
 
 
 @pytest.mark.parametrize(("user", "place"), [(BESIDE, "node"), (AFTER, "tool")], indirect=["user"])
-async def test_steps_after_the_question(user: Chat, place: str) -> None:
+async def test_steps_after_the_interrupt(user: Chat, place: str) -> None:
     async def agent(run: runlog.Run) -> None:
         async def work(_: Any = None) -> None:
             await run.step("pay", lambda _: payments.effect("pay"), repeat=False)
@@ -329,7 +329,7 @@ async def test_steps_after_the_question(user: Chat, place: str) -> None:
     assert (keys(), keys("ship")) == ((1, 1), (3, 1))
 
 
-async def test_a_node_after_the_question_does_not_run_after_a_no(user: Chat) -> None:
+async def test_a_node_after_the_interrupt_does_not_run_after_a_no(user: Chat) -> None:
     def asks(_: MessagesState) -> dict[str, Any]:
         return {"messages": [("assistant", interrupt("Pay?"))]}
 
@@ -366,12 +366,12 @@ async def test_the_host_of_the_later_run_is_killed(
     await user.fail(user.answers(first), "model 2")
     await stage.kill_at(payments.agent, run_id := user.create(user.answers(last)), point)
     await stage.take(payments.agent, run_id)
-    await user.assert_told("paid 900")
+    await user.assert_results("paid 900")
     assert keys() == expected
 
 
 @pytest.mark.parametrize(("payload", "means"), ANSWERS, ids=str)
-async def test_the_middleware_and_the_table_of_answers(stage: Stage, payload: Any, means: str) -> None:
+async def test_the_middleware_and_the_table_of_decisions(stage: Stage, payload: Any, means: str) -> None:
     await stage.turn(agent := runs(with_middleware()), "!pay", "waiting")
     [asked] = await stage.interrupts()
     approves = means == "yes" and isinstance(payload, dict)  # the middleware cannot read a bare `true`
@@ -380,7 +380,7 @@ async def test_the_middleware_and_the_table_of_answers(stage: Stage, payload: An
 
 
 @pytest.mark.parametrize("payload", [payload for payload, means in ANSWERS if means == "no"], ids=str)
-async def test_a_tool_gets_its_refusal_and_a_later_yes(user: Chat, payload: Any) -> None:
+async def test_a_tool_gets_its_denial_and_a_later_yes(user: Chat, payload: Any) -> None:
     got = []
 
     @tool

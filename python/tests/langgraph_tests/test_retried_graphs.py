@@ -113,7 +113,7 @@ async def test_steps_in_a_node_and_two_graphs(stage: Stage) -> None:
     assert (len(set(ledger.entries("key of pay"))), await stage.roles()) == (1, CONVERSATION)
 
 
-async def test_the_answer_of_a_retry_replaces_what_a_router_has_said(
+async def test_the_reply_of_a_retry_replaces_what_a_router_has_streamed(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A host that has died, or has an older package, leaves that text in its run."""
@@ -154,7 +154,7 @@ async def test_a_run_with_an_approval(stage: Stage, graph: Any, point: str) -> N
 
 
 @pytest.mark.parametrize("last", [YES, NO])
-async def test_another_answer_knows_the_tool_that_a_retry_has_begun(stage: Stage, last: Any) -> None:
+async def test_another_decision_knows_the_tool_that_a_retry_has_begun(stage: Stage, last: Any) -> None:
     async def down(_: runlog.Run) -> None:
         raise ConnectionError
 

@@ -74,10 +74,10 @@ async def test_parallel_texts_of_a_lost_run_stay_out_of_the_chat(stage: Stage) -
     run_id = await stage.ask("One")
     host = await stage.hang(in_parallel, run_id, "pause")
 
-    async def all_are_shown() -> bool:
+    async def all_are_published() -> bool:
         return await stage.contents("assistant") == ["Note"] * 3
 
-    await until(all_are_shown)
+    await until(all_are_published)
     host.kill()
     await stage.lose(run_id)
     assert chat_of(await stage.turn(in_parallel, "Two")) == ["One", "Two", "Done …"]

@@ -13,7 +13,7 @@ from stage import Stage, resume_input
 
 
 def agent_with(pause: Any) -> Any:
-    """The reply lists what the subgraph remembers. `pause` gets each place of the second turn."""
+    """The reply lists what the subgraph remembers. `pause` gets each point of the second turn."""
 
     async def reach(place: str, state: MessagesState) -> None:
         if state["messages"][-1].text == "Two":

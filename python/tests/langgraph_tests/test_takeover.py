@@ -67,7 +67,7 @@ async def test_parallel_tools_keep_their_own_subgraphs(stage: Stage) -> None:
     assert ledger.entries("review") == ["review begins", "review ends", "review ends"]
 
 
-async def test_an_answer_counts_once_after_a_takeover(stage: Stage) -> None:
+async def test_a_reply_counts_once_after_a_takeover(stage: Stage) -> None:
     await stage.turn(graphs.agent, "!delete", "waiting")
     run_id = await stage.ask(resume_input((await stage.interrupts())[0], "yes"))
     await stage.kill_at(graphs.agent, run_id, "after")

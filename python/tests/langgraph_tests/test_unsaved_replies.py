@@ -36,7 +36,7 @@ async def shown(stage: Stage) -> list[str]:
     return [*map(plain, await stage.contents("assistant"))]
 
 
-async def test_it_leaves_with_the_first_answer(stage: Stage) -> None:
+async def test_it_leaves_with_the_first_reply(stage: Stage) -> None:
     with ledger.holding(["pause"]):
         await stage.release_at(runs(judged(says("Done"), pause)), await stage.ask(), "pause")
     assert await shown(stage) == ["Done …"]

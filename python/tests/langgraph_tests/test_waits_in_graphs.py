@@ -27,7 +27,7 @@ async def test_steer(stage: Stage, is_subgraph: bool, is_killed: bool, monkeypat
 
     @tool
     async def weather(city: str) -> str:
-        """The user writes during this call. The page sends the whole conversation."""
+        """The user writes during this call. The frontend sends the whole conversation."""
         await stage.ask(
             {"messages": first["messages"] + correction["messages"]}, on_busy="enqueue", key=stage.thread_id
         )
@@ -63,7 +63,7 @@ async def test_middleware_checks_a_taken_message(stage: Stage) -> None:
     assert (await stage.log.run(queued))["takenBy"] == run_id
 
 
-async def test_a_message_during_the_last_answer_is_the_next_turn(stage: Stage) -> None:
+async def test_a_message_during_the_last_reply_is_the_next_turn(stage: Stage) -> None:
     queued = []
 
     async def answer(state: MessagesState) -> Any:
@@ -82,7 +82,7 @@ async def test_steer_needs_messages(stage: Stage) -> None:
 
 
 async def test_waits_inside_tools(stage: Stage) -> None:
-    """One host with one place runs the parent and its child."""
+    """One host with one slot runs the parent and its child."""
 
     def flaky(step: runlog.Step) -> str:
         ledger.note(f"key {step.key}")

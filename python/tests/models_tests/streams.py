@@ -1,4 +1,4 @@
-"""Random answers, as the streams that providers send for them."""
+"""Random replies, as the streams that providers send for them."""
 
 import json
 import random

@@ -34,7 +34,7 @@ async def last_reply_after_a_kill(host: Host, code: str) -> str:
     return messages[-1]["content"]
 
 
-async def test_the_own_loop_survives_a_kill_and_answers_again(host: Host) -> None:
+async def test_the_own_loop_survives_a_kill_and_replies_again(host: Host) -> None:
     assert re.fullmatch(r"Again, 5: Paid 30 euros, receipt \w{32}", await last_reply_after_a_kill(host, OWN_LOOP))
 
 
@@ -45,7 +45,7 @@ async def test_a_tool_of_an_mcp_server_pays_once_in_each_turn(host: Host) -> Non
     assert reply == f"Again, 5: Paid 30.0 euros, receipt {receipt}"
 
 
-async def test_pydantic_ai_survives_a_kill_and_answers_again(host: Host) -> None:
+async def test_pydantic_ai_survives_a_kill_and_replies_again(host: Host) -> None:
     pytest.importorskip("pydantic_ai")
     reply = await last_reply_after_a_kill(host, serving(PYDANTIC_AI))
     assert re.fullmatch(r"Again, 5: Paid 30.0 euros, receipt \w{32}", reply)

@@ -104,7 +104,7 @@ async def test_a_picture_reaches_another_model_until_that_rejects_it(stage: Stag
 
 
 @pytest.mark.parametrize(("code", "times"), [("not_found", 2), ("not_found", 99), ("forbidden", 99)])
-async def test_a_node_that_refuses(stage: Stage, monkeypatch: pytest.MonkeyPatch, code: str, times: int) -> None:
+async def test_a_node_that_rejects(stage: Stage, monkeypatch: pytest.MonkeyPatch, code: str, times: int) -> None:
     refusals, fetch = [RunlogError(code, "refused")] * times, Nodes._fetch
 
     async def refusing(nodes: Nodes, request: Any) -> Any:

@@ -5,7 +5,7 @@ import os
 import pytest
 from google import genai
 from libraries import FORMATS, Model, Providers, call
-from test_originals import MEMBERS, ask, prompts_of, question_for, results_for
+from test_originals import MEMBERS, ask, prompts_of, results_for, user_message_for
 
 import ledger
 import runlog
@@ -57,7 +57,7 @@ async def test_an_approval_and_a_kill_change_no_prompt(
     assert ledger.entries() == ["paid 900", "paid 5", "tipped", "tipped"]
     assert await stage.contents("assistant") == ["I ask, 1.", "And a tip, 2.", "Done, 3."]
 
-    prompt = [question_for(format, "Pay.")]
+    prompt = [user_message_for(format, "Pay.")]
     for _ in TURNS:
         said = await ask(alone, format, prompt, stream=False)
         prompt += [*said, *await results_for(format, said)]
@@ -67,7 +67,7 @@ async def test_an_approval_and_a_kill_change_no_prompt(
 @pytest.mark.parametrize("stream", [True, False])
 @pytest.mark.parametrize("format", FORMATS)
 async def test_the_transport_changes_no_request(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
-    model, prompt = providers.model(durable=False), [question_for(format, "Hello")]
+    model, prompt = providers.model(durable=False), [user_message_for(format, "Hello")]
     await stage.turn(lambda run: ask(model.of(run), format, prompt, stream))
     await ask(model, format, prompt, stream)
     durable, alone = model.requests()

@@ -28,13 +28,13 @@ def turns_of(format: str) -> list[dict[str, Any]]:
     return [first, {"reasoning": "More, {n}.", "calls": CALLS}, {"reasoning": "Over, {n}.", "text": "Done."}]
 
 
-def question_for(format: str, text: str) -> dict[str, Any]:
+def user_message_for(format: str, text: str) -> dict[str, Any]:
     forms = {"anthropic": {"content": [{"type": "text", "text": text}]}, "gemini": {"parts": [{"text": text}]}}
     return {"role": "user", **forms.get(format, {"content": text})}
 
 
 async def ask(model: Model, format: str, prompt: list[Any], stream: bool) -> list[Any]:
-    """Returns the items that a program adds to its prompt for an answer."""
+    """Returns the items that a program adds to its prompt for a reply."""
     request = {"model": "m", MEMBERS[format]: prompt}
     if format == "gemini":
         models = model.gemini.aio.models
@@ -94,7 +94,7 @@ def agent_of(model: Model, format: str, stream: bool = True) -> Any:
 
 
 def prompts_of(model: Model, format: str) -> list[Any]:
-    """The SDKs add `index` and members with null to the result of a stream."""
+    """The SDKs add `index` and fields with null to the result of a stream."""
 
     def plain(value: dict[str, Any]) -> dict[str, Any]:
         return {name: member for name, member in value.items() if member is not None and name != "index"}
@@ -107,7 +107,7 @@ def prompts_of(model: Model, format: str) -> list[Any]:
 async def test_the_prompts_of_the_sdk_alone(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
     alone, durable, prompt = providers.model(*turns_of(format), durable=False), providers.model(*turns_of(format)), []
     for text in ("Two, please.", "Again.", "Again."):
-        prompt.append(question_for(format, text))
+        prompt.append(user_message_for(format, text))
         await loop(alone, format, prompt, stream=False)
         await stage.turn(agent_of(durable, format, stream), text)
     assert len(alone.requests()) == 9
@@ -141,7 +141,7 @@ async def test_what_a_provider_would_reject(stage: Stage, providers: Providers, 
     model, format = providers.model({"text": "Done."} | case["turn"]), case["api"]
 
     async def agent(run: runlog.Run) -> None:
-        await ask(model.of(run), format, [question_for(format, "Go.")], stream=False)
+        await ask(model.of(run), format, [user_message_for(format, "Go.")], stream=False)
 
     await stage.turn(agent, "Go.")
     history = json.dumps((await stage.turn(lambda run: history_for(run, format, model="m"))).result)
@@ -149,7 +149,7 @@ async def test_what_a_provider_would_reject(stage: Stage, providers: Providers, 
     assert not re.search(case["lacks"], history)
 
 
-async def test_members_that_the_sdk_of_google_does_not_know(stage: Stage, providers: Providers) -> None:
+async def test_fields_that_the_sdk_of_google_does_not_know(stage: Stage, providers: Providers) -> None:
     model = providers.model({"before": [{"text": "Hi.", "novelty": 1}, {"novelPart": {}}], "text": "Done."})
     for text in ("Go.", "Go on."):
         await stage.turn(agent_of(model, "gemini", stream=False), text)

@@ -34,7 +34,7 @@ def catching(agent: Any) -> Any:
 
 @each_format
 @pytest.mark.parametrize("stream", [True, False])
-async def test_half_answers_are_withdrawn(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
+async def test_half_replies_are_withdrawn(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
     faults = [{"status": 429}, {"status": 503}, {"cut": 0}, {"cut": 6}, {"cut": -2}, {"reset": 6}, {"error": 6}]
     model = providers.model(LONG, faults=faults, retry={"attempts": 8, "delay": 0})
     outcome = await stage.turn(model.agent(format, stream=stream))
@@ -102,7 +102,7 @@ async def test_what_is_tried_again(stage: Stage, providers: Providers, fault: An
 
 
 @pytest.mark.parametrize("case", UNUSUAL, ids=lambda case: case["name"])
-async def test_an_unusual_answer_is_requested_once(stage: Stage, case: dict[str, Any]) -> None:
+async def test_an_unusual_reply_is_requested_once(stage: Stage, case: dict[str, Any]) -> None:
     requests = []
     text = "".join(f"data: {json.dumps(frame)}\n\n" for frame in case.get("frames", ())) or json.dumps(case["body"])
     provider = httpx.MockTransport(lambda request: requests.append(request) or httpx.Response(200, text=text))

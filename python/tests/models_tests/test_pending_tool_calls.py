@@ -1,4 +1,4 @@
-"""One run makes a call and asks. The run with the answer calls the tool."""
+"""One run makes a call and ends with an interrupt. The run with the decision calls the tool."""
 
 import asyncio
 import hashlib
@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from libraries import FORMATS, Providers, call
-from test_originals import ask, question_for
+from test_originals import ask, user_message_for
 
 import ledger
 import runlog
@@ -39,7 +39,7 @@ def asking(providers: Providers, amounts: dict[str, int], about: Iterable[str], 
     model = providers.model({"calls": [call("charge", euros=euros) | {"id": id} for id, euros in amounts.items()]})
 
     async def agent(run: runlog.Run) -> None:
-        await ask(model, format, [question_for(format, "Pay.")], stream=True)
+        await ask(model, format, [user_message_for(format, "Pay.")], stream=True)
         for id in about:
             run.interrupt(id[:3], tool_call_id=id if id in amounts else None)
 
@@ -84,7 +84,7 @@ async def test_a_history_has_the_results_so_far_on_each_host(stage: Stage, provi
     ],
     ids=["changed arguments", "an id", "a question without a call", "a plain message", "other arguments"],
 )
-async def test_which_call_a_tool_answers(
+async def test_which_call_gets_the_result_of_a_tool(
     stage: Stage, providers: Providers, about: list[str], arguments: dict[str, Any], wanted: list[str]
 ) -> None:
     await stage.turn(asking(providers, {"a": 5, "b": 7}, about), status="waiting" if about else "completed")
@@ -105,7 +105,7 @@ async def test_an_id_that_is_too_long_for_the_log(stage: Stage, providers: Provi
     assert (await stage.turn(results_in)).result == ["No result", "paid 5"]
 
 
-async def test_one_effect_if_the_run_is_retried_or_answered_again(stage: Stage, providers: Providers) -> None:
+async def test_one_effect_if_the_run_is_retried_or_resumed_again(stage: Stage, providers: Providers) -> None:
     await stage.turn(asking(providers, {"a": 5}, ["a"]), status="waiting")
     seen = []
 
@@ -120,7 +120,7 @@ async def test_one_effect_if_the_run_is_retried_or_answered_again(stage: Stage, 
     assert (seen, ledger.entries()) == ([["paid 3", "paid 3"]] * 4, ["paid 3"])
 
 
-async def test_no_effect_while_the_question_is_open(stage: Stage, providers: Providers) -> None:
+async def test_no_effect_while_the_interrupt_is_open(stage: Stage, providers: Providers) -> None:
     await stage.turn(asking(providers, {"a": 5, "b": 7}, "ab"), status="waiting")
     await stage.turn(lambda run: run.step("chat", lambda step: step.text("It is for pizza.")))
     for input in ("Yes", answers({"b": True})):
@@ -128,7 +128,7 @@ async def test_no_effect_while_the_question_is_open(stage: Stage, providers: Pro
     assert ledger.entries() == []
 
 
-async def test_the_newest_answer_counts_after_a_denial_or_a_failure(stage: Stage, providers: Providers) -> None:
+async def test_the_newest_decision_counts_after_a_denial_or_a_failure(stage: Stage, providers: Providers) -> None:
     await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
     seen, keys = [], []
 
@@ -191,7 +191,7 @@ async def test_a_limit_keeps_an_earlier_result_short(stage: Stage, providers: Pr
     await stage.turn(agent, answers({"b": True}))
 
 
-async def test_no_effect_in_the_asking_run_or_before_the_last_approval(stage: Stage, providers: Providers) -> None:
+async def test_no_effect_in_the_interrupted_run_or_before_the_last_approval(stage: Stage, providers: Providers) -> None:
     await stage.turn(asking(providers, {"a": 7}, "a"), status="waiting")
     model = providers.model({"calls": [call("charge", euros=5) | {"id": "a"}]})
 
@@ -256,7 +256,7 @@ async def test_a_tool_keeps_the_key_of_commit_55acc7f4(stage: Stage, providers: 
 
 
 @pytest.mark.parametrize(("payload", "means"), ANSWERS, ids=str)
-async def test_the_table_of_answers(
+async def test_the_table_of_decisions(
     stage: Stage,
     providers: Providers,
     caplog: pytest.LogCaptureFixture,
@@ -276,7 +276,7 @@ async def test_the_table_of_answers(
 
 
 @pytest.mark.parametrize(("point", "wanted"), [("before", "not_approved"), ("in", "interrupted"), ("after", "paid")])
-async def test_an_older_host_has_missed_a_refusal(stage: Stage, providers: Providers, point: str, wanted: str) -> None:
+async def test_an_older_host_has_missed_a_denial(stage: Stage, providers: Providers, point: str, wanted: str) -> None:
     async def reach(here: str) -> str:
         if here == point:
             ledger.note(point)

@@ -274,7 +274,7 @@ async def test_a_declined_call_needs_no_warning(
 
 
 @pytest.mark.parametrize("format", FORMATS)
-async def test_only_a_decision_gives_a_call_with_a_question_its_result(
+async def test_only_a_decision_gives_a_call_with_an_interrupt_its_result(
     stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, format: str
 ) -> None:
     requests, calls = Requests(providers, format), ["c0 A", "c1 B", "c2 C"]

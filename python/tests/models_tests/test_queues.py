@@ -24,7 +24,7 @@ async def workers() -> AsyncIterator[Workers]:
 
 
 async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False) -> Any:
-    """Returns the outcome of Bob's run, which has the stage's thread. Ann has got her answer before."""
+    """Returns the outcome of Bob's run, which has the stage's thread. Ann has got her reply before."""
     answered, may_end = asyncio.Event(), asyncio.Event()
 
     async def ann(_: runlog.Run) -> None:
@@ -72,7 +72,9 @@ async def test_a_job_stays_in_its_run(
     assert await stage.contents("assistant") == ["For dear Bob"]
 
 
-async def test_a_bound_tool_answers_the_call_of_its_run(stage: Stage, providers: Providers, workers: Workers) -> None:
+async def test_a_bound_tool_gives_its_result_to_the_call_of_its_run(
+    stage: Stage, providers: Providers, workers: Workers
+) -> None:
     model = providers.model({"calls": [call("greet", user="{question}")]})
 
     @durable_tool
@@ -111,14 +113,14 @@ async def test_a_worker_outlives_the_run_of_a_job(
     assert (await asyncio.wait_for(stage.turn(answer, "Bob"), 20)).result == "For Hello"
 
 
-async def test_an_unbound_job_in_an_ended_run_is_refused(stage: Stage, providers: Providers, workers: Workers) -> None:
+async def test_an_unbound_job_in_an_ended_run_is_rejected(stage: Stage, providers: Providers, workers: Workers) -> None:
     model = providers.model(ECHO)
     outcome = await ann_and_bob(stage, lambda user: workers.in_task(lambda: model.say(user)), ann_has_ended=True)
     assert "bind_to_run" in outcome.result
     assert len(model.requests()) == 1
 
 
-async def test_a_prompt_may_equal_the_question_of_another_run(stage: Stage, providers: Providers) -> None:
+async def test_a_prompt_may_equal_the_user_message_of_another_run(stage: Stage, providers: Providers) -> None:
     model, begun, sent = providers.model(ECHO), asyncio.Event(), asyncio.Event()
 
     async def other(_: runlog.Run) -> None:

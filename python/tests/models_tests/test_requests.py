@@ -1,4 +1,4 @@
-"""Which requests become steps, and how a new host finds their answers."""
+"""Which requests become steps, and how a new host finds their replies."""
 
 import asyncio
 import gzip
@@ -23,7 +23,7 @@ ECHO = {"text": "{system} {n}"}
 
 
 @pytest.fixture(autouse=True)
-def _short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
+def _short_sibling_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runlog.models._step_names.MAX_SIBLING_WAIT", 0.05)
 
 
@@ -111,7 +111,7 @@ async def test_parallel_requests_in_any_order(stage: Stage, providers: Providers
     assert len(model.requests()) == 3
 
 
-async def test_a_new_sibling_does_not_take_a_stored_answer(
+async def test_a_new_sibling_does_not_take_a_stored_reply(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("runlog.models._step_names.MAX_SIBLING_WAIT", 300)
@@ -269,7 +269,7 @@ async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, prov
 
 
 @pytest.mark.parametrize("format", FORMATS)
-async def test_a_rejected_attachment_becomes_a_note_but_not_after_an_outage(
+async def test_a_rejected_attachment_becomes_a_placeholder_but_not_after_an_outage(
     stage: Stage, providers: Providers, format: str
 ) -> None:
     model = providers.model(faults=[None, {"status": 503}, {"status": 400}], retry={"attempts": 1})
@@ -302,7 +302,7 @@ async def test_prompts_keep_their_ids_if_a_provider_repeats_one(
 
 @pytest.mark.parametrize("reaction", ["nothing", "apology", "model"])
 @pytest.mark.parametrize("fault", [{"status": 400}, {"status": 200, "body": {"error": {"code": "invalid_image"}}}])
-async def test_an_attachment_becomes_a_note_if_the_agent_catches_the_rejection(
+async def test_an_attachment_becomes_a_placeholder_if_the_agent_catches_the_rejection(
     stage: Stage, providers: Providers, reaction: str, fault: Any
 ) -> None:
     model, other = providers.model(faults=[fault]), providers.model()
@@ -375,7 +375,7 @@ async def release_after(stage: Stage, agent: Any, run_id: str) -> None:
     assert done
 
 
-async def test_answers_outside_the_conversation(stage: Stage, providers: Providers) -> None:
+async def test_replies_outside_the_conversation(stage: Stage, providers: Providers) -> None:
     model, silent = providers.model(), providers.model({"text": "A title"}, silent=True)
     attempts = itertools.count(1)
 

@@ -1,4 +1,4 @@
-"""Which call a tool answers. conformance/models/pairing.test.js describes the cases."""
+"""Which call gets the result of a tool. conformance/models/pairing.test.js describes the cases."""
 
 import json
 from pathlib import Path
@@ -125,7 +125,7 @@ async def test_an_id_names_a_call_of_another_step(stage: Stage, providers: Provi
     assert await refund("outside runs", tool_call_id="c1") == "use 1"
 
 
-async def test_an_id_that_two_answers_share_pairs_nothing(stage: Stage, providers: Providers) -> None:
+async def test_an_id_that_two_replies_share_pairs_nothing(stage: Stage, providers: Providers) -> None:
     first, second = refunds(providers), refunds(providers, [{"order": "C"}, {"order": "D"}])
 
     async def agent(_: runlog.Run) -> None:
@@ -137,7 +137,7 @@ async def test_an_id_that_two_answers_share_pairs_nothing(stage: Stage, provider
     assert await results_of(stage) == {}
 
 
-async def test_a_tie_does_not_let_a_tool_run_for_a_call_with_a_question(stage: Stage, providers: Providers) -> None:
+async def test_a_tie_does_not_let_a_tool_run_for_a_call_with_an_interrupt(stage: Stage, providers: Providers) -> None:
     async def agent(run: runlog.Run) -> None:
         await refunds(providers).say()
         run.interrupt("ok", tool_call_id="c1")

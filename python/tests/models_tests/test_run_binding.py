@@ -46,7 +46,7 @@ async def assert_refused(place: runlog.Run | runlog.Step) -> None:
 
 
 @pytest.mark.parametrize("end", ["completed", "cancelled"])
-async def test_a_place_that_has_ended_refuses(stage: Stage, end: str) -> None:
+async def test_a_scope_that_has_ended_rejects_requests(stage: Stage, end: str) -> None:
     places = []
 
     async def agent(run: runlog.Run) -> None:
@@ -101,7 +101,7 @@ async def test_copies_belong_to_the_run(stage: Stage, copy_of: Any) -> None:
     assert (await stage.contents("assistant"), len(calls)) == (["Hi", "Hi"], 1)
 
 
-async def test_a_bound_function_has_the_variables_of_its_place(stage: Stage) -> None:
+async def test_a_bound_function_has_the_variables_of_its_scope(stage: Stage) -> None:
     user = ContextVar[str]("user")
 
     async def agent(run: runlog.Run) -> Any:
@@ -128,7 +128,7 @@ async def test_only_open_runs_that_share_the_unbound_form_warn(
 
 
 @pytest.mark.usefixtures("kit")
-async def test_a_crash_test_finds_the_run_in_the_place_of_the_step() -> None:
+async def test_a_crash_test_finds_the_run_passed_instead_of_the_step() -> None:
     await crash_test(lambda _: lambda run: run.step("outer", lambda step: ask(transport_for(step, PROVIDER))))
     with pytest.raises(CrashTestFailed, match=r"transport_for\(run\)"):
         await crash_test(lambda _: lambda run: run.step("outer", lambda _: ask(transport_for(run, PROVIDER))))

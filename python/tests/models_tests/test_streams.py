@@ -118,7 +118,7 @@ def test_readers_get_all_and_the_record_is_small(format: str) -> None:
 
 
 @each_format
-def test_no_part_of_a_stream_is_an_answer(format: str) -> None:
+def test_no_part_of_a_stream_is_a_reply(format: str) -> None:
     request = request_in(format)
     for rng, _, frames in cases(format, 4):
         body = on_the_wire(rng, frames)
@@ -204,7 +204,7 @@ def test_streamed_arguments_of_vertex_in_an_array() -> None:
 
 @pytest.mark.parametrize("stream", [True, False])
 @pytest.mark.parametrize("has_search", [False, True])
-async def test_thinking_comes_back_only_in_its_place(
+async def test_thinking_comes_back_only_at_its_position(
     stage: Stage, providers: Providers, stream: bool, has_search: bool
 ) -> None:
     texts = [{"type": "text", "text": text} for text in ("Let me see.", "It is so.")]

@@ -157,7 +157,7 @@ async def test_parallel_agents_get_their_own_calls_among_equal_ones(
     assert [*results.values()] == ["a", "b"]
 
 
-async def test_a_tool_does_not_guess_among_answers(
+async def test_a_tool_does_not_guess_among_replies(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("runlog.models._tool_call_matching.HEAD_START", 0)
@@ -176,7 +176,7 @@ async def test_a_tool_does_not_guess_among_answers(
     assert (ledger.entries(), await stage.messages("tool")) == (["charge"] * 2, [])
 
 
-async def test_parallel_answers_may_have_one_id(stage: Stage, providers: Providers) -> None:
+async def test_parallel_replies_may_have_one_id(stage: Stage, providers: Providers) -> None:
     def provider(request: openai_httpx.Request) -> openai_httpx.Response:
         function = {"name": "double", "arguments": json.loads(request.content)["messages"][-1]["content"]}
         return openai_httpx.Response(

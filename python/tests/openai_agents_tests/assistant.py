@@ -38,7 +38,7 @@ def called_tools(last: dict[str, Any]) -> list[str]:
 
 
 async def responses(last: dict[str, Any]) -> AsyncIterator[bytes]:
-    """Answers as the Responses API does. It calls the tools that the user names with `!`, and never repeats itself."""
+    """Responds as the Responses API does. It calls the tools that the user names with `!`, and never repeats itself."""
     point, id = "model 1" if last.get("role") == "user" else "model 2", uuid.uuid4().hex
     summary = [{"type": "summary_text", "text": f"thought {index} {id}"} for index in range(2)]
     reasoning = {"type": "reasoning", "id": f"rs_{id}", "summary": summary, "encrypted_content": f"signature-{id}"}
@@ -61,7 +61,7 @@ async def responses(last: dict[str, Any]) -> AsyncIterator[bytes]:
 
 
 async def completions(last: dict[str, Any]) -> AsyncIterator[bytes]:
-    """Answers as the Chat Completions API of other providers does."""
+    """Responds as the Chat Completions API of other providers does."""
     deltas: list[dict[str, Any]] = [{"reasoning_content": "thought"}, {"content": str(uuid.uuid4())}]
     for index, name in enumerate(called_tools(last)):
         call = {"index": index, "id": f"call_{uuid.uuid4().hex}", "function": {"name": name, "arguments": "{}"}}

@@ -107,7 +107,7 @@ class World:
         }
 
     async def alone(self, feature: Feature) -> None:
-        """Keeps the history as a session of the SDK does, and answers approvals in memory."""
+        """Keeps the history as a session of the SDK does, and decides on approvals in memory."""
         agent, history = feature.build(self), []
         for text in feature.texts:
             self.turns.append(turn := Turn())
@@ -128,7 +128,7 @@ class World:
                 continue
             items = [item.to_input_item() for item in result.new_items if not isinstance(item, ToolApprovalItem)]
             history += items
-            turn.outcome, turn.said = _outcome_of(result), _said_in(result)
+            turn.outcome, turn.said = _outcome_of(result), _messages_in(result)
             turn.results = {item["call_id"]: item["output"] for item in items if "output" in item}
             agent = result.last_agent if feature.start_with_last_agent else agent
 
@@ -190,7 +190,7 @@ def _outcome_of(result: RunResult) -> Any:
     ]
 
 
-def _said_in(result: RunResult) -> list[Any]:
+def _messages_in(result: RunResult) -> list[Any]:
     """Returns the texts and calls of all models, and the text that an error handler has added."""
     items = [item for response in result.raw_responses for item in response.output]
     items += [item.raw_item for item in result.new_items[-1:] if item.raw_item not in items and "message" in item.type]

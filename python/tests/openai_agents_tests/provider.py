@@ -1,4 +1,4 @@
-"""A scripted provider behind the real OpenAI client. Each answer has a nonce, so no call says the same as another."""
+"""A scripted provider behind the real OpenAI client. Each reply has a nonce, so no call says the same as another."""
 
 import hashlib
 import json
@@ -18,20 +18,20 @@ NONCE = re.compile(r"nonce[0-9a-f]{32}")
 
 @dataclass
 class Say:
-    """An answer. `NONCE` in its text stands for the nonce."""
+    """A reply. `NONCE` in its text stands for the nonce."""
 
     text: str = ""
     calls: tuple[tuple[str, dict[str, Any]], ...] = ()
     status: str = "completed"
     searches: bool = False
     compacts: bool = False
-    """The answer also has a compaction, and a commentary before its message."""
+    """The reply also has a compaction, and a commentary before its message."""
     has_deadline: bool = False
-    """The answer also has the deadline of persistent reasoning."""
+    """The reply also has the deadline of persistent reasoning."""
     signature: int = 1
     """How many times the signature of its reasoning has the nonce."""
     ids: tuple[str, ...] = ()
-    """Those of the calls, in place of unique ones."""
+    """Those of the calls, instead of unique ones."""
 
 
 def call(*names: str, **arguments: Any) -> Say:
@@ -40,18 +40,18 @@ def call(*names: str, **arguments: Any) -> Say:
 
 class Provider:
     def __init__(self, reach: Callable[[str], Awaitable[None]]) -> None:
-        """`reach` is called in the middle of each answer."""
+        """`reach` is called in the middle of each reply."""
         self.reuses_ids = False
         self.id_suffix = ""
         self.rejects = ""
         """A request with this text gets the status 400."""
         self.faults: list[str] = []
-        """Each spoils one answer: it `ends` before its last event, its connection `breaks`, or the server `fails`."""
+        """Each spoils one reply: it `ends` before its last event, its connection `breaks`, or the server `fails`."""
         self.prompts: list[Any] = []
         self.answers = 0
-        """The number of answers that were sent to their end."""
+        """The number of replies that were sent to their end."""
         self.labels: dict[str, str] = {}
-        """For each nonce, a name of the prompt that it has answered. It is the same with and without runlog."""
+        """For each nonce, a name of the prompt to which it has replied. It is the same with and without runlog."""
         self._reach = reach
         self._scripts: dict[str, dict[str, Say | str]] = {}
 

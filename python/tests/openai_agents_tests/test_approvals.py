@@ -1,4 +1,4 @@
-"""The answers to approvals, and questions that open again."""
+"""The decisions about approvals, and interrupts that open again."""
 
 import asyncio
 from typing import Any
@@ -65,7 +65,7 @@ async def test_the_interrupt_names_the_call_that_readers_see(stage: Stage, inner
     assert (asked["message"], await stage.messages("tool"), ledger.entries()) == ("pay({})", [], [])
 
 
-async def test_a_cancelled_answer_is_a_rejection(stage: Stage) -> None:
+async def test_a_cancelled_interrupt_is_a_rejection(stage: Stage) -> None:
     agent = runs(paying(World()))
     await stage.turn(agent, "Go", "waiting")
     [asked] = await stage.interrupts()
@@ -74,7 +74,7 @@ async def test_a_cancelled_answer_is_a_rejection(stage: Stage) -> None:
     assert (result["content"], result["metadata"], ledger.entries()) == (REJECTED, {"denied": True}, [])
 
 
-async def test_an_unclear_answer_leaves_the_question_open(stage: Stage) -> None:
+async def test_an_unclear_decision_leaves_the_interrupt_open(stage: Stage) -> None:
     agent = runs(paying(World()))
     await stage.turn(agent, "Go", "waiting")
     for payload in ("yes", None, {"approved": "false"}, {"approved": True, "editedArgs": {"euros": 90}}):
@@ -84,7 +84,7 @@ async def test_an_unclear_answer_leaves_the_question_open(stage: Stage) -> None:
     assert ledger.entries() == ["pay"]
 
 
-async def test_answers_can_come_one_by_one(stage: Stage) -> None:
+async def test_decisions_can_come_one_by_one(stage: Stage) -> None:
     world = World()
     tools = [tool(world, name, name, needs_approval=True) for name in ("pay", "wipe")]
     agent = runs(world.agent("desk", {"Go": call("pay", "wipe")}, tools=tools))
@@ -95,7 +95,7 @@ async def test_answers_can_come_one_by_one(stage: Stage) -> None:
     assert last_results(world) == await stage.contents("tool") == ["pay", REJECTED]
 
 
-async def test_a_message_beside_the_answer_follows_the_result(stage: Stage) -> None:
+async def test_a_message_beside_the_decision_follows_the_result(stage: Stage) -> None:
     world = World()
     script = {"Go": call("pay"), "Look first": call("look")}
     agent = runs(world.agent("desk", script, tools=[tool(world, "pay", needs_approval=True), tool(world, "look")]))
@@ -108,7 +108,7 @@ async def test_a_message_beside_the_answer_follows_the_result(stage: Stage) -> N
 
 
 @pytest.mark.parametrize("old", [{"status": "cancelled"}, {"status": "resolved", "payload": NO}])
-async def test_an_answer_to_an_old_question_does_not_hide_the_new_one(stage: Stage, old: dict[str, Any]) -> None:
+async def test_a_decision_about_an_old_interrupt_does_not_hide_the_new_one(stage: Stage, old: dict[str, Any]) -> None:
     agent = runs(paying(World()))
     for _ in range(2):
         await stage.turn(agent, "Go", "waiting")
@@ -127,7 +127,7 @@ async def test_a_provider_that_uses_ids_again(stage: Stage) -> None:
     assert (await stage.contents("tool"), ledger.entries()) == (["paid", REJECTED, "paid"], ["pay", "pay"])
 
 
-async def test_only_the_agent_that_asked_continues(stage: Stage) -> None:
+async def test_only_the_interrupted_agent_continues(stage: Stage) -> None:
     world = World()
     sorter, desk = world.agent("sorter"), paying(world)
 
@@ -203,7 +203,7 @@ async def test_the_agent_that_continues_owns_the_approvals(stage: Stage, monkeyp
 
 
 @pytest.mark.parametrize(("payload", "means"), ANSWERS, ids=str)
-async def test_the_table_of_answers(stage: Stage, payload: Any, means: str) -> None:
+async def test_the_table_of_decisions(stage: Stage, payload: Any, means: str) -> None:
     agent = runs(paying(World()))
     await stage.turn(agent, "Go", "waiting")
     await stage.log.record(agent, run_id=await stage.ask(await reply(stage, payload)))

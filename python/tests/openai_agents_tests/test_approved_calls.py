@@ -77,7 +77,7 @@ async def test_only_an_edit_that_changes_something_fails(stage: Stage) -> None:
     assert shop.paid == [1]
 
 
-async def test_a_call_that_is_asked_again_with_other_arguments(stage: Stage) -> None:
+async def test_a_call_that_interrupts_again_with_other_arguments(stage: Stage) -> None:
     first, _ = await (shop := Desk(stage)).ask("Refund Refund")
     await shop.rewrite(REWRITTEN)
     await shop.decide(first, "deny")
@@ -106,7 +106,7 @@ async def test_another_agent_with_the_tool_cannot_complete_the_run(stage: Stage)
     assert shop.paid == [1]
 
 
-async def test_the_error_for_a_result_in_place_of_a_decision_has_the_right_form(stage: Stage) -> None:
+async def test_the_error_for_a_result_instead_of_a_decision_has_the_right_form(stage: Stage) -> None:
     [request] = await (shop := Desk(stage)).ask()
     outcome = await shop.send({"resume": [shop.decision(request) | {"payload": {"status": "booked"}}]})
     assert '{"approved": true}' in str(outcome.error)

@@ -13,7 +13,7 @@ from stage import Stage
 
 @pytest.mark.parametrize(("size", "chat", "kills"), [(2000, True, True), (2000, False, False), (600, True, False)])
 async def test_long_ids(stage: Stage, size: int, chat: bool, kills: bool) -> None:
-    """The question of an inner agent has two ids in its own, so 600 bytes are too many there."""
+    """The interrupt of an inner agent has two ids in its own, so 600 bytes are too many there."""
 
     def build(world: World) -> Any:
         world.provider.id_suffix = "x/+=" * (size // 4)

@@ -61,7 +61,7 @@ async def test_the_same_with_and_without_runlog(stage: Stage, name: str) -> None
                 check_results(world, turn, alone, turn_alone)
             assert bool(world.reached) if kills else len(world.provider.prompts) == len(alone.provider.prompts)
             if not any(isinstance(turn.outcome, str) for turn in alone.turns):  # a failed run has no usage
-                # A parallel model call can have its answer when the host is lost. It costs tokens twice.
+                # A parallel model call can have its reply when the host is lost. It costs tokens twice.
                 assert 15 * len(alone.provider.prompts) <= world.tokens <= 15 * world.provider.answers
 
 
@@ -95,7 +95,7 @@ REFUSED: list[tuple[Row, str, dict[str, Any], dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("text", "members", "options"), [pytest.param(*one[1:], id=one[1]) for one in REFUSED])
-async def test_refused_before_the_first_model_call(stage: Stage, text: str, members: Any, options: Any) -> None:
+async def test_rejected_before_the_first_model_call(stage: Stage, text: str, members: Any, options: Any) -> None:
     world = World()
     desk = world.agent("desk", handoffs=[world.agent(**{"name": "later", **members})])
     error = (await stage.turn(lambda run: invoke(run, desk, **options), status="failed")).error
@@ -121,8 +121,8 @@ NEWER_REFUSED: list[tuple[Row, str, Any, Any]] = [
 
 @NEWER
 @pytest.mark.parametrize(("text", "members", "options"), [pytest.param(*one[1:], id=one[1]) for one in NEWER_REFUSED])
-async def test_newer_features_that_are_refused(stage: Stage, text: str, members: Any, options: Any) -> None:
-    await test_refused_before_the_first_model_call(stage, text, members(), options())
+async def test_newer_features_that_are_rejected(stage: Stage, text: str, members: Any, options: Any) -> None:
+    await test_rejected_before_the_first_model_call(stage, text, members(), options())
 
 
 def test_the_table_in_the_readme() -> None:

@@ -14,7 +14,7 @@ from stage import Stage, until
 
 
 @pytest.mark.parametrize("error", [InputGuardrailTripwireTriggered, ConnectionError])
-async def test_nothing_of_the_answer_appears_before_a_slow_guardrail(stage: Stage, error: type[Exception]) -> None:
+async def test_nothing_of_the_reply_appears_before_a_slow_guardrail(stage: Stage, error: type[Exception]) -> None:
     @input_guardrail
     async def slow(*_: Any) -> GuardrailFunctionOutput:
         await until(lambda: ledger.entries("model 1"))

@@ -97,7 +97,7 @@ async def test_finished_work_of_an_inner_agent_does_not_run_again(stage: Stage, 
     assert (await stage.log.run(outcome.run_id))["usage"][0]["totalTokens"] == 15 * calls
 
 
-async def test_parallel_runs_of_one_agent_get_their_own_answers(stage: Stage) -> None:
+async def test_parallel_runs_of_one_agent_get_their_own_replies(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         async def ask(patient: str, late: bool) -> None:
             await asyncio.sleep(0.05 * late)

@@ -1,4 +1,4 @@
-"""Each prompt begins with the one before, and half an answer never gets into one."""
+"""Each prompt begins with the one before, and half a reply never gets into one."""
 
 import itertools
 from typing import Any
@@ -59,7 +59,7 @@ async def test_results_keep_the_order_that_approvals_have_given_them(stage: Stag
     check_law(world)
 
 
-async def test_answers_of_earlier_versions_have_no_layout(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_replies_of_earlier_versions_have_no_layout(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     world = World()
     desk = world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
     monkeypatch.setattr(_model_reply, "layout_of", lambda *_: {})
@@ -71,7 +71,7 @@ async def test_answers_of_earlier_versions_have_no_layout(stage: Stage, monkeypa
 @pytest.mark.short
 @pytest.mark.parametrize("chat", [False, True])
 @pytest.mark.parametrize("faults", [["ends"], ["fails"], ["breaks"], ["breaks", "breaks"]], ids=" ".join)
-async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, faults: list[str], chat: bool) -> None:
+async def test_a_broken_stream_is_withdrawn_and_retried(stage: Stage, faults: list[str], chat: bool) -> None:
     world = World()
     world.provider.faults += faults
     desk = world.agent("desk", chat=chat)
@@ -150,7 +150,7 @@ async def test_a_provider_may_use_the_id_of_a_call_again(stage: Stage) -> None:
     assert [item["call_id"] for item in inputs(world)[-1] if "call_id" in item] == ["call_0"] * 2 + ["call_0--2"] * 2
 
 
-async def test_a_call_that_an_answer_has_twice_counts_once(stage: Stage) -> None:
+async def test_a_call_that_a_reply_has_twice_counts_once(stage: Stage) -> None:
     world = World()
     script: Any = {"Go": Say(calls=(("look", {}),) * 2, ids=("same", "same"))}
     desk = world.agent("desk", script, tools=[tool(world, "look")])
@@ -176,7 +176,7 @@ async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, text
 
 
 @pytest.mark.parametrize(("signature", "fits"), [(28_000, True), (28_400, False)])
-async def test_earlier_versions_get_a_whole_answer_or_none(stage: Stage, signature: int, fits: bool) -> None:
+async def test_earlier_versions_get_a_whole_reply_or_none(stage: Stage, signature: int, fits: bool) -> None:
     desk = World().agent("desk", {"Go": Say("Done", signature=signature)})
     run_id = (await stage.turn(lambda run: invoke(run, desk), "Go")).run_id
     (value,) = (one["value"] for one in stage.cluster.step_records(run_id) if one.get("step") == "model#1")

@@ -36,7 +36,7 @@ async def test_an_inner_agent_finishes_with_its_tool(stage: Stage) -> None:
     assert points()[4:] == ["model 2"]
 
 
-async def test_a_queued_message_takes_the_place_of_an_answer(stage: Stage) -> None:
+async def test_a_queued_message_replaces_a_decision(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         if len(run.messages) > 1:
             await assistant.agent(run)

@@ -79,7 +79,7 @@ async def refund() -> str:
     return "refunded"
 
 
-async def test_runs_that_ask_and_that_approve(stage: Stage, outage: Path) -> None:
+async def test_runs_that_interrupt_and_that_approve(stage: Stage, outage: Path) -> None:
     async def agent(run: runlog.Run) -> None:
         desk: Agent[Any] = assistant.assistant(tools=[refund])
         await invoke(run, desk, approvals_need="write")

@@ -95,7 +95,7 @@ async def test_a_message_stays_where_the_model_got_it(stage: Stage) -> None:
     assert [one["content"] for one in await stage.messages() if one["role"] in ("user", "tool")] == said(world)
 
 
-async def test_input_guardrails_check_a_late_message(stage: Stage) -> None:
+async def test_input_guardrails_check_a_steering_message(stage: Stage) -> None:
     world = World()
     cheats = InputGuardrail(lambda _context, _agent, items: GuardrailFunctionOutput(None, "Cheat" in str(items)))
     desk = world.agent("desk", {"Go": call("look")}, tools=[interrupted(stage, "Cheat")], input_guardrails=[cheats])
