@@ -246,7 +246,7 @@ class Deaths:
 
         async def send_or_die(writer: RunWriter, events: list[bytes], *, was_batched: bool) -> None:
             last, append = json.loads(events[-1]), writer._queue[0]
-            is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.stored or append.joins_next)
+            is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.stored or append.includes_next)
             if is_point and self.run and writer is self.run._execution.writer:
                 state = self.run._execution.integrations[StateStore].state
                 stored = (sum(map(len, one.values())) for one in (state.checkpoints, state.writes))
