@@ -34,10 +34,12 @@ async function read(format, stream, size = () => Infinity) {
   const chunks = [];
   const heard = { TEXT: "", REASONING: "", calls: [] };
   for (let at = 0; at < bytes.length; at += chunks.at(-1).length) chunks.push(bytes.subarray(at, at + size()));
-  const speaker = { say: ({ kind, text }) => text && (heard[kind] += text) };
+  const liveEvents = { stream: ({ kind, text }) => text && (heard[kind] += text) };
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
   const answer = JSON.parse(
-    JSON.stringify(await readReply(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)),
+    JSON.stringify(
+      await readReply(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, liveEvents),
+    ),
   );
   heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
   return { answer, heard, again: (await rebuilt(request, answer)).events.join("") };
