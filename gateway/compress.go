@@ -11,13 +11,13 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// compress returns next with compressed JSON answers (gzip or zstd) for clients that accept them.
+// compress returns next with compressed JSON responses (gzip or zstd) for clients that accept them.
 func compress(next http.Handler) (http.Handler, error) {
 	usual, err := compressWith(next, gzip.BestSpeed, true)
 	if err != nil {
 		return nil, err
 	}
-	// The fast levels find no repetition in the base64 of a photo, and then leave it as it is. Huffman codes save a quarter.
+	// The fast levels find no repeated text in the base64 of a photo, and leave it as it is. Huffman codes save a quarter.
 	attachments, err := compressWith(next, gzip.HuffmanOnly, false)
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func compressWith(next http.Handler, gzipLevel int, offersZstd bool) (http.Handl
 	wrap, err := gzhttp.NewWrapper(
 		gzhttp.EnableZstd(offersZstd),
 		gzhttp.CompressionLevel(gzipLevel),
-		gzhttp.SuffixETag(request.CompressedETag), // a compressed answer needs its own strong ETag
+		gzhttp.SuffixETag(request.CompressedETag), // a compressed response needs its own strong ETag
 	)
 	if err != nil {
 		return nil, err
@@ -45,14 +45,14 @@ func compressWith(next http.Handler, gzipLevel int, offersZstd bool) (http.Handl
 	})), nil
 }
 
-// jsonCompressor passes only JSON answers through the compressor. The compressor keeps the first bytes of every answer in
-// a buffer. A live answer would stall there, and events that are written directly to the connection would overtake them.
+// jsonCompressor passes only JSON responses through the compressor. The compressor keeps the first bytes of every response in
+// a buffer. A live response would stall there, and events that are written directly to the connection would overtake them.
 type jsonCompressor struct {
-	http.ResponseWriter // where the answer goes
+	http.ResponseWriter // where the response goes
 	compressor          http.ResponseWriter
 }
 
-// WriteHeader chooses where the answer goes. Gin always calls it before the first write.
+// WriteHeader chooses where the response goes. Gin always calls it before the first write.
 func (w *jsonCompressor) WriteHeader(status int) {
 	if kind, _, _ := strings.Cut(w.Header().Get("Content-Type"), ";"); kind == "application/json" || kind == "application/problem+json" {
 		w.ResponseWriter = w.compressor
@@ -68,8 +68,8 @@ func (w *jsonCompressor) Flush() {
 // Unwrap returns the next writer, for http.ResponseController.
 func (w *jsonCompressor) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// wantsCompression reports whether the answer to a request may be worth compressing. Others need not pay for the wrappers:
-// answers to writes are too small, and streams are never compressed.
+// wantsCompression reports whether the response to a request may be worth compressing. Others need not pay for the wrappers:
+// responses to writes are too small, and streams are never compressed.
 func wantsCompression(r *http.Request) bool {
 	return r.Method == http.MethodGet && len(r.Header["Accept-Encoding"]) > 0 && request.AcceptedForm(r.Header) == request.FormJSON
 }

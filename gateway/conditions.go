@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 )
 
-// conditioned returns a handler that does not ignore the conditions of a write. Streams read them in their own handlers.
+// conditioned wraps the handler of a write, so that the conditional headers (If-Match, If-None-Match, Expected-Offset)
+// are either applied or rejected, but not silently dropped. Streams read these headers in their own handlers.
 func conditioned(r *route, handler request.Handler) request.Handler {
 	if r.method == http.MethodGet || streams.IsPath(r.path) {
 		return handler
@@ -25,14 +26,15 @@ func conditioned(r *route, handler request.Handler) request.Handler {
 	}
 }
 
+// setCondition attaches the request's condition to its context, so that Apply checks it together with the command.
 func setCondition(c *gin.Context, r *route) error {
 	condition, err := request.ReadCondition(c.Request.Header, nil)
 	operation, ofRun := strings.CutPrefix(r.path, "/v1/runs/:runId")
 	switch {
-	case !ofRun, operation == "/lease" && r.method == http.MethodPut, operation == "/replay": // a renewal is no command, and a replay is many
+	case !ofRun, operation == "/lease" && r.method == http.MethodPut, operation == "/replay": // a renewal proposes no command, and a replay proposes many
 		err = request.RefuseCondition(c.Request)
 	case operation == "/events":
-		condition.Tail = nil // it is a part of the append
+		condition.Tail = nil // the append carries Expected-Offset itself
 	}
 	condition.Exists = condition.Exists && operation == "/events" // only an append creates its run
 	if err == nil && ofRun {

@@ -30,7 +30,7 @@ type Config struct {
 	Waits Waits
 	// Schedules are those of this node's state. If nil, their routes do not exist.
 	Schedules Schedules
-	// Skips moves the time of a node for tests. If nil, its routes do not exist.
+	// Skips moves the test clock of a node. If nil, its routes do not exist.
 	Skips Skips
 	// Streams are the plain Durable Streams of this node's state. If nil, the routes of that protocol do not
 	// exist.
@@ -54,7 +54,7 @@ type Config struct {
 	Logger *slog.Logger
 	// Registry receives the gateway's metrics, and GET /metrics shows its content. If nil, a new one is used.
 	Registry *prometheus.Registry
-	// OnAnswer is called at the end of each request, with the pattern of its route or "". It can be nil.
+	// OnAnswer is called after each response, with the pattern of the request's route or "". It can be nil.
 	OnAnswer func(r *http.Request, route string, status int)
 	// OnIgnored is called at the end of a successful request with unknown names, with its route and the value of the header
 	// Runlog-Ignored. The names come from the client, so they can be user data. It can be nil.

@@ -39,8 +39,8 @@ func (p *crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	origins := r.Header["Origin"]
 	for _, o := range origins {
 		if len(p.origins) > 0 && !isOneOf(o, p.origins) {
-			refused := response.ProblemOf(&originRefused{"Origin"})
-			refused.Send(w, r)
+			problem := response.ProblemOf(&originRefused{"Origin"})
+			problem.Send(w, r)
 			return
 		}
 	}
@@ -50,7 +50,7 @@ func (p *crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case len(p.origins) == 0 && (strings.HasPrefix(r.URL.Path, "/v1") || strings.HasPrefix(r.URL.Path, "/streams")):
 		response.AllowPages(h, "")
 		if len(origins) == 0 && r.Method == http.MethodPost {
-			delete(h, "Access-Control-Expose-Headers") // it is long. Only a page needs it, and no cache gives this answer to one
+			delete(h, "Access-Control-Expose-Headers") // long, and only for web pages, which never get this response from a cache
 		}
 		if len(origins) > 0 && !isLoopbackOrigin(origins[0]) && !streams.IsPath(r.URL.Path) { // open nodes show streams to all pages
 			r = r.WithContext(access.ForeignPage(r.Context()))

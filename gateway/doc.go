@@ -11,19 +11,19 @@
 //   - replay: a host's whole stream, sent again
 //   - streams: the Durable Streams protocol
 //   - admin: health, members, backups, retention and keys
-//   - web: the web page, the manual and the client packages
+//   - web: the web UI, the manual and the client packages
 //
 // These packages are shared by all parts:
 //
-//   - request reads requests; response writes answers, and has one table for all errors
+//   - request reads requests; response writes responses, and has one table for all errors
 //   - internal/names has the parameters and fields of each route, and reports unknown ones
 //   - access checks who sends a request
 //   - replica sends writes to the log, and makes reads wait until the state is fresh enough
 //   - flow limits what clients can use: memory, open tails, and the time of slow readers
-//   - attachment and known leave out the files and the messages that a reader has
+//   - attachment and known leave out the files and the messages that a reader already has
 //
 // The tests of the API are in internal/apitest.
 //
-// The [Log] sends each write to the leader, so any node accepts any write. Reads and tails are answered from this
+// The [Log] sends each write to the leader, so any node accepts any write. Reads and tails are served from this
 // node's own state.
 package gateway

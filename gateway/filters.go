@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// filtered returns the handler of a route. It first refuses the filters that the route does not apply. A route that
-// ignored one would answer with too much, or change too much.
+// filtered wraps the handler of a route, so that it first rejects query parameters that look like filters but that the
+// route does not apply. A route that ignored a filter would return too much, or change too much.
 func filtered(r *route) request.Handler {
 	if !strings.HasPrefix(r.path, "/v1/") {
 		return r.handler

@@ -17,12 +17,12 @@ import (
 // Gateway is the HTTP API of one node, as an http.Handler. It routes requests to the resources of the API and
 // turns their errors into problems.
 type Gateway struct {
-	resources []resource
-	logger    *slog.Logger
-	metrics   *metrics
-	onAnswer  func(r *http.Request, route string, status int)
-	onIgnored func(route, names string)
-	access    *access.Checker // nil: everybody may do everything
+	resources  []resource
+	logger     *slog.Logger
+	metrics    *metrics
+	onResponse func(r *http.Request, route string, status int)
+	onIgnored  func(route, names string)
+	access     *access.Checker // nil: everybody may do everything
 
 	plain      http.Handler // Gin
 	compressed http.Handler // Gin behind gzip and zstd
@@ -38,7 +38,7 @@ func New(cfg Config) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	g := &Gateway{logger: cfg.Logger, access: cfg.Access, onAnswer: cfg.OnAnswer, onIgnored: cfg.OnIgnored, draining: make(chan struct{})}
+	g := &Gateway{logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnAnswer, onIgnored: cfg.OnIgnored, draining: make(chan struct{})}
 	if g.metrics, err = newMetrics(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
@@ -63,7 +63,7 @@ func New(cfg Config) (*Gateway, error) {
 	return g, nil
 }
 
-// ServeHTTP answers one request.
+// ServeHTTP serves one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = withSentPath(w, r)
 	next := g.plain
@@ -83,7 +83,8 @@ func (g *Gateway) Drain() {
 	g.drain.Do(func() { close(g.draining) })
 }
 
-// DismissReadersWhile sends live readers and long polls to other nodes whenever this one is stale. It returns after Drain.
+// DismissReadersWhile disconnects live readers and long polls whenever this node is stale, so that they try another
+// node. It returns after Drain.
 func (g *Gateway) DismissReadersWhile(stale func() bool) { g.live.DismissWhile(stale) }
 
 // newEngine returns Gin with every route.

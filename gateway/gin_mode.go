@@ -13,8 +13,8 @@ func SilenceRouter() { gin.SetMode(gin.ReleaseMode) }
 // ginMode is held while a gateway has changed Gin's mode.
 var ginMode sync.Mutex
 
-// silenceGin keeps Gin from printing each new route, until the caller calls the result. Gin has only one mode for the whole
-// process, and that belongs to the program. If the program chooses the release mode meanwhile, it stays.
+// silenceGin keeps Gin from printing each new route until restore is called. Gin has one mode for the whole process, and
+// the embedding program owns it. If that program switches to release mode meanwhile, restore leaves that mode in effect.
 func silenceGin() (restore func()) {
 	ginMode.Lock()
 	if !gin.IsDebugging() {

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/internal/socket"
 )
 
-// In HTTP/1.0, which nginx uses by default, a normal close of the connection is the end of the body. So a response that is cut
-// off would look complete.
+// HTTP/1.0, which nginx uses by default, has no chunked encoding: a normal close of the connection marks the end of the
+// body. A response that is cut off would then look complete. So this file resets the connection of such a response.
 
 type socketKey struct{}
 
@@ -21,8 +21,8 @@ func withSocket(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// serveUnframed serves a request in HTTP/1.0. Its connection is reset if it ends before next returns: by an abort, a stop of
-// the server, or a kill. The connection may be closed already, so its errors say nothing.
+// serveUnframed serves an HTTP/1.0 request. If the connection ends before next returns, the client gets a TCP reset. That
+// covers an abort, a stop of the server and a kill. Socket errors are ignored, because it may be closed already.
 func serveUnframed(next http.Handler, w http.ResponseWriter, r *http.Request) {
 	tcp, ok := r.Context().Value(socketKey{}).(*net.TCPConn)
 	if !ok {

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// metrics are those of requests and appends. They never have run ids as labels.
+// metrics are the Prometheus metrics of requests and appends. They never have run ids as labels.
 type metrics struct {
 	requests     *prometheus.HistogramVec // by route and class of status
 	problems     *prometheus.CounterVec   // by code
@@ -49,8 +49,8 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 	return m, errors.Join(errs...)
 }
 
-// request returns a function that records requests to a route. To find a histogram by its labels costs more
-// than to record a value, so each histogram is looked up once.
+// request returns a function that records requests to a route. Finding a histogram by its labels costs more than
+// recording a value, so each histogram is looked up once.
 func (m *metrics) request(route string) func(status int, took time.Duration) {
 	observers := make([]func() prometheus.Observer, 6)
 	for class := range observers {

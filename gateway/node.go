@@ -22,6 +22,8 @@ import (
 	"github.com/runlog/runlog/gateway/waits"
 )
 
+// This file declares the interfaces through which the gateway uses its node. Package server implements them.
+
 // Log is the part of the replicated log that the gateway needs. raftlog.Node implements it. All methods can be
 // called from any goroutine.
 type Log interface {

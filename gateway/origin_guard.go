@@ -24,7 +24,8 @@ import (
 // Other programs are not affected. They send neither Origin nor Sec-Fetch-Site, and they use an address or a
 // name of this machine.
 //
-// It also guards a [published] port. There, programs and the web UI may use the names of the node's network, too.
+// It also guards a [published] port, such as that of a container. There, programs and the web UI may also use the host
+// names of the node's network.
 type originGuard struct {
 	next    http.Handler
 	origins []Origin // allowed in addition to those of this machine
@@ -50,7 +51,7 @@ func markLoopback(l net.Listener) context.Context {
 	return ctx
 }
 
-// varyOrigin tells caches that the answer depends on the page's origin.
+// varyOrigin tells caches that the response depends on the page's origin.
 var varyOrigin = []string{"Origin"}
 
 // ServeHTTP implements http.Handler.
@@ -61,9 +62,9 @@ func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	h := w.Header()
 	h["Vary"] = varyOrigin
-	if refused := g.check(r); refused != nil {
-		g.log(r, refused)
-		p := response.ProblemOf(refused)
+	if rejection := g.check(r); rejection != nil {
+		g.log(r, rejection)
+		p := response.ProblemOf(rejection)
 		p.Send(w, r)
 		return
 	}
@@ -78,11 +79,11 @@ func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.next.ServeHTTP(w, r)
 }
 
-// allowPreflight answers a preflight request, with which a browser asks whether a page may send a request.
+// allowPreflight responds to a preflight request, with which a browser asks whether a page may send a request.
 func allowPreflight(h http.Header, r *http.Request) {
 	response.AllowRequests(h)
-	if asked := r.Header["Access-Control-Request-Headers"]; len(asked) > 0 {
-		h["Access-Control-Allow-Headers"] = asked // pages may add headers that no handler reads, such as traceparent
+	if requested := r.Header["Access-Control-Request-Headers"]; len(requested) > 0 {
+		h["Access-Control-Allow-Headers"] = requested // pages may add headers that no handler reads, such as traceparent
 	}
 	if r.Header.Get("Access-Control-Request-Private-Network") == "true" {
 		h.Set("Access-Control-Allow-Private-Network", "true")
@@ -113,7 +114,7 @@ func (g *originGuard) check(r *http.Request) *originRefused {
 }
 
 // navigates reports whether the request comes from a link that somebody follows. The page with the link cannot
-// read the answer.
+// read the response.
 func navigates(r *http.Request) bool {
 	return r.Header.Get("Sec-Fetch-Mode") == "navigate" && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
@@ -137,7 +138,7 @@ func (g *originGuard) knowsHost(host string) bool {
 		slices.ContainsFunc(g.origins, func(o Origin) bool { return strings.EqualFold(o.host, host) })
 }
 
-// sampleDomains are reserved top-level domains that stand for sites.
+// sampleDomains are the reserved top-level domains of examples and tests. They are treated like those of public sites.
 var sampleDomains = []string{"example", "invalid", "test"}
 
 // isPrivateName reports whether nobody can register a name, because the internet lacks its top-level domain. Examples are
@@ -145,7 +146,7 @@ var sampleDomains = []string{"example", "invalid", "test"}
 func isPrivateName(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	suffix, public := publicsuffix.PublicSuffix(host)
-	// Countries have two letters. The list has some of them only with their second level.
+	// A suffix of two letters is a country. The public suffix list has some countries only with their second level.
 	return !public && !strings.Contains(suffix, ".") && len(suffix) > 2 && !slices.Contains(sampleDomains, suffix)
 }
 
@@ -153,12 +154,12 @@ func isPrivateName(host string) bool {
 // developer, so the log must have it.
 const logEvery = 10 * time.Second
 
-func (g *originGuard) log(r *http.Request, refused *originRefused) {
+func (g *originGuard) log(r *http.Request, rejection *originRefused) {
 	now, last := time.Now().UnixNano(), g.logged.Load()
 	if now-last < int64(logEvery) || !g.logged.CompareAndSwap(last, now) {
 		return
 	}
-	g.logger.Warn("a web page's request was refused", "reason", refused.Error(), "origin", r.Header.Get("Origin"), "host", r.Host)
+	g.logger.Warn("a web page's request was refused", "reason", rejection.Error(), "origin", r.Header.Get("Origin"), "host", r.Host)
 }
 
 // originRefused names the header that shows that another site's page sent the request.

@@ -13,7 +13,7 @@ const pathHeader = "Runlog-Path"
 // withSentPath returns the request with the path that its client has sent. Some proxies decode the "%2F" in an id, as nginx
 // does if it removes a prefix. The id would then be several segments, and could name another route.
 //
-// The header counts only if such a proxy would make the request's path of it. So it cannot avoid a proxy's rules for paths.
+// The header is used only if decoding it gives the request's path. So a client cannot use it to bypass a proxy's path rules.
 func withSentPath(w http.ResponseWriter, r *http.Request) *http.Request {
 	sent := r.Header[pathHeader]
 	if len(sent) != 1 || strings.Contains(strings.ToUpper(r.URL.RawPath), "%2F") {

@@ -27,6 +27,8 @@ import (
 	"github.com/runlog/runlog/gateway/web"
 )
 
+// This file wires the API's subpackages to the node: it gives each of them its part of the [Config].
+
 // resource is a part of the API with its own routes and handlers.
 type resource = inspect.Resource
 
@@ -38,10 +40,10 @@ func init() {
 func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	state := &replica.State{Log: cfg.Log, Runs: cfg.Reader, Streams: cfg.Streams, Wait: cfg.ReadWait}
 	if cfg.Access != nil {
-		led := func() bool {
+		hasLeader := func() bool {
 			return slices.ContainsFunc(cfg.Cluster.Ready(), func(c Check) bool { return c.Name == "leader" && c.OK })
 		}
-		node := access.Node{Keys: cfg.Keys, Led: led, FindThread: state.FindThread, HasLevel: state.HasLevel}
+		node := access.Node{Keys: cfg.Keys, Led: hasLeader, FindThread: state.FindThread, HasLevel: state.HasLevel}
 		if err := cfg.Access.Open(node, cfg.Registry); err != nil {
 			return nil, err
 		}

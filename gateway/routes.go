@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file collects the routes of all resources, and wraps each handler with the checks, metrics and error handling
+// that all routes share.
+
 // route is one operation of the API.
 type route struct {
 	method, path string
@@ -55,15 +58,15 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			request.ReleaseBody(c)
 			observe(c.Writer.Status(), time.Since(start))
 			g.reportIgnored(c, name)
-			if g.onAnswer != nil {
-				g.onAnswer(c.Request, c.FullPath(), c.Writer.Status())
+			if g.onResponse != nil {
+				g.onResponse(c.Request, c.FullPath(), c.Writer.Status())
 			}
 		}()
 		if c.Request.Header["Prefer"] != nil {
 			request.LimitDetours(c)
 			confirmStrict(c)
 		}
-		client := c.Request.Context() // the check of a credential replaces it by one that ends with the handler
+		client := c.Request.Context() // saved, because access control swaps in a context that ends with the handler
 		err := h(c)
 		switch {
 		case err == nil:
@@ -79,7 +82,7 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 // it.
 const statusClientGone = 499
 
-// recovered answers a request whose handler panicked. The log gets the position in the code, and no content of
+// recovered responds to a request whose handler panicked. The log gets the position in the code, and no content of
 // the request.
 func (g *Gateway) recovered(c *gin.Context, r any) {
 	if r == http.ErrAbortHandler {
@@ -88,12 +91,12 @@ func (g *Gateway) recovered(c *gin.Context, r any) {
 	g.logger.Error("handler panicked", "method", c.Request.Method, "route", c.FullPath(),
 		"panic", fmt.Sprintf("%T", r), "stack", string(debug.Stack()))
 	if c.Writer.Written() {
-		panic(http.ErrAbortHandler) // close the connection, so that the answer does not look complete
+		panic(http.ErrAbortHandler) // close the connection, so that the response does not look complete
 	}
 	g.writeProblem(c, errPanic)
 }
 
-// writeProblem answers with the problem of err. It logs only errors that the table does not have.
+// writeProblem responds with the problem of err. It logs only errors that the table does not have.
 func (g *Gateway) writeProblem(c *gin.Context, err error) {
 	p := response.ProblemOf(err)
 	if p.Code == response.CodeInternal {

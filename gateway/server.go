@@ -15,7 +15,7 @@ import (
 // write.
 const (
 	readTimeout       = 30 * time.Second // for a whole request with its body
-	writeTimeout      = 60 * time.Second // from the end of a request's header to the end of the answer
+	writeTimeout      = 60 * time.Second // from the end of a request's header to the end of the response
 	readHeaderTimeout = 5 * time.Second
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 32 << 10

@@ -14,9 +14,9 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 )
 
-// closedNode is the API of a node that runs with closed files while it waits. The node is alive but not ready,
-// and clients must send their requests to another node.
-type closedNode struct {
+// unavailableNode is the API of a node that has closed its data files, because it repairs them or its disk is full. The
+// node is alive but not ready, and clients must send their requests to another node.
+type unavailableNode struct {
 	health  string        // the status in /healthz
 	check   string        // the name of the failed check in /readyz
 	why     func() string // the reason of the failed check
@@ -27,7 +27,7 @@ type closedNode struct {
 
 // Repairing is the API of a node that replaces damaged data with another node's. reason names the damage.
 func Repairing(reason string, metrics prometheus.Gatherer, checker *access.Checker) http.Handler {
-	return &closedNode{
+	return &unavailableNode{
 		health: "ok", check: "repair", why: func() string { return reason },
 		refusal: func() response.Problem {
 			return response.NewProblem(response.CodeUnavailable, "this node repairs damaged data from the other nodes; ask one of them", nil)
@@ -38,7 +38,7 @@ func Repairing(reason string, metrics prometheus.Gatherer, checker *access.Check
 
 // Suspended is the API of a node whose disk is full. why returns how much space is missing.
 func Suspended(why func() string, metrics prometheus.Gatherer, checker *access.Checker) http.Handler {
-	return &closedNode{
+	return &unavailableNode{
 		health: "suspended", check: "disk", why: why,
 		refusal: func() response.Problem {
 			return response.NewProblem(response.CodeNoSpace, "this node is suspended: "+why()+"; nothing was done, and other nodes may do it", nil)
@@ -48,17 +48,17 @@ func Suspended(why func() string, metrics prometheus.Gatherer, checker *access.C
 }
 
 // ServeHTTP implements http.Handler.
-func (n *closedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (n *unavailableNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.URL.Path == "/healthz":
-		answer(w, http.StatusOK, map[string]string{"status": n.health})
+		writeJSON(w, http.StatusOK, map[string]string{"status": n.health})
 	case r.URL.Path == "/readyz":
 		w.Header().Set("Retry-After", "1")
 		check := Check{Name: n.check}
 		if n.access.Check(r, event.MayObserve) == nil {
 			check.Detail = n.why()
 		}
-		answer(w, http.StatusServiceUnavailable, admin.Readiness{Checks: []Check{check}})
+		writeJSON(w, http.StatusServiceUnavailable, admin.Readiness{Checks: []Check{check}})
 	case r.URL.Path == "/metrics":
 		if err := n.access.Check(r, event.MayObserve); err != nil {
 			p := response.ProblemOf(err)
@@ -78,7 +78,7 @@ func (n *closedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func answer(w http.ResponseWriter, status int, v any) {
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	body, _ := json.Marshal(v) // strings and booleans always have an encoding
 	w.Header()["Content-Type"] = response.ContentTypeJSON
 	w.WriteHeader(status)

@@ -34,7 +34,7 @@ func TestSuspended(t *testing.T) {
 }
 
 // Pages of other origins can see that a closed node rejects a request for a stream, and when to try again.
-func TestClosedNodesAnswerBrowsers(t *testing.T) {
+func TestUnavailableNodesRespondToBrowsers(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	for _, h := range []http.Handler{Repairing("damaged", reg, nil), Suspended(func() string { return "full" }, reg, nil)} {

@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 )
 
-// nameChecked returns a handler that first looks for names that the route does not know. Streams do so in their own
-// handlers, because one pattern covers them and their control routes.
+// nameChecked wraps a handler, so that it first checks for query parameters and body fields that the route does not know
+// (see package names). Streams check in their own handlers, because one pattern covers them and their control routes.
 func nameChecked(r *route, handler request.Handler) request.Handler {
 	if streams.IsPath(r.path) {
 		return handler
@@ -26,7 +26,7 @@ func nameChecked(r *route, handler request.Handler) request.Handler {
 
 var strictHandling = []string{"handling=strict"}
 
-// confirmStrict tells a strict client that this node follows its preference. Older nodes do not.
+// confirmStrict tells a client that sent "Prefer: handling=strict" that this node follows it. Older nodes do not.
 func confirmStrict(c *gin.Context) {
 	if prefer.Strict(c.Request.Header) {
 		c.Writer.Header()["Preference-Applied"] = strictHandling

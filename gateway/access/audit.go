@@ -12,36 +12,37 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// audit writes one line for each rejected caller, and for each change that an operator must be able to trace. It never
-// has a payload.
+// audit writes the audit log: one line for each rejected caller, and for each change that an operator must be able to
+// trace. A line never contains a payload.
 type audit struct {
-	log      *slog.Logger
-	refusals *rate.Limiter
-	left     *atomic.Int64 // rejections without a line
+	log        *slog.Logger
+	rejections *rate.Limiter
+	dropped    *atomic.Int64 // rejections that the rate limit has dropped since the last line
 }
 
-// refusalsPerSecond limits the lines about rejected callers.
-const refusalsPerSecond = 10
+// rejectionsPerSecond limits the lines about rejected callers.
+const rejectionsPerSecond = 10
 
 func newAudit(log *slog.Logger) audit {
-	return audit{log, rate.NewLimiter(refusalsPerSecond, refusalsPerSecond), new(atomic.Int64)}
+	return audit{log, rate.NewLimiter(rejectionsPerSecond, rejectionsPerSecond), new(atomic.Int64)}
 }
 
 // Audited marks a request that changes something that the audit log lists. on is the id of what it changes.
 func Audited(c *gin.Context, on string) {
 	if s, _ := c.Request.Context().Value(sessionKey{}).(*session); s != nil {
-		s.audited, s.on = true, on
+		s.audited, s.target = true, on
 	}
 }
 
-// note remembers the object of a request, in case the request is rejected.
-func note(c *gin.Context, on string) {
+// setAuditTarget records the id that a request is about, for the audit line in case the request is rejected.
+func setAuditTarget(c *gin.Context, on string) {
 	if s, _ := c.Request.Context().Value(sessionKey{}).(*session); s != nil {
-		s.on = on
+		s.target = on
 	}
 }
 
-func (a *audit) note(s *session, c *gin.Context, err error) {
+// record writes the line of a finished request, if the request was rejected or is marked by [Audited].
+func (a *audit) record(s *session, c *gin.Context, err error) {
 	status, code := c.Writer.Status(), ""
 	if err != nil {
 		p := response.ProblemOf(err)
@@ -51,8 +52,8 @@ func (a *audit) note(s *session, c *gin.Context, err error) {
 	if !rejected && !s.audited {
 		return
 	}
-	if rejected && !a.refusals.Allow() {
-		a.left.Add(1)
+	if rejected && !a.rejections.Allow() {
+		a.dropped.Add(1)
 		return
 	}
 	attrs := []any{"route", s.route, "status", status, "from", c.Request.RemoteAddr}
@@ -65,13 +66,13 @@ func (a *audit) note(s *session, c *gin.Context, err error) {
 	if s.caller != nil && s.caller.Node != "" {
 		attrs = append(attrs, "peer", s.caller.Node)
 	}
-	for name, value := range map[string]string{"on": s.on, "code": code} {
+	for name, value := range map[string]string{"on": s.target, "code": code} {
 		if value != "" {
 			attrs = append(attrs, name, value)
 		}
 	}
-	if left := a.left.Swap(0); left > 0 {
-		attrs = append(attrs, "leftOut", left)
+	if dropped := a.dropped.Swap(0); dropped > 0 {
+		attrs = append(attrs, "leftOut", dropped)
 	}
 	if reason := (*Unauthenticated)(nil); errors.As(err, &reason) {
 		attrs = append(attrs, "reason", reason.Reason)

@@ -24,11 +24,12 @@ type Caller struct {
 	Node    string
 	Expires time.Time // zero: never
 
-	root        bool
-	created     bool        // by a key that is no root key
-	woken       bool        // by a subscription, whose token was checked
-	generated   event.RunID // see Generated
-	fixed       fixing      // see FixRun
+	root      bool
+	created   bool        // the key was created by a key that is no root key
+	woken     bool        // the caller has the valid token of a subscription's wake
+	generated event.RunID // see Generated
+	fixed     fixedValues // see FixRun
+	// permissions has the grants of the ticket, of its key and of the key's creator. Each set must allow a request.
 	permissions []permission
 	checker     *Checker
 }
@@ -100,8 +101,8 @@ func (c *Caller) ID(verb event.Verb, id string) error {
 	return lacksPrefix(verb, id)
 }
 
-// Run checks a run. If only its thread can cover it, Run finds that thread. If the caller lacks a grant for it,
-// the error is the same as for a run that does not exist, and comes after the same proof.
+// Run checks a run. If only a grant for its thread can cover the run, Run looks up that thread. A caller without that
+// grant gets the same error, after the same steps, as for a run that does not exist. So it cannot probe for ids.
 func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error {
 	if c == nil || c.all(func(p permission) bool { return p.run(verb, id) }) {
 		return nil
@@ -111,11 +112,11 @@ func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error
 	}) {
 		return lacksRun(verb, id)
 	}
-	_, err := c.find(ctx, id, func(thread event.ThreadID) bool {
+	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool {
 		return c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
 	})
 	if errors.Is(err, event.ErrRunNotFound) && !c.all(func(p permission) bool { return p.run(verb, id) || p.anyThread(verb) }) {
-		return lacksRun(verb, id) // a prefix has the same answer for all that it does not cover
+		return lacksRun(verb, id) // a caller with a prefix gets the same error for all ids outside it
 	}
 	return err
 }
@@ -130,9 +131,9 @@ func (c *Caller) EarlierRun(ctx context.Context, id event.RunID) error {
 	return err
 }
 
-// find returns the thread of a run. If the run does not exist or its thread is not accepted, the error is
+// findThread returns the thread of a run. If the run does not exist or its thread is not accepted, the error is
 // event.ErrRunNotFound.
-func (c *Caller) find(ctx context.Context, id event.RunID, accept func(event.ThreadID) bool) (event.ThreadID, error) {
+func (c *Caller) findThread(ctx context.Context, id event.RunID, accept func(event.ThreadID) bool) (event.ThreadID, error) {
 	node := c.checker.node.Load()
 	if node == nil || node.FindThread == nil {
 		return "", response.ErrUnavailable
@@ -148,7 +149,7 @@ func (c *Caller) ThreadOf(ctx context.Context, verb event.Verb, id event.RunID) 
 	if !c.all(func(p permission) bool { return p.anyThread(verb) || len(p.prefixes(verb)) > 0 }) {
 		return lacksThread(verb, event.ThreadID(id))
 	}
-	_, err := c.find(ctx, id, func(thread event.ThreadID) bool { return c.Thread(verb, thread) == nil })
+	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool { return c.Thread(verb, thread) == nil })
 	return err
 }
 
@@ -171,9 +172,9 @@ func (c *Caller) Prefixes(verb event.Verb) ([]string, error) {
 	return both, nil
 }
 
-// List returns what a list with a prefix may show: the longest prefix that covers all of it, and the ids that the caller
-// may see among these. shown is nil if it can show nothing.
-func (c *Caller) List(prefix string) (longest string, shown func(id string) bool, err error) {
+// List returns which ids with a prefix the caller may see in a list. longest is the longest prefix that all of them share,
+// and visible tests one id. visible is nil if the caller may see none.
+func (c *Caller) List(prefix string) (longest string, visible func(id string) bool, err error) {
 	covered, err := c.Prefixes(event.MayRead)
 	if err != nil {
 		return "", nil, err
@@ -193,8 +194,8 @@ func (c *Caller) List(prefix string) (longest string, shown func(id string) bool
 	}, nil
 }
 
-// RunPrefix returns how the id of a new run begins that the caller did not name: with the tenant of the thread, or else of the
-// caller. If the caller covers only a longer prefix, the id begins with that.
+// RunPrefix returns the prefix for the id that the node generates for a new run. It is the tenant of the thread, or else
+// that of the caller. If the caller's grants cover only a longer prefix, it is that prefix.
 func (c *Caller) RunPrefix(thread event.ThreadID) string {
 	if c == nil {
 		return ""
@@ -220,9 +221,9 @@ func (c *Caller) Generated(id event.RunID) {
 	}
 }
 
-// KeyScope names those who share the caller's Idempotency-Keys for new runs in a thread. These are the callers of the tenant.
-// A ticket without write has the keys of its thread, so that a page cannot use those of its backend. The result must stay
-// stable, because ids follow from it.
+// KeyScope returns the namespace of the caller's Idempotency-Keys for new runs in a thread. Normally all callers of a
+// tenant share one. A ticket without write gets one for its thread, so that a frontend cannot use the keys of its
+// backend. The result must stay stable, because run ids are derived from it.
 func (c *Caller) KeyScope(thread event.ThreadID) string {
 	switch {
 	case c == nil:
@@ -252,7 +253,7 @@ func (c *Caller) Write(ctx context.Context, id event.RunID) (epoch *event.Epoch,
 	for _, p := range c.permissions {
 		e, limited := p.epoch(id, "")
 		if limited && p.anyThread(event.MayWrite) { // a grant for the run's thread has no limit
-			thread, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
+			thread, err := c.findThread(ctx, id, func(event.ThreadID) bool { return true })
 			if err != nil {
 				return nil, err
 			}

@@ -43,7 +43,7 @@ type Node struct {
 	// Led reports whether the node knows a leader. If it is nil, the node's files are closed.
 	Led func() bool
 	// FindThread returns the thread of a run. If the run does not exist or its thread is not accepted, the error is
-	// event.ErrRunNotFound, after the same proof.
+	// event.ErrRunNotFound, after the same steps.
 	FindThread func(ctx context.Context, id event.RunID, accept func(event.ThreadID) bool) (event.ThreadID, error)
 	// HasLevel reports whether all members support a level.
 	HasLevel func(ctx context.Context, level event.Level) (bool, error)
@@ -68,19 +68,19 @@ type Source interface {
 // Checker checks the requests to a secure node. It lives as long as the process. While the node's files are closed, it
 // uses the keys as they were last.
 type Checker struct {
-	cfg      Config
-	node     atomic.Pointer[Node]
-	currency currency
-	now      func() time.Time
-	verified simplelru.LRUCache[[sha256.Size]byte, *credential]
-	lookups  *lookups
-	requests requests
-	streams  openStreams
-	audit    audit
-	open     *prometheus.CounterVec
+	cfg       Config
+	node      atomic.Pointer[Node]
+	freshness keyFreshness
+	now       func() time.Time
+	verified  simplelru.LRUCache[[sha256.Size]byte, *credential]
+	lookups   *lookups
+	requests  openRequests
+	streams   openStreams
+	audit     audit
+	open      *prometheus.CounterVec
 }
 
-// maxVerified is how many credentials a node remembers as verified. To verify one costs as much as a small append.
+// maxVerified is how many verified credentials a node caches. Verifying one costs as much as a small append.
 const maxVerified = 4096
 
 // New returns a checker without a node: it knows only root keys.

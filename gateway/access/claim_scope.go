@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file applies a caller's grants to queues: which runs its claims can get, and how it may queue new runs.
+
 // Reach returns the runs that a claim of the caller can get: those that it may write, in threads that it may write and whose
 // ids begin with prefix. If there are none, the error says so, because such a host would wait for ever.
 func (c *Caller) Reach(prefix string) ([]event.Reach, error) {
@@ -85,8 +87,8 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 	return nil
 }
 
-// checkQueueing checks the limit and the priority of a new run. Both concern the whole tenant, so a page must not take the
-// places of others. A value from a grant needs this only of the keys above that grant.
+// checkQueueing checks the limit and the priority of a new run. Both affect the whole tenant, so a frontend must not use
+// them to take the slots of others. If a grant has fixed the value, only the keys above that grant must allow it.
 func checkQueueing(c *Caller, cmd *event.CreateRun) error {
 	for i, p := range c.permissions {
 		chooses := cmd.Limit.Key != "" && i >= c.fixed.limitFrom || cmd.Priority != "" && i >= c.fixed.priorityFrom

@@ -31,7 +31,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case event.CreateRun:
 		var err error
 		if cmd.Caller != "" {
-			err = createsChild(ctx, c, &cmd)
+			err = checkCreateChild(ctx, c, &cmd)
 		} else {
 			cmd, err = c.createRun(cmd)
 		}
@@ -58,15 +58,15 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case *event.ClaimRuns:
 		return cmd, c.claimRuns(ctx, cmd)
 	case event.ReleaseLease:
-		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
 	case *event.ReleaseToWait:
-		return cmd, writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+		return cmd, checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 	case event.GiveBack:
-		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
 	case event.SetPlace:
-		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+		err := checkWriteAtEpoch(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
 	case event.AcquireLock:
 		return cmd, c.ID(event.MayWrite, string(cmd.Name))
@@ -84,8 +84,8 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	return c.control(cmd)
 }
 
-// writesAt checks a command of a run's host, and sets the epoch that the caller's grant prescribes.
-func writesAt(ctx context.Context, c *Caller, id event.RunID, epoch *event.Epoch) error {
+// checkWriteAtEpoch checks a command of a run's host, and sets the epoch that the caller's grant prescribes.
+func checkWriteAtEpoch(ctx context.Context, c *Caller, id event.RunID, epoch *event.Epoch) error {
 	prescribed, err := c.Write(ctx, id)
 	if prescribed != nil {
 		*epoch = *prescribed
@@ -93,9 +93,9 @@ func writesAt(ctx context.Context, c *Caller, id event.RunID, epoch *event.Epoch
 	return err
 }
 
-// createsChild checks a call. The gateway has chosen the child's ids.
-func createsChild(ctx context.Context, c *Caller, cmd *event.CreateRun) error {
-	if err := writesAt(ctx, c, cmd.Caller, &cmd.CallerEpoch); err != nil {
+// checkCreateChild checks the creation of a child run. The gateway has chosen the child's ids.
+func checkCreateChild(ctx context.Context, c *Caller, cmd *event.CreateRun) error {
+	if err := checkWriteAtEpoch(ctx, c, cmd.Caller, &cmd.CallerEpoch); err != nil {
 		return err
 	}
 	if err := c.Thread(event.MayWrite, event.CallerThread(cmd.Thread)); err != nil {
@@ -113,16 +113,16 @@ func (c *Caller) control(cmd event.Command) (event.Command, error) {
 		}
 		return &event.OwnedSubscribe{Subscribe: *cmd, Owner: c.Key}, nil
 	case *event.PutSchedule:
-		return cmd, putsSchedule(c, cmd)
+		return cmd, checkPutSchedule(c, cmd)
 	case event.DeleteSchedule:
-		return cmd, deletesSchedule(c, cmd.ID)
+		return cmd, checkDeleteSchedule(c, cmd.ID)
 	case event.Unsubscribe:
 		return cmd, c.ID(event.MayCreate, string(cmd.ID))
 	case *event.LinkStreams:
 		if c.Ticket && len(cmd.Add) > 0 {
 			return cmd, errNeedsKey // the subscription would tell about the streams after the ticket's end
 		}
-		return cmd, errors.Join(c.ID(event.MayCreate, string(cmd.ID)), c.reads(cmd.Add))
+		return cmd, errors.Join(c.ID(event.MayCreate, string(cmd.ID)), c.checkReads(cmd.Add))
 	case event.ClaimWake:
 		return cmd, c.ID(event.MayWrite, string(cmd.ID))
 	case *event.AckWake:
@@ -153,61 +153,61 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 		b.Epoch = epoch
 	}
 	if len(b.Events) > 0 && b.Events[0].Header.Type == event.TypeRunStarted {
-		if err := c.createsByAppend(ctx, b.Run, b.Events[0].Header.ThreadID); err != nil {
+		if err := c.checkCreateByAppend(ctx, b.Run, b.Events[0].Header.ThreadID); err != nil {
 			return err
 		}
 		if b.Sender, err = senderOf(ctx, c, b.Events[0].Header.ThreadID); err != nil {
 			return err
 		}
 	}
-	return changesThread(ctx, c, b.Run, b.Events)
+	return checkThreadEffects(ctx, c, b.Run, b.Events)
 }
 
-// changesThread checks events that change more than their run: they take queued runs, or answer questions.
-func changesThread(ctx context.Context, c *Caller, id event.RunID, events []event.Event) error {
+// checkThreadEffects checks events that change more than their run: they take queued runs, or decide on interrupts.
+func checkThreadEffects(ctx context.Context, c *Caller, id event.RunID, events []event.Event) error {
 	if event.AnyTakes(events) {
 		if err := c.ThreadOf(ctx, event.MayWrite, id); err != nil {
 			return err
 		}
 	}
-	return c.answers(ctx, id, events)
+	return c.checkDecisions(ctx, id, events)
 }
 
-// createsByAppend checks an append that creates its run if that does not exist. A caller that may not create the run can
+// checkCreateByAppend checks an append that creates its run if that does not exist. A caller that may not create the run can
 // still append to an existing one.
-func (c *Caller) createsByAppend(ctx context.Context, id event.RunID, thread event.ThreadID) error {
+func (c *Caller) checkCreateByAppend(ctx context.Context, id event.RunID, thread event.ThreadID) error {
 	if thread == "" {
 		thread = event.ThreadID(id)
 	}
-	refused := c.creates(id, thread)
-	if refused == nil && thread != event.ThreadID(id) {
-		refused = c.Thread(event.MayWrite, thread) // the events are not marked
+	denied := c.checkCreate(id, thread)
+	if denied == nil && thread != event.ThreadID(id) {
+		denied = c.Thread(event.MayWrite, thread) // appended events are not marked as untrusted
 	}
-	if refused == nil {
+	if denied == nil {
 		return checkUnfixedOrExists(ctx, c, id, thread)
 	}
-	_, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
-	if errors.Is(err, event.ErrRunNotFound) && response.IsInvalid(refused) {
-		return refused
+	_, err := c.findThread(ctx, id, func(event.ThreadID) bool { return true })
+	if errors.Is(err, event.ErrRunNotFound) && response.IsInvalid(denied) {
+		return denied
 	}
 	return err
 }
 
 // checkUnfixedOrExists checks a command that creates its run if that does not exist, and cannot carry the values of a grant.
 func checkUnfixedOrExists(ctx context.Context, c *Caller, id event.RunID, thread event.ThreadID) error {
-	refused := checkUnfixed(c, thread)
-	if refused == nil {
+	denied := checkUnfixed(c, thread)
+	if denied == nil {
 		return nil
 	}
-	_, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
+	_, err := c.findThread(ctx, id, func(event.ThreadID) bool { return true })
 	if errors.Is(err, event.ErrRunNotFound) {
-		return refused
+		return denied
 	}
 	return err
 }
 
-// creates checks the creation of a run whose id the caller has chosen.
-func (c *Caller) creates(id event.RunID, thread event.ThreadID) error {
+// checkCreate checks the creation of a run whose id the caller has chosen.
+func (c *Caller) checkCreate(id event.RunID, thread event.ThreadID) error {
 	if err := c.ID(event.MayCreate, string(id)); err != nil {
 		return err
 	}
@@ -225,16 +225,16 @@ func SameTenant(id event.RunID, thread event.ThreadID) error {
 	return nil
 }
 
-// answers checks events that answer an interrupt. This continues a conversation, as a new run does. The caller also writes the
-// rest of that run, which can decide a call.
-func (c *Caller) answers(ctx context.Context, id event.RunID, events []event.Event) error {
-	if !answersIn(events) {
+// checkDecisions checks events that decide on an interrupt. A decision continues the conversation as a new run does, so it
+// needs create. It also needs write, because the caller writes the rest of that run, which can decide a tool call.
+func (c *Caller) checkDecisions(ctx context.Context, id event.RunID, events []event.Event) error {
+	if !hasDecisions(events) {
 		return nil
 	}
 	if err := c.Some(event.MayCreate); err != nil {
 		return err
 	}
-	thread, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
+	thread, err := c.findThread(ctx, id, func(event.ThreadID) bool { return true })
 	if errors.Is(err, event.ErrRunNotFound) {
 		return nil // a new run, whose creation was checked
 	}
@@ -255,7 +255,7 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 		}
 		cmd.Epoch = epoch
 	}
-	return changesThread(ctx, c, cmd.Run, cmd.Messages.Events)
+	return checkThreadEffects(ctx, c, cmd.Run, cmd.Messages.Events)
 }
 
 // createRun checks POST /v1/runs. If the caller has chosen the run's id, it must cover this id, too.
@@ -288,7 +288,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := SameTenant(cmd.Run, cmd.Thread); err != nil || cmd.Started == nil {
 		return cmd, err
 	}
-	events, err := firstEvents(c, cmd.Run, cmd.Thread, []event.Event{*cmd.Started})
+	events, err := checkFirstEvents(c, cmd.Run, cmd.Thread, []event.Event{*cmd.Started})
 	if err == nil {
 		cmd.Started = &events[0]
 	}
@@ -304,7 +304,7 @@ func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) er
 	if thread == "" {
 		thread = event.ThreadID(cmd.Run)
 	}
-	err := c.creates(cmd.Run, thread)
+	err := c.checkCreate(cmd.Run, thread)
 	if err == nil && cmd.Holder != "" {
 		err = c.ID(event.MayWrite, string(cmd.Run))
 	}
@@ -312,7 +312,7 @@ func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) er
 		err = checkUnfixedOrExists(ctx, c, cmd.Run, thread)
 	}
 	if err == nil {
-		cmd.Messages.Events, err = firstEvents(c, cmd.Run, thread, cmd.Messages.Events)
+		cmd.Messages.Events, err = checkFirstEvents(c, cmd.Run, thread, cmd.Messages.Events)
 	}
 	if err == nil {
 		cmd.Sender, err = senderOf(ctx, c, thread)
@@ -380,7 +380,7 @@ func (c *Caller) Subscribes(id event.SubscriptionID, cfg *event.SubscriptionConf
 	if err := c.ID(event.MayCreate, string(id)); err != nil {
 		return err
 	}
-	if err := c.reads(cfg.Streams); err != nil {
+	if err := c.checkReads(cfg.Streams); err != nil {
 		return err
 	}
 	if cfg.Ready != nil {
@@ -398,8 +398,8 @@ func (c *Caller) Subscribes(id event.SubscriptionID, cfg *event.SubscriptionConf
 	return c.ID(event.MayWrite, string(cfg.WakeStream))
 }
 
-// reads checks streams that a subscription watches.
-func (c *Caller) reads(names []event.StreamName) error {
+// checkReads checks streams that a subscription watches.
+func (c *Caller) checkReads(names []event.StreamName) error {
 	for _, name := range names {
 		if err := c.ID(event.MayRead, string(name)); err != nil {
 			return err

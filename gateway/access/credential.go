@@ -17,6 +17,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file verifies credentials and signs tickets. An access key is an Ed25519 private key, of which the cluster stores
+// only the public half. A ticket is a JWT that an access key has signed.
+
 // Limits of tickets.
 const (
 	// MaxTicketLife is the longest time between a ticket's iat and its exp.
@@ -34,7 +37,7 @@ const (
 type credential struct {
 	id     [sha256.Size]byte // of the text
 	key    event.KeyID
-	public event.PublicKey // the half that belongs to the text or its signature
+	public event.PublicKey // the public half of the key, or of the key that signed the ticket
 
 	ticket        permission // nil: the credential is the key itself
 	subject       string
@@ -74,7 +77,7 @@ func (k *Checker) readKey(text string) (*credential, error) {
 		return nil, errInvalid
 	}
 	cred := &credential{id: hashOf(text), key: key.ID, public: key.Public()}
-	for _, half := range k.halves(key.ID) {
+	for _, half := range k.publicKeys(key.ID) {
 		if half == cred.public {
 			return cred, nil
 		}
@@ -93,7 +96,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 		}
 		cred.key = event.KeyID(id)
 		set := jwt.VerificationKeySet{}
-		for _, half := range k.halves(cred.key) {
+		for _, half := range k.publicKeys(cred.key) {
 			set.Keys = append(set.Keys, ed25519.PublicKey(half[:]))
 		}
 		unknown = len(set.Keys) == 0
@@ -110,7 +113,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 		return nil, err
 	}
 	signed, _, _ := cutLast(text, '.')
-	for _, half := range k.halves(cred.key) {
+	for _, half := range k.publicKeys(cred.key) {
 		if token.Method.Verify(signed, token.Signature, ed25519.PublicKey(half[:])) == nil {
 			cred.public = half
 			return cred, nil
@@ -119,7 +122,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 	return nil, errUnknownKey // replaced meanwhile
 }
 
-// fill takes the content of a ticket with a valid signature.
+// fill checks the claims of a ticket with a valid signature, and copies them into c.
 func (c *credential) fill(content *claims) error {
 	switch {
 	case content.ExpiresAt == nil || content.IssuedAt == nil:
@@ -142,9 +145,9 @@ func (c *credential) fill(content *claims) error {
 	return nil
 }
 
-// halves returns the public halves of a key. It includes replaced ones that are no longer valid, to tell apart an expired
-// and a wrong credential.
-func (k *Checker) halves(id event.KeyID) []event.PublicKey {
+// publicKeys returns the public halves of a key. It includes those that a rotation has replaced, so that an expired
+// credential can be told from a wrong one.
+func (k *Checker) publicKeys(id event.KeyID) []event.PublicKey {
 	if root, ok := k.root(id); ok {
 		return []event.PublicKey{root}
 	}
@@ -152,11 +155,11 @@ func (k *Checker) halves(id event.KeyID) []event.PublicKey {
 	if key == nil {
 		return nil
 	}
-	halves := make([]event.PublicKey, len(key.Halves))
+	publicKeys := make([]event.PublicKey, len(key.Halves))
 	for i, h := range key.Halves {
-		halves[i] = h.Public
+		publicKeys[i] = h.Public
 	}
-	return halves
+	return publicKeys
 }
 
 func (k *Checker) root(id event.KeyID) (event.PublicKey, bool) {
@@ -179,7 +182,7 @@ func (k *Checker) key(id event.KeyID) *event.Key {
 type allowance struct {
 	key, creator *event.Key   // in the node's state. nil: a root key has no creator and is not in the state
 	all          []permission // of the ticket, of its key, and of the key's creator: each must allow a request
-	expires      time.Time    // the first end of them, or zero
+	expires      time.Time    // the earliest expiry of the three, or zero
 }
 
 // allowed returns what a credential allows now. It computes this only if a key has changed since the last call.
@@ -249,11 +252,11 @@ func (c *credential) allowance(key, creator *event.Key) *allowance {
 // verify returns the credential with this text and what it allows. If this node knows no key that fits, it first waits
 // until its state includes everything committed: a key works on every node as soon as it exists.
 func (k *Checker) verify(ctx context.Context, text string) (*credential, *allowance, error) {
-	from, _ := ctx.Value(connectionKey{}).(*connection)
+	from, _ := ctx.Value(connectionKey{}).(*connectionCache)
 	c := from.find(text)
 	if c == nil {
 		if c, _ = k.verified.Get(hashOf(text)); c != nil {
-			from.remember(text, c)
+			from.store(text, c)
 		}
 	}
 	if c != nil {
@@ -282,7 +285,7 @@ func (k *Checker) verify(ctx context.Context, text string) (*credential, *allowa
 	}
 }
 
-// hashOf returns the SHA-256 of a text. It needs no memory for a key.
+// hashOf returns the SHA-256 of a text. It does not allocate for a text as short as a key.
 func hashOf(text string) [sha256.Size]byte {
 	var short [64]byte
 	return sha256.Sum256(append(short[:0], text...))
@@ -308,7 +311,7 @@ func Sign(c *gin.Context, grants []event.Grant, subject string, life time.Durati
 	if who.Ticket || who.Key == "" {
 		return "", expires, errNeedsKey
 	}
-	text, err := take(c.Request)
+	text, err := extractCredential(c.Request)
 	if err != nil {
 		return "", expires, err
 	}

@@ -5,11 +5,13 @@ import (
 	"sync/atomic"
 )
 
-// connection remembers the last credential of a client's connection. Most connections always send the same one.
-type connection struct{ last atomic.Pointer[sent] }
+// connectionCache stores the last verified credential of a client's connection. Most connections always send the same one.
+type connectionCache struct {
+	last atomic.Pointer[cachedCredential]
+}
 
-// sent is the text of a credential that was verified.
-type sent struct {
+// cachedCredential is a verified credential with its text.
+type cachedCredential struct {
 	text string
 	*credential
 }
@@ -18,11 +20,11 @@ type connectionKey struct{}
 
 // Connected returns the context for the requests of a new connection.
 func Connected(ctx context.Context) context.Context {
-	return context.WithValue(ctx, connectionKey{}, new(connection))
+	return context.WithValue(ctx, connectionKey{}, new(connectionCache))
 }
 
 // find returns the credential with this text if the connection has sent it last. c can be nil.
-func (c *connection) find(text string) *credential {
+func (c *connectionCache) find(text string) *credential {
 	if c == nil {
 		return nil
 	}
@@ -30,8 +32,8 @@ func (c *connection) find(text string) *credential {
 	if last == nil || len(last.text) != len(text) {
 		return nil
 	}
-	// A proxy uses a connection for several clients, so the time must not tell them where the texts differ. Package subtle would
-	// need a copy of both.
+	// The comparison takes constant time: a proxy uses one connection for several clients, and the timing must not reveal
+	// where their texts differ. Package subtle would need a copy of both texts.
 	differ := byte(0)
 	for i := range len(text) {
 		differ |= last.text[i] ^ text[i]
@@ -42,8 +44,8 @@ func (c *connection) find(text string) *credential {
 	return last.credential
 }
 
-func (c *connection) remember(text string, verified *credential) {
+func (c *connectionCache) store(text string, verified *credential) {
 	if c != nil {
-		c.last.Store(&sent{text, verified})
+		c.last.Store(&cachedCredential{text, verified})
 	}
 }

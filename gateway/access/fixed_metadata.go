@@ -9,20 +9,22 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// member is a member of a JSON object, with its bytes as they were sent.
-type member struct{ name, value []byte }
+// jsonField is a field of a JSON object, with its bytes as they were sent.
+type jsonField struct{ name, value []byte }
 
-func membersOf(object []byte) (list []member) {
-	members := scan.Members(bytes.TrimSpace(object))
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
-		list = append(list, member{name, value})
+func fieldsOf(object []byte) (list []jsonField) {
+	fields := scan.Members(bytes.TrimSpace(object))
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
+		list = append(list, jsonField{name, value})
 	}
 	return list
 }
 
-func (m member) is(other member) bool { return bytes.Equal(scan.Text(m.name), scan.Text(other.name)) }
+func (m jsonField) is(other jsonField) bool {
+	return bytes.Equal(scan.Text(m.name), scan.Text(other.name))
+}
 
-func objectOf(list []member) []byte {
+func objectOf(list []jsonField) []byte {
 	object := []byte{'{'}
 	for i, m := range list {
 		if i > 0 {
@@ -33,20 +35,20 @@ func objectOf(list []member) []byte {
 	return append(object, '}')
 }
 
-// joinMetadata adds the fixed members to metadata. It refuses another value for one of them. It also refuses the same name in
-// another case, because some parsers would read that member.
+// joinMetadata adds the fixed fields to metadata. It rejects another value for one of them. It also rejects a name that
+// differs only in case, because some parsers would read that field instead.
 func joinMetadata(metadata, fixed []byte) ([]byte, error) {
-	added := membersOf(fixed)
+	added := fieldsOf(fixed)
 	if len(added) == 0 {
 		return metadata, nil
 	}
-	var kept []member
-	for _, m := range membersOf(metadata) {
+	var kept []jsonField
+	for _, m := range fieldsOf(metadata) {
 		at := slices.IndexFunc(added, m.is)
 		if at >= 0 && sameJSON(m.value, added[at].value) {
 			continue
 		}
-		at = slices.IndexFunc(added, func(f member) bool { return bytes.EqualFold(scan.Text(m.name), scan.Text(f.name)) })
+		at = slices.IndexFunc(added, func(f jsonField) bool { return bytes.EqualFold(scan.Text(m.name), scan.Text(f.name)) })
 		if at >= 0 {
 			return nil, differs("metadata." + string(scan.Text(added[at].name)))
 		}
@@ -55,14 +57,14 @@ func joinMetadata(metadata, fixed []byte) ([]byte, error) {
 	return objectOf(append(kept, added...)), nil
 }
 
-// keepMetadata gives the fixed members of metadata the values that an earlier run has for them.
+// keepMetadata gives the fixed fields of metadata the values that an earlier run has for them.
 func keepMetadata(metadata, fixed, earlier []byte) []byte {
-	names := membersOf(fixed)
+	names := fieldsOf(fixed)
 	if len(names) == 0 {
 		return metadata
 	}
-	list := membersOf(metadata)
-	for _, kept := range membersOf(earlier) {
+	list := fieldsOf(metadata)
+	for _, kept := range fieldsOf(earlier) {
 		if at := slices.IndexFunc(list, kept.is); at >= 0 && slices.ContainsFunc(names, kept.is) {
 			list[at] = kept
 		}

@@ -12,18 +12,21 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A grant with runs fixes values of the runs that its credential creates. Within a permission, one grant that fits is
-// enough. The ticket, its key and the key's creator each add their values, and refuse those that differ.
+// The field runs of a grant fixes values of the runs that its credential creates: agent, limit, priority, onBusy and
+// metadata. So a server can give a frontend a ticket that starts only one kind of run.
+//
+// Within a permission, one grant that fits is enough. The ticket, its key and the key's creator each add their values,
+// and reject values that differ.
 
-// Asker returns the run that has asked a question in a thread, or nil if no run has.
+// Asker returns the interrupted run: the run of a thread that has raised an interrupt. It returns nil if there is none.
 type Asker func(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 
-// fixing is what the grants of a caller make of a request for a run.
-type fixing struct {
+// fixedValues has the values of a new run after the caller's grants were applied to its request.
+type fixedValues struct {
 	run    event.RunID
 	values event.FixedRuns // of the request and of the grants
 	given  event.FixedRuns // of the grants, without onBusy
-	// limitFrom is the first permission that must allow the limit. Those before it have the limit from a grant.
+	// limitFrom is the index of the first permission that must allow the limit. For those before it, a grant has set it.
 	limitFrom int
 	// priorityFrom is the same for the priority.
 	priorityFrom int
@@ -31,31 +34,31 @@ type fixing struct {
 
 // FixRun gives a new run the values that the caller's grants fix, or returns a [*Forbidden]. onBusy is as in the request, or
 // empty. A caller with such grants can create a run only after this call.
-func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, asker Asker) error {
+func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted Asker) error {
 	ctx := c.Request.Context()
 	who := creatorOf(c.Request)
 	choices := fixedRuns(who, event.MayCreate, cmd.Thread)
 	if choices == nil {
 		return nil
 	}
-	var asked *event.Run
-	answers := cmd.Started != nil && answersIn([]event.Event{*cmd.Started})
-	if answers {
+	var interrupted *event.Run
+	resumes := cmd.Started != nil && hasDecisions([]event.Event{*cmd.Started})
+	if resumes {
 		var err error
-		if asked, err = asker(ctx, cmd.Thread, cmd.Started.Header.Dialogue.Answers[0].InterruptID); err != nil {
+		if interrupted, err = findInterrupted(ctx, cmd.Thread, cmd.Started.Header.Dialogue.Answers[0].InterruptID); err != nil {
 			return err
 		}
-		leaveInherited(cmd, asked)
+		clearInherited(cmd, interrupted)
 	}
-	f, err := choose(choices, 0, fixing{run: cmd.Run, values: valuesOf(cmd, onBusy)})
+	f, err := choose(choices, 0, fixedValues{run: cmd.Run, values: valuesOf(cmd, onBusy)})
 	if err == nil {
 		err = f.checkStart(cmd)
 	}
 	if err != nil {
-		return lacksFreedom(cmd.Thread, err)
+		return forbiddenByFixedValues(cmd.Thread, err)
 	}
-	if answers {
-		f.inherit(asked)
+	if resumes {
+		f.inherit(interrupted)
 	}
 	f.write(cmd)
 	who.fixed = f
@@ -69,36 +72,36 @@ func fixChild(c *Caller, cmd *event.CreateRun) error {
 	if choices == nil || cmd.Retry {
 		return nil
 	}
-	f, err := choose(choices, 0, fixing{values: valuesOf(cmd, "")})
+	f, err := choose(choices, 0, fixedValues{values: valuesOf(cmd, "")})
 	if err != nil {
-		return lacksFreedom(thread, err)
+		return forbiddenByFixedValues(thread, err)
 	}
 	f.values.OnBusy = "" // a child has its own thread
 	f.write(cmd)
 	return nil
 }
 
-// checkFixedPatch refuses a change to metadata that the caller's grants fix.
+// checkFixedPatch rejects a change to metadata that the caller's grants fix.
 func checkFixedPatch(ctx context.Context, c *Caller, cmd *event.PatchRun) error {
 	if len(cmd.Patch) == 0 || !slices.ContainsFunc(c.permissions, func(p permission) bool { return event.AnyFixesRuns(p) }) {
 		return nil
 	}
-	thread, err := c.find(ctx, cmd.Run, func(event.ThreadID) bool { return true })
+	thread, err := c.findThread(ctx, cmd.Run, func(event.ThreadID) bool { return true })
 	if err != nil {
 		return err
 	}
-	if _, err := choose(fixedRuns(c, event.MayWrite, thread), 0, fixing{values: event.FixedRuns{Metadata: cmd.Patch}}); err != nil {
-		return lacksFreedom(thread, err)
+	if _, err := choose(fixedRuns(c, event.MayWrite, thread), 0, fixedValues{values: event.FixedRuns{Metadata: cmd.Patch}}); err != nil {
+		return forbiddenByFixedValues(thread, err)
 	}
 	return nil
 }
 
-// checkUnfixed refuses a creation that cannot carry the values of a grant, if the caller's grants have some.
+// checkUnfixed is for ways to create a run that cannot carry fixed values. It rejects a caller whose grants fix some.
 func checkUnfixed(c *Caller, thread event.ThreadID) error {
 	if fixedRuns(c, event.MayCreate, thread) == nil {
 		return nil
 	}
-	return lacksFreedom(thread, &fixedMember{"runs", "so only POST /v1/runs can create a run"})
+	return forbiddenByFixedValues(thread, &fixedFieldError{"runs", "so only POST /v1/runs can create a run"})
 }
 
 // FixesOnBusy reports whether a grant of the caller fixes onBusy for the runs of a thread.
@@ -115,8 +118,8 @@ func creatorOf(r *http.Request) *Caller {
 	return holderOfOpenTicket(r)
 }
 
-// fixedRuns returns, for each permission, the runs of its grants for a thread. A permission has none if one of these grants
-// fixes nothing. The result is nil if no permission has any.
+// fixedRuns returns, for each permission, the fixed values of its grants for a thread. A permission's entry is nil if one
+// of these grants fixes nothing. The result is nil if all entries are.
 func fixedRuns(c *Caller, verb event.Verb, thread event.ThreadID) (choices [][]*event.FixedRuns) {
 	for i, p := range c.permissions {
 		var of []*event.FixedRuns
@@ -136,8 +139,9 @@ func fixedRuns(c *Caller, verb event.Verb, thread event.ThreadID) (choices [][]*
 	return choices
 }
 
-// choose adds to f the first grants that fit, one of each permission from this one on. The error is that of the first grants.
-func choose(choices [][]*event.FixedRuns, permission int, f fixing) (_ fixing, refused error) {
+// choose picks one grant from each permission, from that index on, so that all agree with f. It backtracks, and returns f
+// with the values of the first combination that fits. If none fits, the error is that of the first combination.
+func choose(choices [][]*event.FixedRuns, permission int, f fixedValues) (_ fixedValues, firstErr error) {
 	if permission == len(choices) {
 		return f, nil
 	}
@@ -157,12 +161,12 @@ func choose(choices [][]*event.FixedRuns, permission int, f fixing) (_ fixing, r
 				return next, nil
 			}
 		}
-		refused = cmp.Or(refused, err)
+		firstErr = cmp.Or(firstErr, err)
 	}
-	return f, refused
+	return f, firstErr
 }
 
-func (f fixing) with(grant *event.FixedRuns) (_ fixing, err error) {
+func (f fixedValues) with(grant *event.FixedRuns) (_ fixedValues, err error) {
 	if f.values, err = joinValues(f.values, grant); err == nil {
 		f.given, err = joinValues(f.given, &event.FixedRuns{Agent: grant.Agent, Limit: grant.Limit, Priority: grant.Priority, Metadata: grant.Metadata})
 	}
@@ -199,40 +203,42 @@ func valuesOf(cmd *event.CreateRun, onBusy string) event.FixedRuns {
 	return v
 }
 
-// checkStart refuses a run that no claim would get in its turn. It could block its thread, or avoid its agent and its limit.
-func (f *fixing) checkStart(cmd *event.CreateRun) error {
+// checkStart rejects options with which a run would not be claimed in its turn. Such a run could block its thread, or
+// bypass its agent and its limit.
+func (f *fixedValues) checkStart(cmd *event.CreateRun) error {
 	v := &f.values
 	waits := v.Agent != nil && *v.Agent != "" || v.Limit != nil || v.Priority != "" || v.OnBusy == "enqueue" || v.OnBusy == "interrupt"
 	switch {
 	case cmd.StartAt != 0:
-		return &fixedMember{"startAt", "so a run cannot have startAt"}
+		return &fixedFieldError{"startAt", "so a run cannot have startAt"}
 	case cmd.Holder != "" && waits:
-		return &fixedMember{"holder", "and lets them wait for a claim, so a run cannot have a holder"}
+		return &fixedFieldError{"holder", "and lets them wait for a claim, so a run cannot have a holder"}
 	case cmd.Holder == "" && cmd.Started == nil:
-		return &fixedMember{"started", "so a run cannot have started: false"}
+		return &fixedFieldError{"started", "so a run cannot have started: false"}
 	}
 	return nil
 }
 
-// leaveInherited removes from an answer the values that it would get from the run that asked anyway.
-func leaveInherited(cmd *event.CreateRun, asked *event.Run) {
-	if asked == nil {
+// clearInherited is for a run that resumes an interrupt. It removes the values that the run would inherit from the
+// interrupted run anyway, so that they cannot conflict with a grant.
+func clearInherited(cmd *event.CreateRun, interrupted *event.Run) {
+	if interrupted == nil {
 		return
 	}
-	if cmd.Agent == asked.Agent {
+	if cmd.Agent == interrupted.Agent {
 		cmd.Agent = ""
 	}
-	if asked.Limit != nil && cmd.Limit == *asked.Limit {
+	if interrupted.Limit != nil && cmd.Limit == *interrupted.Limit {
 		cmd.Limit = event.Limit{}
 	}
-	if cmd.Priority == asked.Priority {
+	if cmd.Priority == interrupted.Priority {
 		cmd.Priority = ""
 	}
 }
 
-// inherit lets an answer keep the values of the run that asked, in the place of those of the grants. Apply adds its agent,
-// its limit and its priority.
-func (f *fixing) inherit(asked *event.Run) {
+// inherit lets a resuming run keep the values of the interrupted run, instead of those of the grants. Apply adds that
+// run's agent, limit and priority.
+func (f *fixedValues) inherit(interrupted *event.Run) {
 	if f.given.Agent != nil {
 		f.values.Agent = nil
 	}
@@ -242,12 +248,12 @@ func (f *fixing) inherit(asked *event.Run) {
 	if f.given.Priority != "" {
 		f.values.Priority = ""
 	}
-	if asked != nil {
-		f.values.Metadata = keepMetadata(f.values.Metadata, f.given.Metadata, asked.Metadata)
+	if interrupted != nil {
+		f.values.Metadata = keepMetadata(f.values.Metadata, f.given.Metadata, interrupted.Metadata)
 	}
 }
 
-func (f *fixing) write(cmd *event.CreateRun) {
+func (f *fixedValues) write(cmd *event.CreateRun) {
 	v := &f.values
 	cmd.Agent, cmd.Limit, cmd.Priority, cmd.Metadata = "", event.Limit{}, v.Priority, v.Metadata
 	if v.Agent != nil {
@@ -259,22 +265,22 @@ func (f *fixing) write(cmd *event.CreateRun) {
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = v.OnBusy == "reject", v.OnBusy == "enqueue", v.OnBusy == "interrupt"
 }
 
-// fixedMember says which member of a request the runs of a grant do not allow.
-type fixedMember struct{ name, why string }
+// fixedFieldError names the field of a request that conflicts with the values that a grant fixes.
+type fixedFieldError struct{ name, why string }
 
-func (e *fixedMember) Error() string {
+func (e *fixedFieldError) Error() string {
 	return "the credential, or the key that created it, fixes the values of its runs, " + e.why
 }
 
 func differs(name string) error {
-	return &fixedMember{name, "and the request has another value for " + name}
+	return &fixedFieldError{name, "and the request has another value for " + name}
 }
 
-// lacksFreedom returns the refusal for a [fixedMember]. What the request needs is a grant without runs.
-func lacksFreedom(thread event.ThreadID, err error) error {
-	member, ok := errors.AsType[*fixedMember](err)
+// forbiddenByFixedValues turns a [fixedFieldError] into a [Forbidden]. The request would need a grant that fixes nothing.
+func forbiddenByFixedValues(thread event.ThreadID, err error) error {
+	conflict, ok := errors.AsType[*fixedFieldError](err)
 	if !ok {
 		return err
 	}
-	return &Forbidden{Needs: event.Grant{May: []event.Verb{event.MayCreate}, Thread: thread}, Member: member.name, reason: member.Error()}
+	return &Forbidden{Needs: event.Grant{May: []event.Verb{event.MayCreate}, Thread: thread}, Member: conflict.name, reason: conflict.Error()}
 }

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// lookups combines the questions of many callers. Only one runs at a time, so callers with wrong keys do not burden the leader.
+// lookups combines the requests with which this node asks the leader whether its access keys are current. Only one runs at
+// a time, and many callers share its result. So callers with wrong keys do not burden the leader.
 type lookups struct {
 	pace *rate.Limiter
 
@@ -17,11 +18,11 @@ type lookups struct {
 	busy   bool    // run is active
 }
 
-// lookup is a question that several callers wait for.
+// lookup is one request to the leader, for which several callers wait.
 type lookup struct {
-	ask  func() error
-	done chan struct{}
-	err  error // valid after done is closed
+	fetch func() error
+	done  chan struct{}
+	err   error // valid after done is closed
 }
 
 // lookupsPerSecond limits the look-ups under constant load.
@@ -30,49 +31,49 @@ const lookupsPerSecond = 50
 func newLookups() *lookups { return &lookups{pace: rate.NewLimiter(lookupsPerSecond, 5)} }
 
 // current returns the look-up that is under way, or else the next one.
-func (l *lookups) current(ask func() error) *lookup {
+func (l *lookups) current(fetch func() error) *lookup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.active != nil {
 		return l.active
 	}
-	return l.nextLocked(ask)
+	return l.nextLocked(fetch)
 }
 
 // next returns a look-up that begins after the call.
-func (l *lookups) next(ask func() error) *lookup {
+func (l *lookups) next(fetch func() error) *lookup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.nextLocked(ask)
+	return l.nextLocked(fetch)
 }
 
-func (l *lookups) nextLocked(ask func() error) *lookup {
+func (l *lookups) nextLocked(fetch func() error) *lookup {
 	if l.queued == nil {
-		l.queued = &lookup{ask: ask, done: make(chan struct{})}
+		l.queued = &lookup{fetch: fetch, done: make(chan struct{})}
 	}
 	if !l.busy {
 		l.busy = true
-		go l.run() // ends when nobody waits any more. Questions to a closed node fail
+		go l.run() // ends when nobody waits any more. On a closed node, each look-up fails
 	}
 	return l.queued
 }
 
-// run answers look-ups until nobody waits for one.
+// run executes look-ups until nobody waits for one.
 func (l *lookups) run() {
 	for more := true; more; {
 		_ = l.pace.Wait(context.Background()) // fails only if ctx ends
 		l.mu.Lock()
-		now := l.queued
-		l.active, l.queued = now, nil
+		running := l.queued
+		l.active, l.queued = running, nil
 		l.mu.Unlock()
 
-		now.err = now.ask()
+		running.err = running.fetch()
 
 		l.mu.Lock()
 		l.active = nil
 		more = l.queued != nil
 		l.busy = more
 		l.mu.Unlock()
-		close(now.done)
+		close(running.done)
 	}
 }

@@ -2,8 +2,9 @@ package access
 
 import "github.com/runlog/runlog/event"
 
-// ListRuns is [Caller.List] for runs and their changes. A prefix covers a run by its own id, or by that of its thread.
-func ListRuns(c *Caller) (longest string, shown func(event.RunID, event.ThreadID) bool, err error) {
+// ListRuns is [Caller.List] for lists of runs and of their changes. A run is visible if a granted prefix covers its own
+// id, or that of its thread.
+func ListRuns(c *Caller) (longest string, visible func(event.RunID, event.ThreadID) bool, err error) {
 	longest, covers, err := c.List("")
 	return longest, func(run event.RunID, thread event.ThreadID) bool {
 		return covers(string(run)) || covers(string(thread))
@@ -11,9 +12,9 @@ func ListRuns(c *Caller) (longest string, shown func(event.RunID, event.ThreadID
 }
 
 // Filtered reads a page of a list and leaves out what the caller may not see. It reads on until the page is full. If
-// shown is nil, the caller may see nothing.
-func Filtered[T any](limit int, cursor string, shown func(*T) bool, read func(limit int, cursor string) ([]T, string, error)) (page []T, next string, err error) {
-	if shown == nil {
+// visible is nil, the caller may see nothing.
+func Filtered[T any](limit int, cursor string, visible func(*T) bool, read func(limit int, cursor string) ([]T, string, error)) (page []T, next string, err error) {
+	if visible == nil {
 		return nil, "", nil
 	}
 	for next = cursor; ; {
@@ -22,7 +23,7 @@ func Filtered[T any](limit int, cursor string, shown func(*T) bool, read func(li
 			return nil, "", err
 		}
 		for i := range more {
-			if shown(&more[i]) {
+			if visible(&more[i]) {
 				page = append(page, more[i])
 			}
 		}

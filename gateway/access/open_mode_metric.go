@@ -2,6 +2,9 @@ package access
 
 import "time"
 
+// With --transition, a secure node still serves requests without a credential or without TLS. This file counts such
+// "open" requests, so that an operator can see when all clients have moved.
+
 // recountEvery is how often a long request counts again. Otherwise the counter would stand still while a client reads or
 // appends in one request.
 const recountEvery = 10 * time.Second

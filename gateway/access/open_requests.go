@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// requests are the open requests with a credential. One timer checks all of them, because most requests end before it.
-type requests struct {
+// openRequests is a linked list of the running requests that have a credential. Each must end when its credential expires
+// or is revoked. One timer checks all of them, because most requests finish before it fires.
+type openRequests struct {
 	mu    sync.Mutex
 	first *session
 	armed bool // the timer runs
 }
 
-func (r *requests) add(s *session) {
+func (r *openRequests) add(s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.next = r.first; s.next != nil {
@@ -25,7 +26,7 @@ func (r *requests) add(s *session) {
 	}
 }
 
-func (r *requests) remove(s *session) {
+func (r *openRequests) remove(s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.next != nil {
@@ -40,7 +41,7 @@ func (r *requests) remove(s *session) {
 }
 
 // check ends the requests whose credentials are no longer valid.
-func (r *requests) check() {
+func (r *openRequests) check() {
 	r.mu.Lock()
 	var open []*session
 	for s := r.first; s != nil; s = s.next {

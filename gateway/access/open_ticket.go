@@ -12,8 +12,8 @@ import (
 // OpenTicket is the ticket of a node without access control. No node checks it.
 const OpenTicket = "open"
 
-// openTicket returns the ticket of a node without access control. If the grants fix runs, it carries them, so that a page's
-// runs get the same agent and limit as on a secure node. It protects nothing.
+// openTicket returns the ticket of a node without access control. If the grants fix values of runs, the ticket carries
+// them, so that a frontend's runs get the same agent and limit as on a secure node. It protects nothing.
 func openTicket(grants []event.Grant) (string, error) {
 	if !event.AnyFixesRuns(grants) {
 		return OpenTicket, nil
@@ -27,7 +27,7 @@ func holderOfOpenTicket(r *http.Request) *Caller {
 	who := new(Caller)
 	_, ticket, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if content, ok := strings.CutPrefix(ticket, OpenTicket+"."); ok && len(content) <= maxCredentialBytes {
-		raw, _ := base64.RawURLEncoding.DecodeString(content) // ParseGrants fails, too
+		raw, _ := base64.RawURLEncoding.DecodeString(content) // after an error, ParseGrants fails, too
 		if grants, err := event.ParseGrants(raw); err == nil {
 			who.permissions = []permission{grants}
 		}

@@ -34,11 +34,12 @@ func (p permission) has(verb event.Verb, covers func(*event.Grant) bool) bool {
 	return false
 }
 
+// whole reports whether any grant has the verb, whatever it covers.
 func (p permission) whole(verb event.Verb) bool {
 	return p.has(verb, func(*event.Grant) bool { return true })
 }
 
-// id covers everything with an id: runs, threads, streams, locks and subscriptions.
+// id reports whether a prefix grant covers an id: that of a run, thread, stream, lock or subscription.
 func (p permission) id(verb event.Verb, id string) bool {
 	return p.has(verb, func(g *event.Grant) bool { return g.Prefix != nil && strings.HasPrefix(id, *g.Prefix) })
 }
@@ -51,7 +52,7 @@ func (p permission) stream(verb event.Verb, name event.StreamName) bool {
 	return p.id(verb, string(name)) || p.has(verb, func(g *event.Grant) bool { return g.Stream != "" && g.Stream == name })
 }
 
-// run covers a run without its thread.
+// run reports whether a grant covers a run by the run's own id, not through its thread.
 func (p permission) run(verb event.Verb, id event.RunID) bool {
 	return p.id(verb, string(id)) || p.has(verb, func(g *event.Grant) bool { return g.Run != "" && g.Run == id })
 }
@@ -59,7 +60,7 @@ func (p permission) run(verb event.Verb, id event.RunID) bool {
 // followsThreads reports whether a prefix with the verb also covers the runs of its threads, whatever their ids are.
 func followsThreads(verb event.Verb) bool { return verb == event.MayRead || verb == event.MayCreate }
 
-// inThread covers the runs of one thread.
+// inThread reports whether a grant covers all runs of a thread.
 func (p permission) inThread(verb event.Verb, thread event.ThreadID) bool {
 	if followsThreads(verb) {
 		return p.thread(verb, thread)

@@ -7,6 +7,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file has the errors of access control: [Unauthenticated] (401) and [Forbidden] (403).
+
 // Unauthenticated is the error of a request without a valid credential.
 type Unauthenticated struct {
 	Reason string `json:"reason"` // missing, invalid or expired
@@ -47,7 +49,7 @@ func (e *Unauthenticated) Problem() (code string, fields any) { return response.
 // the credential.
 type Forbidden struct {
 	Needs any `json:"needs"` // an event.Grant, or "key"
-	// Member is set if the runs of a grant do not allow this member of the request.
+	// Member names the field of the request that conflicts with the values that a grant fixes, if that is the cause.
 	Member string `json:"member,omitempty"`
 	reason string // only with Member
 }
@@ -76,6 +78,7 @@ const needsKey = "key"
 
 var errNeedsKey = &Forbidden{Needs: needsKey}
 
+// lacks returns the error for a caller that would need the verb for what g covers.
 func lacks(g event.Grant, verb event.Verb) error {
 	g.May = []event.Verb{verb}
 	return &Forbidden{Needs: g}

@@ -10,34 +10,34 @@ import (
 )
 
 // This file keeps a promise: one second after a key was revoked, no node that has contact with the leader reads or writes
-// for it. While a node has callers, it asks the leader again and again which log entry was the last one that changed a key. It
+// for it. While a node has callers, it asks the leader periodically which log entry was the last one that changed a key. It
 // trusts its keys only if it has applied that entry.
 //
 // The node that revokes a key could instead wait until all others have applied this. But a node that was cut off or stopped
-// at that time would come back with an old state, and accept the key until it has caught up. With the question, nothing
+// at that time would come back with an old state, and accept the key until it has caught up. With polling, nothing
 // depends on other nodes, and a node that is behind only with other entries serves its callers as before.
 const (
 	// freshFor is how old the node's knowledge can be when a request begins.
 	freshFor = 500 * time.Millisecond
-	// refreshAfter is when a request makes the node ask again, without waiting for the answer.
+	// refreshAfter is when a request makes the node ask again, without waiting for the response.
 	refreshAfter = 200 * time.Millisecond
 	// recheckEvery is how often a request that is still open checks its credential.
 	recheckEvery = 300 * time.Millisecond
 	// lagFor is how long the node can lack a change before it ends open requests. It learns of a revocation within
 	// recheckEvery, then lagFor passes, and the next check ends the request: together, this is less than a second.
 	lagFor = 200 * time.Millisecond
-	// lookupTimeout limits a question, with the wait for the entry. Writes wait as long as for a leader, reads only for readWait.
+	// lookupTimeout limits a look-up, including the wait for the entry. Writes wait as long as for a leader, reads only for readWait.
 	lookupTimeout = 10 * time.Second
 	readWait      = 5 * time.Second
-	// ledEvery is how often a request that waits for current keys checks whether there is still a leader.
-	ledEvery = 50 * time.Millisecond
+	// leaderCheckEvery is how often a request that waits for current keys checks whether there is still a leader.
+	leaderCheckEvery = 50 * time.Millisecond
 )
 
 // errBehind ends a request on a node that cannot know whether the request's key was revoked.
 var errBehind = fmt.Errorf("%w: access keys have changed, and the change has not arrived", response.ErrUnavailable)
 
-// currency says how old the keys in a node's state can be.
-type currency struct {
+// keyFreshness says how old the keys in a node's state can be.
+type keyFreshness struct {
 	confirmed atomic.Pointer[moment] // the keys include every change that was acknowledged before. nil: unknown
 	lacking   atomic.Pointer[moment] // the node knows since then that it lacks a change. nil: it lacks none
 }
@@ -58,7 +58,7 @@ func (m *moment) since(n *Node, now time.Time) (age time.Duration, known bool) {
 
 // fresh reports whether the node's keys were current a short time ago. If this was not just now, the node asks again.
 func (k *Checker) fresh(n *Node) bool {
-	age, known := k.currency.confirmed.Load().since(n, k.now())
+	age, known := k.freshness.confirmed.Load().since(n, k.now())
 	if known && age < refreshAfter {
 		return true
 	}
@@ -72,7 +72,7 @@ func (k *Checker) lags() bool {
 	if n == nil || n.Led == nil || k.fresh(n) {
 		return false
 	}
-	age, known := k.currency.lacking.Load().since(n, k.now())
+	age, known := k.freshness.lacking.Load().since(n, k.now())
 	return known && age >= lagFor && n.Led()
 }
 
@@ -81,28 +81,28 @@ func (k *Checker) lookUp(n *Node) func() error {
 	return func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 		defer cancel()
-		asked := &moment{n, k.now()}
+		began := &moment{n, k.now()}
 		index, err := n.Keys.KeyIndex(ctx)
 		if err != nil {
 			return err
 		}
 		if n.Keys.Applied() < index {
-			if _, known := k.currency.lacking.Load().since(n, asked.at); !known {
-				k.currency.lacking.Store(&moment{n, k.now()})
+			if _, known := k.freshness.lacking.Load().since(n, began.at); !known {
+				k.freshness.lacking.Store(&moment{n, k.now()})
 			}
 			if err := n.Keys.WaitApplied(ctx, index); err != nil {
 				return fmt.Errorf("%w: %w", errBehind, err)
 			}
 		}
-		k.currency.lacking.Store(nil)
-		k.currency.confirmed.Store(asked)
+		k.freshness.lacking.Store(nil)
+		k.freshness.confirmed.Store(began)
 		return nil
 	}
 }
 
-// settle waits until the keys of this node are current. What the caller knew about keys before does not count any more. Without
+// awaitCurrentKeys waits until the keys of this node are current. The caller must then check its credential again. Without
 // a leader there is no newer state: reads then use the last known keys, and writes wait for a leader anyway.
-func (k *Checker) settle(ctx context.Context, writes bool) error {
+func (k *Checker) awaitCurrentKeys(ctx context.Context, writes bool) error {
 	n := k.node.Load()
 	if n == nil || n.Led == nil || k.fresh(n) {
 		return nil // if the node's files are closed, the last known keys count
@@ -113,9 +113,9 @@ func (k *Checker) settle(ctx context.Context, writes bool) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errBehind)
 	defer cancel()
-	free := func() bool { return !writes && !n.Led() }
-	for !k.fresh(n) && !free() {
-		l, again := k.lookups.current(k.lookUp(n)), time.NewTimer(ledEvery)
+	mayUseLastKeys := func() bool { return !writes && !n.Led() }
+	for !k.fresh(n) && !mayUseLastKeys() {
+		l, again := k.lookups.current(k.lookUp(n)), time.NewTimer(leaderCheckEvery)
 		var err error
 		select {
 		case <-l.done:
@@ -125,7 +125,7 @@ func (k *Checker) settle(ctx context.Context, writes bool) error {
 			err = context.Cause(ctx)
 		}
 		again.Stop()
-		if err != nil && !free() {
+		if err != nil && !mayUseLastKeys() {
 			return err
 		}
 	}

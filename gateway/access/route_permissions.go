@@ -22,25 +22,25 @@ func Anybody(c *gin.Context) error {
 	return err
 }
 
-// ask returns a check that authenticates the caller, and then gives it to question.
-func ask(question func(*gin.Context, *Caller) error) request.Need {
+// authenticated returns a check that first authenticates the caller, and then passes it to check.
+func authenticated(check func(*gin.Context, *Caller) error) request.Need {
 	return func(c *gin.Context) error {
 		who, err := Authenticate(c)
 		if err != nil {
 			return err
 		}
-		return question(c, who)
+		return check(c, who)
 	}
 }
 
 // Whole needs a verb for the whole cluster.
 func Whole(verb event.Verb) request.Need {
-	return ask(func(_ *gin.Context, who *Caller) error { return who.Whole(verb) })
+	return authenticated(func(_ *gin.Context, who *Caller) error { return who.Whole(verb) })
 }
 
 // Some needs a verb for any object. The handler or [Caller.Command] checks which.
 func Some(verb event.Verb) request.Need {
-	return ask(func(_ *gin.Context, who *Caller) error { return who.Some(verb) })
+	return authenticated(func(_ *gin.Context, who *Caller) error { return who.Some(verb) })
 }
 
 // ManageKeys needs the verb keys. During a transition, this is the only need that an open request does not meet.
@@ -55,7 +55,7 @@ func ManageKeys(c *gin.Context) error {
 	return who.Whole(event.MayKeys)
 }
 
-// Member needs the verb observe, or the certificate of a node.
+// Member needs the verb observe, or the certificate of a member of the cluster.
 func Member(c *gin.Context) error {
 	who, err := Authenticate(c)
 	if err == nil && (who == nil || who.Node == "") {
@@ -66,7 +66,7 @@ func Member(c *gin.Context) error {
 
 // Run needs a verb for the run in the path.
 func Run(verb event.Verb) request.Need {
-	return ask(func(c *gin.Context, who *Caller) error {
+	return authenticated(func(c *gin.Context, who *Caller) error {
 		if who == nil {
 			return nil
 		}
@@ -74,14 +74,14 @@ func Run(verb event.Verb) request.Need {
 		if err != nil {
 			return err
 		}
-		note(c, string(id))
+		setAuditTarget(c, string(id))
 		return who.Run(c.Request.Context(), verb, id)
 	})
 }
 
 // Thread needs a verb for the thread in the path.
 func Thread(verb event.Verb) request.Need {
-	return ask(func(c *gin.Context, who *Caller) error {
+	return authenticated(func(c *gin.Context, who *Caller) error {
 		if who == nil {
 			return nil
 		}
@@ -89,13 +89,13 @@ func Thread(verb event.Verb) request.Need {
 		if err != nil {
 			return err
 		}
-		note(c, id)
+		setAuditTarget(c, id)
 		return who.Thread(verb, event.ThreadID(id))
 	})
 }
 
 // Lock needs write for the lock in the path.
-var Lock = ask(func(c *gin.Context, who *Caller) error {
+var Lock = authenticated(func(c *gin.Context, who *Caller) error {
 	if who == nil {
 		return nil
 	}

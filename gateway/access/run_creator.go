@@ -6,8 +6,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// senderOf returns what Apply must know about the caller of a command that can create a run in a thread. It is nil without a
-// credential, and while a member of the cluster cannot store it.
+// senderOf returns who sends a command that can create a run in a thread: the key, the ticket's subject, and whether they
+// may write the thread. Apply needs this. It is nil without a credential, and while a member is too old to store it.
 func senderOf(ctx context.Context, c *Caller, thread event.ThreadID) (*event.Sender, error) {
 	node := c.checker.node.Load()
 	if c.Key == "" || node == nil || node.HasLevel == nil {

@@ -2,9 +2,9 @@ package access
 
 import "github.com/runlog/runlog/event"
 
-// putsSchedule checks a schedule, and gives it its owner and the values that the caller's grants fix. It outlives every ticket,
-// so it needs a key.
-func putsSchedule(c *Caller, cmd *event.PutSchedule) error {
+// checkPutSchedule checks that the caller may store a schedule. It sets the schedule's owner, and the values that the
+// caller's grants fix. A schedule outlives every ticket, so it needs a key.
+func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
 	if c.Ticket {
 		return errNeedsKey
 	}
@@ -23,17 +23,17 @@ func putsSchedule(c *Caller, cmd *event.PutSchedule) error {
 		return nil
 	}
 	run := event.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Job: event.Job{Priority: p.Priority}}
-	f, err := choose(choices, 0, fixing{values: valuesOf(&run, "")})
+	f, err := choose(choices, 0, fixedValues{values: valuesOf(&run, "")})
 	if err != nil {
-		return lacksFreedom(threads, err)
+		return forbiddenByFixedValues(threads, err)
 	}
 	f.write(&run)
 	p.Agent, p.Limit, p.Metadata, p.Priority = run.Agent, run.Limit, run.Metadata, run.Priority
 	return nil
 }
 
-// deletesSchedule checks the removal of a schedule. The verb delete is enough, so that a key can erase a tenant.
-func deletesSchedule(c *Caller, id event.ScheduleID) error {
+// checkDeleteSchedule checks the removal of a schedule. The verb delete is enough, so that a key can erase a tenant.
+func checkDeleteSchedule(c *Caller, id event.ScheduleID) error {
 	if c.ID(event.MayDelete, string(id)) == nil {
 		return nil
 	}

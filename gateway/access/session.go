@@ -26,9 +26,9 @@ type session struct {
 
 	caller     *Caller // nil with open set: everything is allowed
 	open       bool    // --transition, and the request has no credential
-	known      bool    // the credential was checked
+	identified bool    // the credential was checked
 	credential *credential
-	on         string // an id, for the audit log
+	target     string // an id, for the audit log
 	audited    bool
 	recount    *time.Timer // not nil if the request works only because of --transition
 
@@ -84,7 +84,7 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 	if ended := Ended(s); ended != nil && errors.Is(err, context.Canceled) && !errors.Is(err, raftlog.ErrOutcomeUnknown) {
 		err = ended
 	}
-	k.audit.note(s, c, err)
+	k.audit.record(s, c, err)
 	return err
 }
 
@@ -105,11 +105,11 @@ func Authenticate(c *gin.Context) (*Caller, error) {
 	if s == nil {
 		return nil, nil
 	}
-	if !s.known {
+	if !s.identified {
 		if err := s.identify(c); err != nil {
 			return nobody, err
 		}
-		s.known = true
+		s.identified = true
 	}
 	return s.caller, nil
 }
@@ -151,9 +151,9 @@ var varyAuthorization = []string{"Authorization"}[:1:1] // appending copies it
 
 type foreignPageKey struct{}
 
-// ForeignPage marks the request of a web page that is not from this machine. Such a page may read answers because it has a
-// credential. In a transition, it cannot read the answers to requests without one: otherwise every site that somebody visits
-// could read the cluster.
+// ForeignPage marks the request of a web page that is not from this machine. Such a page may read responses because it has
+// a credential. In a transition, it cannot read the responses to requests without one: otherwise every site that somebody
+// visits could read the cluster.
 func ForeignPage(ctx context.Context) context.Context {
 	return context.WithValue(ctx, foreignPageKey{}, true)
 }
@@ -161,7 +161,7 @@ func ForeignPage(ctx context.Context) context.Context {
 // identify returns the caller of a request, and its credential if it is a key or a ticket. The caller is nil if the node is
 // in transition and the request has no credential.
 func (k *Checker) identify(ctx context.Context, r *http.Request) (*Caller, *credential, error) {
-	text, err := take(r)
+	text, err := extractCredential(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -170,7 +170,7 @@ func (k *Checker) identify(ctx context.Context, r *http.Request) (*Caller, *cred
 			return &Caller{Node: node, checker: k}, nil, nil
 		}
 	}
-	if k.cfg.Transition && !looksOurs(text) {
+	if k.cfg.Transition && !looksLikeCredential(text) {
 		return nil, nil, nil
 	}
 	if text == "" {
@@ -178,7 +178,7 @@ func (k *Checker) identify(ctx context.Context, r *http.Request) (*Caller, *cred
 	}
 	cred, allows, err := k.verify(ctx, text)
 	if err == nil && allows.key != nil {
-		if err = k.settle(ctx, false); err == nil {
+		if err = k.awaitCurrentKeys(ctx, false); err == nil {
 			cred, allows, err = k.verify(ctx, text) // with current keys
 		}
 	}
@@ -261,7 +261,7 @@ func (s *session) MayWrite(ctx context.Context) error {
 	if s.credential == nil || s.caller.root {
 		return nil
 	}
-	if err := s.checker.settle(ctx, true); err != nil {
+	if err := s.checker.awaitCurrentKeys(ctx, true); err != nil {
 		return err
 	}
 	return s.valid()
@@ -295,12 +295,12 @@ func (s *session) Tenant() string {
 	return ""
 }
 
-// wrongForm stands for a credential that is neither a key nor a ticket in the right place.
+// wrongForm stands for a credential that was sent in a wrong form, such as an empty one or another scheme than Bearer.
 const wrongForm = "-"
 
-// take returns the request's credential, or "" if there is none. It removes a ticket from the URL, so that nothing can
-// repeat it.
-func take(r *http.Request) (string, error) {
+// extractCredential returns the request's credential, or "" if there is none. It removes a ticket from the URL, so that
+// no log or response can repeat it.
+func extractCredential(r *http.Request) (string, error) {
 	text, found := "", 0
 	if q := r.URL.RawQuery; strings.Contains(q, "ticket") || strings.Contains(q, "%") {
 		var rest []string
@@ -340,9 +340,9 @@ func take(r *http.Request) (string, error) {
 	return text, nil
 }
 
-// looksOurs reports whether a text claims to be a key or a ticket. During a transition, programs may still send what a
+// looksLikeCredential reports whether a text claims to be a key or a ticket. During a transition, programs may still send what a
 // node without access control ignores.
-func looksOurs(text string) bool {
+func looksLikeCredential(text string) bool {
 	if event.IsAccessKey(text) {
 		return true
 	}

@@ -23,8 +23,8 @@ func (noRoots) RootKey(string) (ed25519.PublicKey, bool) { return nil, false }
 type behind struct {
 	keyList
 	revoked event.KeyID
-	leader  <-chan struct{} // closed when there is a leader that answers
-	err     error           // of questions to it
+	leader  <-chan struct{} // closed when there is a leader that responds
+	err     error           // of requests to it
 }
 
 func (b behind) KeyIndex(ctx context.Context) (uint64, error) {

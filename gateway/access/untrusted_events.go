@@ -10,20 +10,22 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// firstEvents returns the events with which the caller's new run begins. Without write on the thread, they must not have
-// what an agent trusts: a question, a result, a step record, a summary, or anything after an answer. A ticket without write is usually in
-// a web page, so it must not instruct the model either.
-func firstEvents(c *Caller, id event.RunID, thread event.ThreadID, events []event.Event) ([]event.Event, error) {
-	refused := c.Thread(event.MayWrite, thread)
+// checkFirstEvents checks the events with which the caller's new run begins, and returns those to store.
+//
+// A caller without write on the thread must not send what an agent trusts: an interrupt, a result, a step record, a
+// summary, or anything after a decision. A ticket without write usually belongs to a frontend, so it must not instruct
+// the model either: its events are marked as untrusted.
+func checkFirstEvents(c *Caller, id event.RunID, thread event.ThreadID, events []event.Event) ([]event.Event, error) {
+	denied := c.Thread(event.MayWrite, thread)
 	switch {
-	case refused == nil:
+	case denied == nil:
 		return events, nil
-	case asks(events), event.HasStepRecord(events), event.HasResult(events), slices.ContainsFunc(events, isSummary):
-		return nil, refused
-	case hidesAnswers(events):
+	case raisesInterrupt(events), event.HasStepRecord(events), event.HasResult(events), slices.ContainsFunc(events, isSummary):
+		return nil, denied
+	case hidesDecisions(events):
 		return nil, response.Invalid("body", "input", "must have at most one resume, in RUN_STARTED: an array of decisions, each with one interruptId and one status, resolved or cancelled")
-	case answersIn(events) && (len(events) > 1 || c.all(func(p permission) bool { return p.run(event.MayWrite, id) })):
-		return nil, refused // the run that answers decides a call, so only a host may go on with it
+	case hasDecisions(events) && (len(events) > 1 || c.all(func(p permission) bool { return p.run(event.MayWrite, id) })):
+		return nil, denied // the resuming run decides a tool call, so only a host may continue it
 	case !c.Ticket:
 		return events, nil
 	}
@@ -39,14 +41,14 @@ func isSummary(e event.Event) bool {
 	return ok
 }
 
-// asks reports whether events ask a question. Only writers may do that: a new question replaces one with the same id, so
-// others could replace a question that needs write by their own, and answer it.
-func asks(events []event.Event) bool {
+// raisesInterrupt reports whether events raise an interrupt. Only writers may do that, because a new interrupt replaces
+// one with the same id. Others could replace an interrupt that needs write with their own, and then decide on it.
+func raisesInterrupt(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Dialogue != nil && len(e.Header.Dialogue.Asked) > 0 })
 }
 
-// answersIn reports whether events answer a question.
-func answersIn(events []event.Event) bool {
+// hasDecisions reports whether events decide on an interrupt.
+func hasDecisions(events []event.Event) bool {
 	for i := range events {
 		if d := events[i].Header.Dialogue; d != nil && len(d.Answers) > 0 {
 			return true
@@ -55,7 +57,7 @@ func answersIn(events []event.Event) bool {
 	return false
 }
 
-// hidesAnswers reports whether a host could find an answer in the events that the cluster has not checked.
-func hidesAnswers(events []event.Event) bool {
+// hidesDecisions reports whether a host could find a decision in the events that the cluster has not checked.
+func hidesDecisions(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool { return !event.HasPlainAnswers(&e) })
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A subscription wakes its consumer with a token, with which the consumer acknowledges the wake. This file ties that token
+// to a credential, so that revoking the credential also ends the token.
+
 // Sponsor names the credential for which the token of a wake was made. The token contains it, and is valid only as long as
 // this credential. The zero value names none.
 type Sponsor struct {
@@ -45,14 +48,14 @@ func WokenFor(c *gin.Context, sponsor Sponsor) error {
 	}
 	who := &Caller{Key: sponsor.Key, woken: true, checker: s.checker}
 	if sponsor.Key == "" {
-		s.caller, s.known = who, true
+		s.caller, s.identified = who, true
 		return nil
 	}
 	cred, err := s.checker.credentialOf(sponsor)
 	if err != nil {
 		return err
 	}
-	s.caller, s.known = who, true
+	s.caller, s.identified = who, true
 	s.watch(cred)
 	return nil
 }
@@ -64,7 +67,7 @@ func Woken(c *gin.Context) { _ = WokenFor(c, Sponsor{}) } // only a sponsor can 
 
 // credentialOf returns a credential that ends together with a sponsor, or an error if the sponsor has ended.
 func (k *Checker) credentialOf(sponsor Sponsor) (*credential, error) {
-	halves := k.halves(sponsor.Key)
+	halves := k.publicKeys(sponsor.Key)
 	if len(halves) == 0 {
 		return nil, errInvalid
 	}

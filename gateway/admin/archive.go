@@ -39,7 +39,7 @@ func (api *API) getArchive(c *gin.Context) error {
 	return response.Value(c, http.StatusOK, status)
 }
 
-// setArchive is PUT /v1/cluster/archive. A member that is absent keeps its value.
+// setArchive is PUT /v1/cluster/archive. A field that is absent keeps its value.
 func (api *API) setArchive(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
@@ -59,7 +59,7 @@ func (api *API) setArchive(c *gin.Context) error {
 	return api.getArchive(c)
 }
 
-// archiveChangeOf reads the body of PUT /v1/cluster/archive. It rejects unknown members: if "keepLocal" were ignored,
+// archiveChangeOf reads the body of PUT /v1/cluster/archive. It rejects unknown fields: if "keepLocal" were ignored,
 // nodes would drop copies that the operator wants to keep.
 func archiveChangeOf(o *request.Object) event.ArchiveChange {
 	o.OnlyKnown()

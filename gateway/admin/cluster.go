@@ -15,7 +15,7 @@ import (
 
 // Cluster tells about the nodes and changes the membership and the leader. raftlog.Node provides it.
 type Cluster interface {
-	// Members describes every node. Nodes that do not answer have fewer details.
+	// Members describes every node. Nodes that do not respond have fewer details.
 	Members(ctx context.Context) (Members, error)
 	// TransferLeadership makes the leader give the leadership to another voter.
 	TransferLeadership(ctx context.Context) error
@@ -34,15 +34,15 @@ type Cluster interface {
 	Ready() []Check
 }
 
-// Members is the answer of GET /v1/cluster.
+// Members is the response of GET /v1/cluster.
 type Members struct {
 	ClusterID string   `json:"clusterId"`
 	Leader    string   `json:"leader"` // a node id; empty while there is no leader
 	Level     uint64   `json:"level"`  // of commands that all members support
 	Nodes     []Member `json:"nodes"`
-	// ComparedIndex is the log entry at which the answering node last compared all states.
+	// ComparedIndex is the log entry at which the responding node last compared all states.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
-	// Node is the id of the answering node.
+	// Node is the id of the responding node.
 	Node string `json:"node,omitempty"`
 }
 
@@ -51,7 +51,7 @@ type Member struct {
 	ID           string `json:"id"`
 	HTTP         string `json:"http"`
 	Raft         string `json:"raft"`
-	Role         string `json:"role"` // leader, follower, candidate, unreachable if it does not answer, or stranger
+	Role         string `json:"role"` // leader, follower, candidate, unreachable if it does not respond, or stranger
 	Voter        bool   `json:"voter"`
 	Promoting    bool   `json:"promoting,omitempty"` // it gets a vote once it has caught up
 	AppliedIndex uint64 `json:"appliedIndex"`

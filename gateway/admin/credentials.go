@@ -15,6 +15,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file has the routes for credentials: who is calling (/v1/access), tickets (/v1/tickets) and keys (/v1/keys).
+
 // secured returns a handler that exists only with access control. So nobody can create a key before the cluster is
 // secure.
 func (api *API) secured(h request.Handler) request.Handler {
@@ -26,7 +28,7 @@ func (api *API) secured(h request.Handler) request.Handler {
 
 // getAccess is GET /v1/access. It tells who is calling.
 func (api *API) getAccess(c *gin.Context) error {
-	answer := struct {
+	body := struct {
 		Open      bool          `json:"open"`
 		Key       event.KeyID   `json:"key,omitempty"`
 		Node      string        `json:"node,omitempty"`
@@ -37,22 +39,22 @@ func (api *API) getAccess(c *gin.Context) error {
 		Level     event.Level   `json:"level,omitempty"`
 	}{}
 	if api.Rules != nil {
-		answer.Level = api.Rules.Roster().Level
+		body.Level = api.Rules.Roster().Level
 	}
 	who := access.Of(c.Request.Context())
 	if who == nil {
-		answer.Open = true
-		return response.Value(c, http.StatusOK, answer)
+		body.Open = true
+		return response.Value(c, http.StatusOK, body)
 	}
-	answer.Key, answer.Node, answer.Subject, answer.Grants = who.Key, who.Node, who.Subject, who.Grants()
+	body.Key, body.Node, body.Subject, body.Grants = who.Key, who.Node, who.Subject, who.Grants()
 	if !who.Expires.IsZero() {
 		at := event.Time(who.Expires.UnixMilli())
-		answer.ExpiresAt = &at
+		body.ExpiresAt = &at
 	}
 	if key := api.Checker.Key(who.Key); key != nil {
-		answer.Name = key.Name
+		body.Name = key.Name
 	}
-	return response.Value(c, http.StatusOK, answer)
+	return response.Value(c, http.StatusOK, body)
 }
 
 // defaultTicketMs is how long a ticket is valid if the request names no time.
@@ -124,18 +126,18 @@ func (api *API) listKeys(c *gin.Context) error {
 		return err
 	}
 	who := access.Of(ctx)
-	answer := struct {
+	body := struct {
 		Keys []keyView `json:"keys"`
 	}{[]keyView{}}
 	for _, k := range api.Keys.AccessKeys() {
 		if k.Creator == who.Key || who.Whole(event.MayOperate) == nil {
-			answer.Keys = append(answer.Keys, keyView{k.ID, k.Name, k.Grants, k.Creator, k.CreatedAt, k.ExpiresAt})
+			body.Keys = append(body.Keys, keyView{k.ID, k.Name, k.Grants, k.Creator, k.CreatedAt, k.ExpiresAt})
 		}
 	}
-	return response.Value(c, http.StatusOK, answer)
+	return response.Value(c, http.StatusOK, body)
 }
 
-// newKey is the answer with a key's secret. Nobody can see it again.
+// newKey is the response with a key's secret. Nobody can see it again.
 type newKey struct {
 	ID        event.KeyID `json:"id"`
 	Key       string      `json:"key"`
@@ -177,8 +179,8 @@ func (api *API) write(c *gin.Context, cmd event.Command) error {
 	return api.State.Reach(c.Request.Context(), res.Index)
 }
 
-// owned returns the key in the path if the caller has created it. A root key owns all keys.
-func (api *API) owned(c *gin.Context) (event.KeyID, error) {
+// ownedKeyID returns the key in the path if the caller has created it. A root key owns all keys.
+func (api *API) ownedKeyID(c *gin.Context) (event.KeyID, error) {
 	id, ctx := event.KeyID(c.Param("id")), c.Request.Context()
 	if err := api.State.Freshen(ctx); err != nil {
 		return id, err
@@ -196,7 +198,7 @@ const defaultGraceMs = int64(24 * time.Hour / time.Millisecond)
 
 // rotateKey is POST /v1/keys/{id}/rotate.
 func (api *API) rotateKey(c *gin.Context) error {
-	id, err := api.owned(c)
+	id, err := api.ownedKeyID(c)
 	if err != nil {
 		return err
 	}
@@ -226,7 +228,7 @@ func (api *API) rotateKey(c *gin.Context) error {
 
 // revokeKey is DELETE /v1/keys/{id}.
 func (api *API) revokeKey(c *gin.Context) error {
-	id, err := api.owned(c)
+	id, err := api.ownedKeyID(c)
 	if err != nil {
 		return err
 	}

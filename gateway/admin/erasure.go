@@ -16,17 +16,17 @@ import (
 var ErrFutureIndex = errors.New("the index is after the end of the log")
 
 // getErasure is GET /v1/cluster/erasure. It says where deleted content still is.
-func (api *API) getErasure(c *gin.Context) error { return api.answerErasure(c, false) }
+func (api *API) getErasure(c *gin.Context) error { return api.respondErasure(c, false) }
 
 // startErasure is POST /v1/cluster/erasure. It also makes the nodes and the archive erase that content now. A client repeats
-// the request with the index of the first answer. So the work continues after a node has restarted, and it ends although
+// the request with the index of the first response. So the work continues after a node has restarted, and it ends although
 // more is deleted meanwhile.
 func (api *API) startErasure(c *gin.Context) error {
 	access.Audited(c, "")
-	return api.answerErasure(c, true)
+	return api.respondErasure(c, true)
 }
 
-func (api *API) answerErasure(c *gin.Context, start bool) error {
+func (api *API) respondErasure(c *gin.Context, start bool) error {
 	q := request.NewQuery(c.Request)
 	var index uint64
 	if n := q.Number("index"); n != nil {

@@ -16,7 +16,7 @@ type Check struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-// Readiness is the answer of GET /readyz.
+// Readiness is the response of GET /readyz.
 type Readiness struct {
 	Ready  bool    `json:"ready"`
 	Checks []Check `json:"checks"`
@@ -46,7 +46,7 @@ func (api *API) getReady(c *gin.Context) error {
 	return response.Value(c, status, r)
 }
 
-// getHealth is GET /healthz. An answer shows that the process is alive.
+// getHealth is GET /healthz. A response shows that the process is alive.
 func getHealth(c *gin.Context) error {
 	return response.JSON(c, http.StatusOK, []byte(`{"status":"ok"}`))
 }

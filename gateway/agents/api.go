@@ -67,7 +67,7 @@ func (api *API) set(c *gin.Context, name event.AgentName) error {
 	if err != nil {
 		return err
 	}
-	// The answer has the other settings, too. They are read first, so that nothing can fail after the write.
+	// The response has the other settings, too. They are read first, so that nothing can fail after the write.
 	if err := api.State.Freshen(c.Request.Context()); err != nil {
 		return err
 	}

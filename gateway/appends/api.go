@@ -19,7 +19,7 @@ import (
 // Appender is the part of a replicated log that takes many appends at once. raftlog.Node implements it.
 type Appender interface {
 	// AppendAll proposes appends; see [raftlog.Node.AppendAll].
-	AppendAll(ctx context.Context, appends []*event.Append, answer func([]raftlog.Answer))
+	AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer))
 }
 
 // Config is what appends need from a node. Every field is required, except where it says what nil means.
@@ -30,7 +30,7 @@ type Config struct {
 	Live     *flow.Live
 	Logger   *slog.Logger
 	Sizes    prometheus.Observer    // events per append
-	Problems *prometheus.CounterVec // by code; only of answers that had begun
+	Problems *prometheus.CounterVec // by code; only of responses that had begun
 	// NeedsReview reports whether a line of a stream must go through Log instead of Appender. It can be nil.
 	NeedsReview func(context.Context, *event.Append) bool
 }
@@ -55,9 +55,9 @@ func (api *API) Routes(route request.Router) {
 	}
 }
 
-// fill gives a batch its events, which are JSON in one of the forms of [event.ParseBody]. They keep their original
+// parseEvents sets the events of a batch from JSON in one of the forms of [event.ParseBody]. They keep their original
 // bytes, and only the fields that the state machine needs are decoded.
-func (api *API) fill(b *event.Batch, events []byte) (err error) {
+func (api *API) parseEvents(b *event.Batch, events []byte) (err error) {
 	if b.Events, err = event.ParseBody(events); err != nil {
 		return err
 	}

@@ -1,3 +1,3 @@
-// Package appends takes events for runs: one append a request (single_append.go), or many appends to many runs in one long
-// request (stream.go). Both make the same checks and give the same answers.
+// Package appends takes events for runs: one append per request (single_append.go), or many appends to many runs in one long
+// request (stream.go). Both make the same checks and give the same responses.
 package appends

@@ -22,8 +22,8 @@ type lineReader struct {
 	last     int    // the length of the last line
 }
 
-// text is a line as it was sent, without its line break.
-type text struct {
+// rawLine is a line as it was sent, without its line break.
+type rawLine struct {
 	bytes []byte // valid until the next call of read. With free, they stay valid
 	free  func() // can be nil
 	err   error  // the line could not be read
@@ -31,13 +31,13 @@ type text struct {
 
 const (
 	smallBytes = 32 << 10 // the size of a buffer without a reservation
-	// maxLineBytes is the length limit of a line: that of a single append's body, and its other members.
+	// maxLineBytes is the length limit of a line: that of a single append's body, and its other fields.
 	maxLineBytes = request.MaxEventsBytes + 4<<10
 )
 
 // read waits for the next part of the body, and appends the lines that end in it. At the end of the body the error is
 // io.EOF, and the last line needs no line break.
-func (r *lineReader) read(lines []text) ([]text, error) {
+func (r *lineReader) read(lines []rawLine) ([]rawLine, error) {
 	r.makeRoom()
 	n, err := r.body.Read(r.buf[r.to:])
 	for part := r.buf[r.to : r.to+n]; len(part) > 0; part = r.buf[r.to:][:len(part)] {
@@ -47,20 +47,20 @@ func (r *lineReader) read(lines []text) ([]text, error) {
 			break
 		}
 		r.to += end
-		lines = append(lines, r.take())
+		lines = append(lines, r.finishLine())
 		r.to++
 		r.from = r.to
 		part = part[end+1:]
 	}
 	if errors.Is(err, io.EOF) && (r.to > r.from || r.skipping != nil) {
-		lines = append(lines, r.take())
+		lines = append(lines, r.finishLine())
 	}
 	return lines, err
 }
 
-// take returns the line that has arrived.
-func (r *lineReader) take() text {
-	t := text{bytes.TrimSpace(r.buf[r.from:r.to]), r.free, r.skipping}
+// finishLine returns the line that has arrived, and resets the reader for the next one.
+func (r *lineReader) finishLine() rawLine {
+	t := rawLine{bytes.TrimSpace(r.buf[r.from:r.to]), r.free, r.skipping}
 	r.free, r.skipping, r.last = nil, nil, r.to-r.from
 	return t
 }

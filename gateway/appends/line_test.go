@@ -25,8 +25,8 @@ func FuzzLongLine(f *testing.F) {
 	}
 	api := testAPI()
 	f.Fuzz(func(t *testing.T, members string) {
-		want, wantErr := api.parse(text{bytes: []byte("{" + members)}, 1)
-		got, err := api.parse(text{bytes: []byte("{" + strings.Repeat(" ", longLineBytes) + members)}, 1)
+		want, wantErr := api.parse(rawLine{bytes: []byte("{" + members)}, 1)
+		got, err := api.parse(rawLine{bytes: []byte("{" + strings.Repeat(" ", longLineBytes) + members)}, 1)
 		if got.size -= longLineBytes; reflect.TypeOf(err) != reflect.TypeOf(wantErr) || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, %v; want %+v, %v", got, err, want, wantErr)
 		}

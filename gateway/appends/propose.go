@@ -8,8 +8,11 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// propose carries out the lines of a group, and answers them. Lines that need a review come last, because the review must see
-// the lines before them.
+// Most lines of a stream are proposed in groups. A line with decisions or snapshots first needs a review, which compares it
+// with its thread (see package review). This file proposes such lines one by one, and keeps the order within a thread.
+
+// propose carries out the lines of a group, and responds to them. Lines that need a review come last, because the review
+// must see the lines before them.
 func (s *stream) propose(g *group) {
 	if !slices.ContainsFunc(g.lines, needsReview) {
 		s.proposeTogether(g.lines)
@@ -51,12 +54,12 @@ func (s *stream) proposeInOrder(lines []*line) {
 		}
 		s.proposeTogether(lines[:at])
 		result, err := s.api.Log.Proposer.Propose(s.ctx, &lines[at].Append)
-		s.answer(lines, []raftlog.Answer{{At: at, Result: result, Err: err}})
+		s.respond(lines, []raftlog.Answer{{At: at, Result: result, Err: err}})
 		lines = lines[at+1:]
 	}
 }
 
-// proposeTogether proposes lines that need no review. It returns when all have their answers.
+// proposeTogether proposes lines that need no review. It returns when all have their responses.
 func (s *stream) proposeTogether(lines []*line) {
 	if len(lines) == 0 {
 		return
@@ -65,5 +68,5 @@ func (s *stream) proposeTogether(lines []*line) {
 	for i, l := range lines {
 		appends[i] = &l.Append
 	}
-	s.api.Appender.AppendAll(s.ctx, appends, func(answers []raftlog.Answer) { s.answer(lines, answers) })
+	s.api.Appender.AppendAll(s.ctx, appends, func(results []raftlog.Answer) { s.respond(lines, results) })
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// postEvents is POST /v1/runs/{runId}/events. Most requests are appends. The body becomes one batch.
+// postEvents is POST /v1/runs/{runId}/events. This is the hot path of a node. The body becomes one batch.
 func (api *API) postEvents(c *gin.Context) error {
 	defer request.AnswersSoon(c)()
 	cmd := new(event.Append)
@@ -24,7 +24,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := api.fill(&cmd.Batch, b.In); err != nil {
+	if err := api.parseEvents(&cmd.Batch, b.In); err != nil {
 		b.Free()
 		return err
 	}
@@ -37,7 +37,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	if res.Refusal != nil {
 		return absent.HowToCreate(res.Refusal, absent.CreateRun)
 	}
-	b.Out = appendAppended(append(b.Out, '{'), &res.Appended, api.Leases.RenewedBy(&cmd.Batch, &res.Appended))
+	b.Out = appendResultFields(append(b.Out, '{'), &res.Appended, api.Leases.RenewedBy(&cmd.Batch, &res.Appended))
 	b.Out = append(b.Out, '}')
 	return response.JSON(c, http.StatusOK, b.Out)
 }
@@ -62,8 +62,8 @@ func batchHeaders(c *gin.Context, b *event.Batch) error {
 	return err
 }
 
-// appendAppended appends the members of the answer to an accepted append.
-func appendAppended(dst []byte, a *event.Appended, expiresInMs int64) []byte {
+// appendResultFields appends the JSON fields of the response to an accepted append.
+func appendResultFields(dst []byte, a *event.Appended, expiresInMs int64) []byte {
 	dst = append(dst, `"firstOffset":`...)
 	dst = response.AppendOffset(dst, a.FirstOffset)
 	dst = append(dst, `,"tail":`...)

@@ -24,7 +24,7 @@ import (
 const (
 	// maxOpen is how many streams can be open at the same time on a node.
 	maxOpen = 1000
-	// A stream with this many lines, or bytes of lines, without an answer is not read further.
+	// A stream with this many lines, or bytes of lines, without a response is not read further.
 	maxWaitingLines = 1000
 	maxWaitingBytes = 256 << 10
 	// With that limit, only one long line would be on its way. So a stream reads readAheadFactor times as many bytes of long
@@ -32,23 +32,23 @@ const (
 	// rejects bodies and proposals.
 	readAheadFactor = 16
 	readAheadBytes  = 16 << 20
-	// maxUnreadBytes is how many bytes of answers can wait for the client. Then the stream is not read further.
+	// maxUnreadBytes is how many bytes of responses can wait for the client. Then the stream is not read further.
 	maxUnreadBytes = 64 << 10
-	// maxWholeBytes is the size up to which a request with a Content-Length is read before the answer begins. Its
+	// maxWholeBytes is the size up to which a request with a Content-Length is read before the response begins. Its
 	// connection can then carry further requests.
 	maxWholeBytes = 256 << 10
-	// farewell is how long a client has to end its request after the node has ended the answer. If the node closed the
-	// connection at once, the client could lose the last answers (RFC 9112, section 9.6).
-	farewell = 2 * time.Second
+	// closeGrace is how long a client has to end its request after the node has ended the response. If the node closed the
+	// connection at once, the client could lose the last responses (RFC 9112, section 9.6).
+	closeGrace = 2 * time.Second
 )
 
-// stream is one request with appends to many runs. A line is answered when its append is durable or rejected. Lines of the
-// same run are carried out in their order, and the others do not wait for them.
+// stream is one POST /v1/append request, with appends to many runs. A line gets its response when its append is durable or
+// rejected. Lines of the same run are carried out in their order, and the others do not wait for them.
 type stream struct {
 	api     *API
 	c       *gin.Context
 	ctx     context.Context
-	cancel  context.CancelFunc // ends the waiting for answers that nobody will read
+	cancel  context.CancelFunc // ends the waiting for responses that nobody will read
 	w       flow.Writer
 	body    io.Reader
 	whole   bool // body is in memory
@@ -56,17 +56,17 @@ type stream struct {
 
 	mu           sync.Mutex
 	room         sync.Cond // signalled when the limits may allow to read further
-	lines, bytes int       // without an answer
-	turns        map[event.RunID]*turn
-	out, spare   []byte // answers that were not written yet; memory for the next ones
-	writing      bool   // a goroutine is writing answers
+	lines, bytes int       // without a response
+	queues       map[event.RunID]*runQueue
+	out, spare   []byte // responses that were not written yet; memory for the next ones
+	writing      bool   // a goroutine is writing responses
 	broken       bool   // the client is gone or does not read
 }
 
-// turn belongs to a run with appends that have no answer yet.
-type turn struct {
+// runQueue keeps the order of one run's lines: those in group are being proposed, and the others wait for them.
+type runQueue struct {
 	group   *group
-	left    int // appends without an answer
+	left    int // appends without a response
 	waiting []*line
 }
 
@@ -115,7 +115,7 @@ func (api *API) postStream(c *gin.Context) error {
 	}
 	ctx, cancel := context.WithCancel(c.Request.Context())
 	defer cancel()
-	s := &stream{api: api, c: c, ctx: ctx, cancel: cancel, w: api.Live.Writer(c), body: body, whole: whole, turns: map[event.RunID]*turn{}}
+	s := &stream{api: api, c: c, ctx: ctx, cancel: cancel, w: api.Live.Writer(c), body: body, whole: whole, queues: map[event.RunID]*runQueue{}}
 	s.room.L = &s.mu
 	if err := s.begin(); err != nil {
 		return nil //nolint:nilerr // the client is gone
@@ -145,7 +145,7 @@ func (s *stream) begin() error {
 	h := s.c.Writer.Header()
 	h["Content-Type"] = response.ContentTypeNDJSON
 	if s.c.Request.ProtoMajor == 1 && !s.whole {
-		// If the node ends the answer first, net/http would take the rest of this request for the next one.
+		// If the node ends the response first, net/http would take the rest of this request for the next one.
 		h["Connection"] = []string{"close"}
 	}
 	response.NoCache(h)
@@ -162,12 +162,12 @@ func (s *stream) watch(done <-chan struct{}) {
 	for {
 		select {
 		case <-beat.C:
-			s.say("\n")
+			s.writeText("\n")
 		case <-drain:
-			s.cut()
+			s.interruptRead()
 			drain = nil
 		case <-ended:
-			s.cut()
+			s.interruptRead()
 			ended = nil
 		case <-done:
 			return
@@ -175,16 +175,16 @@ func (s *stream) watch(done <-chan struct{}) {
 	}
 }
 
-// cut ends a Read that waits.
-func (s *stream) cut() {
+// interruptRead ends a Read of the body that is waiting.
+func (s *stream) interruptRead() {
 	if s.whole {
 		return // no Read waits, and the deadline would break the connection
 	}
 	_ = http.NewResponseController(flow.Unwrap(s.c.Writer)).SetReadDeadline(time.Now()) // writers in tests have no deadlines
 }
 
-// end returns why the node ends the stream, or nil if it does not.
-func (s *stream) end() error {
+// endReason returns why the node ends the stream, or nil if it does not.
+func (s *stream) endReason() error {
 	if s.api.Live.Drain.Begun() {
 		return response.ErrUnavailable
 	}
@@ -195,16 +195,16 @@ func (s *stream) end() error {
 func (s *stream) read() error {
 	r := &lineReader{ctx: s.ctx, body: s.body}
 	defer r.release()
-	var lines []text
+	var lines []rawLine
 	for number := 1; ; number += len(lines) {
-		if err := s.ready(); err != nil {
+		if err := s.awaitRoom(); err != nil {
 			return err
 		}
 		var err error
 		lines, err = r.read(lines[:0])
-		s.take(lines, number)
+		s.submit(lines, number)
 		if err != nil {
-			if !errors.Is(err, io.EOF) && s.end() == nil {
+			if !errors.Is(err, io.EOF) && s.endReason() == nil {
 				s.abandon()
 			}
 			return err
@@ -212,17 +212,17 @@ func (s *stream) read() error {
 	}
 }
 
-// abandon ends the stream because the client is gone, or does not read its answers.
+// abandon ends the stream because the client is gone, or does not read its responses.
 func (s *stream) abandon() {
 	s.mu.Lock()
 	s.broken = true
 	s.mu.Unlock()
 	s.cancel()
-	s.cut()
+	s.interruptRead()
 }
 
-// ready waits until the limits allow to read further. It returns an error if the stream is over.
-func (s *stream) ready() error {
+// awaitRoom waits until the limits allow to read further. It returns an error if the stream is over.
+func (s *stream) awaitRoom() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.broken && (s.lines >= maxWaitingLines || s.bytes >= maxWaitingBytes || len(s.out) >= maxUnreadBytes) {
@@ -231,7 +231,7 @@ func (s *stream) ready() error {
 	if s.broken {
 		return response.ErrUnavailable
 	}
-	return s.end()
+	return s.endReason()
 }
 
 // weight returns how much of maxWaitingBytes a line takes.
@@ -242,15 +242,15 @@ func (l *line) weight() int {
 	return l.size
 }
 
-// take proposes lines, or answers them if they are not valid. number is that of the first line.
-func (s *stream) take(texts []text, number int) {
+// submit proposes lines, or rejects them if they are not valid. number is that of the first line.
+func (s *stream) submit(texts []rawLine, number int) {
 	lines := make([]*line, 0, len(texts))
 	for i, t := range texts {
 		if len(t.bytes) == 0 && t.err == nil {
 			if t.free != nil {
 				t.free()
 			}
-			s.say("\n") // the client asks whether the stream works
+			s.writeText("\n") // an empty line is a ping, and gets an empty line back
 			continue
 		}
 		if number+i == 1 && t.err == nil {
@@ -293,10 +293,10 @@ func (s *stream) arrange(lines []*line) (groups []*group) {
 		if g == nil || len(g.lines) >= maxGroupLines || g.bytes+l.size > maxGroupBytes {
 			g = &group{}
 		}
-		t := s.turns[l.Run]
+		t := s.queues[l.Run]
 		if t == nil {
-			t = &turn{group: g}
-			s.turns[l.Run] = t
+			t = &runQueue{group: g}
+			s.queues[l.Run] = t
 		}
 		if t.group != g {
 			t.waiting = append(t.waiting, l)
@@ -312,19 +312,19 @@ func (s *stream) arrange(lines []*line) (groups []*group) {
 	return groups
 }
 
-// send proposes groups. It does not wait for their answers.
+// send proposes groups. It does not wait for their responses.
 func (s *stream) send(groups []*group) {
 	for _, g := range groups {
 		s.sending.Go(func() { s.propose(g) })
 	}
 }
 
-// answer writes the answers to lines of a group, and proposes the lines that waited for them.
-func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
+// respond writes the responses to lines of a group, and proposes the lines that waited for them.
+func (s *stream) respond(lines []*line, results []raftlog.Answer) {
 	var next []*line
 	s.mu.Lock()
-	for i := range answers {
-		a, l := &answers[i], lines[answers[i].At]
+	for i := range results {
+		a, l := &results[i], lines[results[i].At]
 		if a.Err == nil {
 			s.api.Log.State.Wrote(&l.Append, a.Result.Index)
 			if a.Result.Refusal != nil {
@@ -332,7 +332,7 @@ func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
 			}
 		}
 		if a.Err == nil {
-			s.out = l.appendAnswer(s.out, &a.Result, s.api.Leases.RenewedBy(&l.Batch, &a.Result.Appended))
+			s.out = l.appendResult(s.out, &a.Result, s.api.Leases.RenewedBy(&l.Batch, &a.Result.Appended))
 		} else {
 			s.out = s.problem(s.out, l, a.Err)
 		}
@@ -344,7 +344,8 @@ func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
 	s.flush()
 }
 
-// finish ends the wait of a line. If it was the last one of its run's turn, finish adds the lines that waited to next.
+// finish releases a line that has its response. If no other line of its run is being proposed, finish adds the run's
+// waiting lines to next.
 func (s *stream) finish(l *line, next []*line) []*line {
 	s.lines--
 	s.bytes -= l.weight()
@@ -354,15 +355,15 @@ func (s *stream) finish(l *line, next []*line) []*line {
 	if l.free != nil {
 		l.free()
 	}
-	t := s.turns[l.Run]
+	t := s.queues[l.Run]
 	if t.left--; t.left == 0 {
-		delete(s.turns, l.Run)
+		delete(s.queues, l.Run)
 		next = append(next, t.waiting...)
 	}
 	return next
 }
 
-// reject answers a line that is not proposed.
+// reject responds to a line that is not proposed.
 func (s *stream) reject(l *line, err error) {
 	if l.free != nil {
 		l.free()
@@ -373,7 +374,7 @@ func (s *stream) reject(l *line, err error) {
 	s.flush()
 }
 
-// problem appends the answer to a line that failed.
+// problem appends the response to a line that failed.
 func (s *stream) problem(dst []byte, l *line, err error) []byte {
 	p := response.ProblemOf(absent.HowToCreate(err, absent.CreateRun))
 	if p.Code == response.CodeInternal && s.ctx.Err() == nil {
@@ -383,15 +384,15 @@ func (s *stream) problem(dst []byte, l *line, err error) []byte {
 	return l.appendProblem(dst, &p)
 }
 
-// say writes text that belongs to no line.
-func (s *stream) say(text string) {
+// writeText writes text that belongs to no line.
+func (s *stream) writeText(text string) {
 	s.mu.Lock()
 	s.out = append(s.out, text...)
 	s.mu.Unlock()
 	s.flush()
 }
 
-// flush writes all answers, unless another goroutine is writing. Then that one also writes these.
+// flush writes all responses, unless another goroutine is writing. Then that one also writes these.
 func (s *stream) flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -409,7 +410,7 @@ func (s *stream) flush() {
 		if err != nil {
 			s.broken = true
 			s.cancel()
-			s.cut()
+			s.interruptRead()
 		}
 	}
 	if s.broken {
@@ -419,14 +420,14 @@ func (s *stream) flush() {
 	s.room.Signal()
 }
 
-// dismiss tells the client why the node ends the stream, and waits until the client has read it. Lines without an answer
+// dismiss tells the client why the node ends the stream, and waits until the client has read it. Lines without a response
 // were not carried out.
 func (s *stream) dismiss() {
-	p, within := response.NewProblem(response.CodeUnavailable, "this node is shutting down; lines without a response were not carried out, so send them to another node", nil), farewell
+	p, within := response.NewProblem(response.CodeUnavailable, "this node is shutting down; lines without a response were not carried out, so send them to another node", nil), closeGrace
 	if ended := access.Ended(s.ctx); ended != nil {
-		p, within = response.ProblemOf(ended), farewell/4
+		p, within = response.ProblemOf(ended), closeGrace/4
 	}
-	s.say(string(p.AppendJSON([]byte(`{"problem":`))) + "}\n")
+	s.writeText(string(p.AppendJSON([]byte(`{"problem":`))) + "}\n")
 	rc := http.NewResponseController(flow.Unwrap(s.c.Writer))
 	if !s.whole && rc.SetReadDeadline(time.Now().Add(within)) == nil {
 		_, _ = io.Copy(io.Discard, s.c.Request.Body)

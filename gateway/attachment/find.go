@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file scans JSON text for attachments, and replaces them with a mark and a digest, without decoding the JSON.
+
 // MinBytes is the length of the shortest attachment. A shorter text is not worth a request.
 const MinBytes = 4 << 10
 
@@ -22,7 +24,7 @@ func Digest(attachment []byte) string {
 	return hex.EncodeToString(sum[:DigestBytes/2])
 }
 
-// In returns the attachments of an event as they are written there. They include all that [Replace] finds in any answer
+// In returns the attachments of an event as they are written there. They include all that [Replace] finds in any response
 // that was computed from the event.
 func In(event []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
@@ -36,13 +38,13 @@ func In(event []byte) iter.Seq[[]byte] {
 	}
 }
 
-// Replace returns a text with mark and a digest in place of each attachment. The text is JSON, or whole server-sent events.
+// Replace returns a text with mark and a digest instead of each attachment. The text is JSON, or whole server-sent events.
 // Replace does not change it.
 func Replace(text []byte, mark string) []byte {
 	return replace(text, mark, files(text))
 }
 
-// files returns the attachments of a text that are at a place for files.
+// files returns the attachments of a text that are in fields for files: see [longString.holdsFiles].
 func files(text []byte) (all [][]byte) {
 	for s := range longStrings(text) {
 		if s.holdsFiles() {
@@ -69,15 +71,15 @@ func replace(text []byte, mark string, attachments [][]byte) []byte {
 
 // longString is a JSON string that can hold an attachment.
 type longString struct {
-	body   []byte
-	member []byte // its name, if it is the value of a member
-	role   []byte // the last role before it in the same event
+	body  []byte
+	field []byte // the name of the field whose value it is, or nil
+	role  []byte // the last role before it in the same event
 }
 
-// holdsFiles reports whether the string is at a place for files. Texts and arguments are not: they are joined from deltas, so
-// no event has them as a whole.
+// holdsFiles reports whether the string is in a field for files. Texts and arguments are not: they are joined from deltas,
+// so no event has them as a whole.
 func (s longString) holdsFiles() bool {
-	switch string(s.member) {
+	switch string(s.field) {
 	case "value", "data", "url":
 		return true
 	case "content":
@@ -98,12 +100,12 @@ func longStrings(text []byte) iter.Seq[longString] {
 			if end < 0 {
 				return
 			}
-			if s.member = nil; string(bytes.TrimSpace(between)) == ":" {
-				s.member = s.body
+			if s.field = nil; string(bytes.TrimSpace(between)) == ":" {
+				s.field = s.body
 			} else if bytes.Contains(between, []byte("data:")) {
 				s.role = nil // the next event begins
 			}
-			if s.body, at = text[at+gap+1:end-1], end; string(s.member) == "role" {
+			if s.body, at = text[at+gap+1:end-1], end; string(s.field) == "role" {
 				s.role = s.body
 			}
 			if len(s.body) >= MinBytes && !yield(s) {
@@ -113,7 +115,7 @@ func longStrings(text []byte) iter.Seq[longString] {
 	}
 }
 
-// base64Texts returns the long sequences of base64 characters in the body of a JSON string. They divide no escape sequence.
+// base64Texts returns the long sequences of base64 characters in the body of a JSON string. It never splits an escape sequence.
 func base64Texts(body []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for start, at := 0, 0; len(body)-start >= MinBytes; {

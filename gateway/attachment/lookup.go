@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// A search takes no further event when its attachments have this size.
+	// A search reads no further event once the found attachments have this size.
 	foundBytes = 32 << 20
-	// A node remembers so many places, and so many runs. Together they take about 10 MB.
-	remembered = 1 << 15
+	// A node caches this many positions of attachments, and this many runs. Together they take about 10 MB.
+	cacheEntries = 1 << 15
 	// The limits of one read.
 	pageRecords, pageBytes = 1000, 256 << 10
 )
@@ -34,27 +34,28 @@ type Threads interface {
 	ThreadRuns(ctx context.Context, id event.ThreadID) ([]event.RunID, error)
 }
 
-// Finder finds the attachments of threads. A reader of events asks for one after the other, so the Finder remembers what it has
-// passed. That only decides where a search looks first. So it can be out of date, and a deletion need not change it.
+// Finder finds the attachments of a thread by their digests. A reader of events requests one after the other, so the Finder
+// caches the positions of all attachments that a search passes. The cache only decides where a search looks first. So it
+// can be out of date, and a deletion need not change it.
 type Finder struct {
-	runs     Runs
-	threads  Threads
-	seed     maphash.Seed
-	places   simplelru.LRUCache[uint64, place]             // by the hash of thread and digest
-	searched simplelru.LRUCache[event.RunID, event.Offset] // the first event that no search has read
+	runs      Runs
+	threads   Threads
+	seed      maphash.Seed
+	positions simplelru.LRUCache[uint64, position]          // by the hash of thread and digest
+	searched  simplelru.LRUCache[event.RunID, event.Offset] // the first event that no search has read
 }
 
-// place names an event.
-type place struct {
+// position names an event.
+type position struct {
 	run    event.RunID
 	offset event.Offset
 }
 
-// NewFinder returns a Finder that remembers nothing yet.
+// NewFinder returns a Finder with an empty cache.
 func NewFinder(runs Runs, threads Threads) *Finder {
-	places, _ := lru.New[uint64, place](remembered) // fails only without a size
-	searched, _ := lru.New[event.RunID, event.Offset](remembered)
-	return &Finder{runs, threads, maphash.MakeSeed(), places, searched}
+	positions, _ := lru.New[uint64, position](cacheEntries) // fails only without a size
+	searched, _ := lru.New[event.RunID, event.Offset](cacheEntries)
+	return &Finder{runs, threads, maphash.MakeSeed(), positions, searched}
 }
 
 // Find calls found once for each of the attachments that the thread has. If they are large, it finds only some.
@@ -63,7 +64,7 @@ func (f *Finder) Find(ctx context.Context, thread event.ThreadID, digests []stri
 	for _, digest := range digests {
 		s.wanted[digest] = true
 	}
-	if err := s.atKnownPlaces(ctx, digests); err != nil || s.over() {
+	if err := s.atCachedPositions(ctx, digests); err != nil || s.over() {
 		return err
 	}
 	return s.inAllRuns(ctx)
@@ -84,9 +85,9 @@ func (s *search) keyOf(digest string) uint64 {
 	return maphash.Comparable(s.finder.seed, [2]string{string(s.thread), digest})
 }
 
-func (s *search) atKnownPlaces(ctx context.Context, digests []string) error {
+func (s *search) atCachedPositions(ctx context.Context, digests []string) error {
 	for _, digest := range digests {
-		at, known := s.finder.places.Get(s.keyOf(digest))
+		at, known := s.finder.positions.Get(s.keyOf(digest))
 		if !known || !s.wanted[digest] {
 			continue
 		}
@@ -104,7 +105,7 @@ func (s *search) atKnownPlaces(ctx context.Context, digests []string) error {
 // inAllRuns reads the events that no search has read, and then the others.
 func (s *search) inAllRuns(ctx context.Context) error {
 	runs, err := s.finder.threads.ThreadRuns(ctx, s.thread)
-	slices.Reverse(runs) // a page usually lacks only the newest attachments
+	slices.Reverse(runs) // a frontend usually lacks only the newest attachments
 	skipped := make([]event.Offset, len(runs))
 	for i := 0; i < len(runs) && err == nil && !s.over(); i++ {
 		var next event.Offset
@@ -129,21 +130,21 @@ func (s *search) inRun(ctx context.Context, id event.RunID, from, to event.Offse
 			return from, err
 		}
 		for _, r := range page.Records {
-			// The answer needs half as many copies as a fold. Later events can be in the archive.
+			// The response needs half as many copies as a fold. Later events can be in the archive.
 			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(s.bytes+len(r.Raw)) / 2, Remote: true}); err != nil {
 				return from, err
 			}
-			s.inEvent(place{id, r.Offset}, r.Raw)
+			s.inEvent(position{id, r.Offset}, r.Raw)
 		}
 		from, to = from+event.Offset(len(page.Records)), min(to, page.Tail)
 	}
 	return from, nil
 }
 
-func (s *search) inEvent(at place, raw []byte) {
+func (s *search) inEvent(at position, raw []byte) {
 	for attachment := range In(raw) {
 		digest := Digest(attachment)
-		s.finder.places.Add(s.keyOf(digest), at)
+		s.finder.positions.Add(s.keyOf(digest), at)
 		if s.wanted[digest] {
 			delete(s.wanted, digest)
 			s.bytes += len(attachment)

@@ -69,7 +69,7 @@ func TestAReaderOfManyAttachmentsCostsOneReadForEach(t *testing.T) {
 	}
 }
 
-func TestWhatAFinderRemembersChangesNoAnswer(t *testing.T) {
+func TestFinderCacheChangesNoResult(t *testing.T) {
 	for name, c := range map[string]struct {
 		runs map[event.RunID]shelved
 		want bool

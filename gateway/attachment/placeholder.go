@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// Mark is what a reader wants in place of each attachment, before its digest. If it is empty, attachments stay.
+// Mark is the placeholder that a reader wants instead of each attachment. The attachment's digest follows it. If the mark is
+// empty, attachments stay.
 type Mark string
 
 const markLetters = "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-_"

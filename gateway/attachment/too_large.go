@@ -12,7 +12,7 @@ import (
 // advice is the end of each error about an attachment.
 const advice = "The attachments of one request can have 12 MB together. Store larger files elsewhere, and send their URLs"
 
-// tooLarge is an [event.TooLarge] that also names its cause.
+// tooLarge is an [event.TooLarge] for a request with large attachments. It also names the cause, and what to do.
 type tooLarge struct {
 	*event.TooLarge
 	cause string

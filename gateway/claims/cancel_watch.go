@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// cancelledRun is one run in the answer of POST /v1/cancels.
+// cancelledRun is one run in the response of POST /v1/cancels.
 type cancelledRun struct {
 	RunID event.RunID `json:"runId"`
 	Epoch event.Epoch `json:"epoch"`
@@ -30,7 +30,7 @@ func (api *API) awaitCancels(c *gin.Context) error {
 	if o.OnlyKnown(); o.Err != nil {
 		return o.Err
 	}
-	answer := struct {
+	body := struct {
 		Runs []cancelledRun `json:"runs"`
 	}{[]cancelledRun{}}
 	ctx, watch := c.Request.Context(), api.Claims.WatchCancels(holder)
@@ -42,15 +42,15 @@ func (api *API) awaitCancels(c *gin.Context) error {
 		}
 		for _, v := range runs {
 			if !known[v.Run] {
-				answer.Runs = append(answer.Runs, cancelledRun{v.Run, v.Epoch})
+				body.Runs = append(body.Runs, cancelledRun{v.Run, v.Epoch})
 			}
 		}
-		return len(answer.Runs) > 0, err
+		return len(body.Runs) > 0, err
 	})
 	if err != nil {
 		return err
 	}
-	return response.Value(c, http.StatusOK, answer)
+	return response.Value(c, http.StatusOK, body)
 }
 
 func knownRuns(o *request.Object) map[event.RunID]bool {

@@ -17,32 +17,35 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file serves POST /v1/claims. A host waits there for ready runs. The leader picks runs for it, and a command
+// acquires their leases. response.go builds the response.
+
 // withdrawTime is how long a request tries to tell the leader that its claim is over.
 const withdrawTime = time.Second
 
-// maxTries is how often a request gets picks that Apply passes over, before it answers without runs.
+// maxTries is how often a request tries again when Apply gives it none of the picked runs. Then it returns no runs.
 const maxTries = 5
 
-// maxTakeovers is the highest value of the member with that name.
+// maxTakeovers is the highest value of the request's field with that name.
 const maxTakeovers = 1_000_000
 
-// claiming is one request for runs.
-type claiming struct {
+// claimRequest is one parsed request for runs.
+type claimRequest struct {
 	claim   event.Claim
 	command event.ClaimRuns // without picks
 	wait    time.Duration
 
-	messageBytes int // the host reads a longer history itself, because it can have most of it
+	messageBytes int // a longer history is left out: the host may have most of it cached, and reads the rest itself
 	summary      summary.Query
 	confirmed    string // empty: the host confirms no takeovers
 }
 
-// taken is what a request has got.
-type taken struct {
+// claimOutcome is what a request has got: runs, or leases whose takeover the host must confirm.
+type claimOutcome struct {
 	event.ClaimResult
 	index       uint64        // a log entry at which the runs were ready
-	waited      time.Duration // at least, before the leases began
-	unconfirmed unconfirmed
+	waited      time.Duration // a lower bound of the time before the leases began
+	unconfirmed confirmationRequest
 }
 
 // claim is POST /v1/claims.
@@ -64,14 +67,14 @@ func (api *API) claim(c *gin.Context) error {
 		}
 		defer end()
 	}
-	got, err := api.take(c, r)
+	got, err := api.awaitRuns(c, r)
 	if err != nil {
 		return err
 	}
-	return api.answer(c, got, r)
+	return api.respond(c, got, r)
 }
 
-func (api *API) parse(c *gin.Context) (*claiming, error) {
+func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return nil, err
@@ -88,7 +91,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 	if o.Err != nil {
 		return nil, o.Err
 	}
-	q := request.NewQuery(c.Request) // earlier versions refuse unknown members, but not unknown parameters
+	q := request.NewQuery(c.Request) // earlier versions reject unknown fields, but not unknown parameters
 	instance, leaves := event.InstanceOf(q.ID("instance")), q.Flag("leaves", false)
 	if leaves && (instance == event.Instance{} || most > 0) {
 		q.Fail("leaves", "needs an instance, and max 0")
@@ -110,10 +113,10 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
 		Leaves: leaves,
 	}
-	return &claiming{claim, cmd, wait, messageBytes, short, confirmed}, nil
+	return &claimRequest{claim, cmd, wait, messageBytes, short, confirmed}, nil
 }
 
-// checkLevel refuses a claim while some member of the cluster does not know claims.
+// checkLevel rejects a claim while some member of the cluster does not know claims.
 func (api *API) checkLevel(ctx context.Context) error {
 	known := func() bool { return api.Claims.Roster().Level >= event.LevelClaims }
 	if known() {
@@ -125,8 +128,9 @@ func (api *API) checkLevel(ctx context.Context) error {
 	return raftlog.ErrUpgrading
 }
 
-// take waits for its turn, and acquires the runs that the leader has picked. If Apply gives it none of them, it asks again.
-func (api *API) take(c *gin.Context, r *claiming) (got taken, err error) {
+// awaitRuns waits for the claim's turn, and acquires the runs that the leader has picked. If Apply gives it none of them,
+// it asks the leader again.
+func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, err error) {
 	ctx, stop := api.Live.Drain.Context(c.Request.Context())
 	defer stop()
 	for began, tries := time.Now(), 1; ; tries++ {
@@ -135,12 +139,12 @@ func (api *API) take(c *gin.Context, r *claiming) (got taken, err error) {
 		if picked.Acquired != nil {
 			api.State.Wrote(&r.command, picked.Index)
 			replica.SetToken(c, picked.Index)
-			return taken{ClaimResult: *picked.Acquired, index: picked.Index, waited: before + picked.Waited}, nil
+			return claimOutcome{ClaimResult: *picked.Acquired, index: picked.Index, waited: before + picked.Waited}, nil
 		}
 		if u, needed := r.needsConfirmation(picked.Expired); needed {
-			return taken{unconfirmed: u}, nil
+			return claimOutcome{unconfirmed: u}, nil
 		}
-		got = taken{index: picked.Index, waited: time.Since(began)}
+		got = claimOutcome{index: picked.Index, waited: time.Since(began)}
 		if err == nil && len(picked.Picks) > 0 {
 			got.ClaimResult, err = api.acquire(c, r.command, picked.Picks)
 		}

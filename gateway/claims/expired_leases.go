@@ -14,7 +14,7 @@ import (
 // fence itself and lose the results of its steps. Only the host knows what it still has: its name can be that of a dead process,
 // and one process can have several names. So a claim can demand to see the expired leases before it takes them over.
 //
-// The leader keeps the picks for a moment, and a repetition of the claim gets them again, apart from those that were renewed.
+// The leader keeps the picks for a moment, and a retry of the claim gets them again, apart from those that were renewed.
 
 // expiredLease is a lease that a claim is about to take over.
 type expiredLease struct {
@@ -22,14 +22,14 @@ type expiredLease struct {
 	Epoch event.Epoch `json:"epoch"`
 }
 
-// unconfirmed is the part of a response that asks the host to confirm a takeover.
-type unconfirmed struct {
+// confirmationRequest is the part of a response that asks the host to confirm a takeover.
+type confirmationRequest struct {
 	Expired      []expiredLease `json:"expired,omitempty"`
 	Confirmation string         `json:"confirmation,omitempty"` // stands for exactly these leases
 }
 
 // needsConfirmation reports whether the host must see these picks before it gets them, and returns what to send to it.
-func (r *claiming) needsConfirmation(expired []event.Pick) (u unconfirmed, needed bool) {
+func (r *claimRequest) needsConfirmation(expired []event.Pick) (u confirmationRequest, needed bool) {
 	if r.confirmed == "" || len(expired) == 0 {
 		return u, false
 	}

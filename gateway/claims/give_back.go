@@ -13,7 +13,7 @@ import (
 // maxMessageBytes is the length of the longest message that a host can send. The cluster keeps its beginning.
 const maxMessageBytes = 1 << 20
 
-// giveBack is POST /v1/runs/{runId}/give-back.
+// giveBack is POST /v1/runs/{runId}/give-back. A host returns a run whose replay has diverged, and says why.
 func (api *API) giveBack(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {

@@ -18,26 +18,27 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// An answer has the inputs and histories of its runs only within these limits, because the leases are running. A host reads
-// the others itself.
+// The response to a claim also has each run's beginning: its input, its history and its metadata. That saves the host some
+// requests. But the leases are already running, so the beginnings have these limits. A host reads the others itself.
 const (
 	beginningsBytes = 8 << 20
-	beginningsShare = 10 // they get at most a tenth of the lease
+	beginningsShare = 10 // reading them takes at most a tenth of the lease time
 )
 
-// maxRunIDs limits the runs of a branch that an answer names. A thread can have very many runs without messages.
+// maxRunIDs limits the runs of a branch that a response names. A thread can have very many runs without messages.
 const maxRunIDs = 500
 
-// stayMs is how long a host may keep a run that only waits for children, to save the replay after the next one. Such a run uses
-// no place of its host or of its limit. But it uses one in the concurrency of its agent, so the runs of such agents cannot stay.
+// stayMs is how long a host may keep a run that only waits for children. That saves a replay when the next child ends. Such
+// a run uses no slot of its host or of its limit. But it uses one in the concurrency of its agent, so the runs of an agent
+// with a concurrency setting cannot stay.
 const stayMs = 60_000
 
-// claimedRun is one run in the answer to a claim.
+// claimedRun is one run in the response to a claim.
 type claimedRun struct {
 	event.Claimed
 	ExpiresInMs int64           `json:"expiresInMs"`
 	Input       json.RawMessage `json:"input,omitempty"`
-	Messages    json.RawMessage `json:"-"`                  // see encodeAnswer
+	Messages    json.RawMessage `json:"-"`                  // see encodeResponse
 	RunIDs      []event.RunID   `json:"runIds,omitempty"`   // of the branch of Messages
 	Metadata    json.RawMessage `json:"metadata,omitempty"` // {} if the run has none
 	// These are empty lists if the host need not read the run's step records, and absent otherwise.
@@ -45,8 +46,8 @@ type claimedRun struct {
 	Earlier json.RawMessage `json:"earlier,omitempty"`
 }
 
-// answer sends the runs of a claim.
-func (api *API) answer(c *gin.Context, got taken, r *claiming) error {
+// respond sends the runs of a claim.
+func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error {
 	leaseMs := r.claim.LeaseMs
 	runs := make([]claimedRun, len(got.Runs))
 	for i := range runs {
@@ -64,34 +65,34 @@ func (api *API) answer(c *gin.Context, got taken, r *claiming) error {
 	}
 	clock := api.State.Runs.Clock()
 	clock.Now = got.Now
-	answer := struct {
+	rest := struct {
 		Now      event.Time `json:"now,omitempty"`
 		Clock    event.Time `json:"clock,omitempty"`
 		Leaps    *int64     `json:"leaps,omitempty"`
 		WaitedMs int64      `json:"waitedMs,omitempty"`
 		Skipped  *int64     `json:"skippedMs,omitempty"`
 		StayMs   int64      `json:"stayMs,omitempty"`
-		unconfirmed
-	}{unconfirmed: got.unconfirmed, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
+		confirmationRequest
+	}{confirmationRequest: got.unconfirmed, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
 	if got.Now != 0 {
-		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
+		rest.Clock, rest.Leaps = clock.TimeOfDay(), &clock.LeapsMs
 	}
 	if len(runs) > 0 && api.Claims.Agents().Of(r.claim.Agent).Concurrency == 0 {
-		answer.StayMs = stayMs
+		rest.StayMs = stayMs
 	}
 	if api.Skips != nil && len(runs) > 0 {
-		answer.Skipped = new(api.Skips.SkippedMs(got.Now))
+		rest.Skipped = new(api.Skips.SkippedMs(got.Now))
 	}
-	parts, err := encodeAnswer(runs, answer)
+	parts, err := encodeResponse(runs, rest)
 	if err != nil {
 		return err
 	}
 	return response.JSON(c, http.StatusOK, parts...)
 }
 
-// encodeAnswer returns the parts of an object with the runs and the members of rest. The messages bypass the encoder: it would check each of their
-// bytes, and a long conversation has many.
-func encodeAnswer(runs []claimedRun, rest any) (parts [][]byte, err error) {
+// encodeResponse returns the parts of a JSON object with the runs and the fields of rest. The messages bypass the encoder:
+// it would check each of their bytes, and a long conversation has many.
+func encodeResponse(runs []claimedRun, rest any) (parts [][]byte, err error) {
 	b := []byte(`{"runs":[`)
 	for i := range runs {
 		run, err := rawjson.Marshal(&runs[i])
@@ -111,19 +112,19 @@ func encodeAnswer(runs []claimedRun, rest any) (parts [][]byte, err error) {
 		}
 		b = append(b, '}')
 	}
-	members, err := rawjson.Marshal(rest)
+	fields, err := rawjson.Marshal(rest)
 	if err != nil {
 		return nil, err
 	}
-	if b = append(b, ']'); len(members) > len("{}") {
+	if b = append(b, ']'); len(fields) > len("{}") {
 		b = append(b, ',')
 	}
-	return append(parts, append(b, members[1:]...)), nil
+	return append(parts, append(b, fields[1:]...)), nil
 }
 
 // addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did. It leaves out
 // the messages if those before the input have more than messageBytes, or if a summary is due.
-func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wanted *claiming) bool {
+func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wanted *claimRequest) bool {
 	first := cmp.Or(r.FirstRunID, r.RunID) // a retry begins as its first run did
 	head, err := api.Runs.RunHead(ctx, r.RunID)
 	firstHead := head

@@ -9,8 +9,8 @@ import (
 
 type connKey struct{}
 
-// ConnContext is the function of that name in an http.Server. It limits the connection's unsent bytes, and makes
-// [Writer.Direct] possible.
+// ConnContext prepares a new connection, as the ConnContext of an http.Server. It limits the bytes that the kernel buffers
+// for a slow reader. It also stores the connection in the context, for [Writer.Direct].
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	tcp, ok := socket.Inside[*net.TCPConn](c)
 	if !ok {

@@ -16,7 +16,7 @@ import (
 // Direct writes to a reader's connection without waiting. So one goroutine can write to thousands of readers, and their
 // own goroutines sleep meanwhile.
 //
-// It writes past net/http. So the reader's own goroutine must not write between Begin and Finish, everything before must
+// It bypasses net/http. So the reader's own goroutine must not write between Begin and Finish, everything before must
 // have been sent, and the text must be an HTTP chunk: see [AppendChunk]. It is not safe for concurrent use.
 type Direct struct {
 	w    *Writer
@@ -32,13 +32,13 @@ type Direct struct {
 }
 
 // Direct returns direct access to the connection. It returns nil if the connection does not allow this, for example
-// because it uses HTTP/2. The answer must have begun, without a known length.
+// because it uses HTTP/2. The response must have begun, without a known length.
 func (w *Writer) Direct() *Direct {
 	r := w.C.Request
 	if w.Filter != nil { // the readers would get different bytes
 		return nil
 	}
-	if r.ProtoMajor != 1 || r.ProtoMinor < 1 { // such a reader asks again after each event
+	if r.ProtoMajor != 1 || r.ProtoMinor < 1 { // only HTTP/1.1 has chunks
 		return nil
 	}
 	h := w.C.Writer.Header()
@@ -64,7 +64,7 @@ func (w *Writer) Direct() *Direct {
 // Begin must be called before other goroutines call Write. It removes the time limit of the last write.
 func (d *Direct) Begin() {
 	if d.below != nil {
-		// TLS also writes when it reads, to answer the reader. Such a write holds a lock that Write needs. So it must end
+		// TLS also writes when it reads, to respond to the peer. Such a write holds a lock that Write needs. So it must end
 		// now, and later ones must not wait.
 		d.w.setLimit()
 		d.below.SetNoWait(true)
@@ -139,7 +139,7 @@ func (d *Direct) end() {
 	d.begun = false
 }
 
-// AppendChunk appends text as a chunk of an HTTP/1.1 answer (RFC 9112, section 7.1). The text must not be empty.
+// AppendChunk appends text as a chunk of an HTTP/1.1 response (RFC 9112, section 7.1). The text must not be empty.
 func AppendChunk(dst, text []byte) []byte {
 	dst = append(strconv.AppendInt(dst, int64(len(text)), 16), "\r\n"...)
 	return append(append(dst, text...), "\r\n"...)

@@ -12,18 +12,18 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
-// Feed is an answer of server-sent events or lines that continues until its reader disconnects. It holds what
-// all such answers have in common. A feed is only woken and then reads by itself, so nothing is queued for a
+// Feed is a response of server-sent events or lines that continues until its reader disconnects. It holds what
+// all such responses have in common. A feed is only woken and then reads by itself, so nothing is queued for a
 // reader.
 type Feed struct {
 	Writer
 	SSE    bool
 	Finite bool // the feed does not follow, so a normal end says that the reader has everything
 	Watch  Watch
-	Opened bool // the answer has begun: after an error it can only end
+	Opened bool // the response has begun: after an error it can only end
 }
 
-// Serve runs a feed to its end. It returns an error only if the answer has not begun. what is the feed's name
+// Serve runs a feed to its end. It returns an error only if the response has not begun. what is the feed's name
 // in the log. The feed consists of server-sent events if events is true, else of lines.
 func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run func(context.Context, *Feed) error) error {
 	defer watch.Close()
@@ -50,12 +50,12 @@ func (f *Feed) Finish(err error, what string, attrs ...any) error {
 	return nil
 }
 
-// beginAgain is the time between two attempts to find a cursor while no leader answers.
-const beginAgain = time.Second
+// beginRetryEvery is the time between two attempts to find a cursor while no leader responds.
+const beginRetryEvery = time.Second
 
-// Begin finds the first cursor. While there is no leader, nothing can be proved, and Begin calls find again
-// and again. A reader of server-sent events waits meanwhile, with an answer that has begun. Lines cannot show
-// that the reader has to wait, so there the request fails. Begin reports whether the reader should be served.
+// Begin calls find, which locates the first cursor. Without a leader, the node cannot know whether a missing cursor exists,
+// so Begin retries. Meanwhile a reader of server-sent events waits, with a response that has begun. NDJSON cannot show that
+// the reader has to wait, so such a request fails. Begin reports whether the reader should be served.
 func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 	for {
 		changed, dismissed := f.Watch.C(), f.Live.dismissal.C()
@@ -69,7 +69,7 @@ func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 		if err := f.comment(); err != nil {
 			return false, err
 		}
-		retry := time.NewTimer(beginAgain)
+		retry := time.NewTimer(beginRetryEvery)
 		select {
 		case <-changed:
 		case <-retry.C:
@@ -110,7 +110,7 @@ func (f *Feed) Follow(ctx context.Context, step func() (Next, error)) error {
 	return w.Follow(ctx, step)
 }
 
-// Open begins the answer.
+// Open begins the response.
 func (f *Feed) Open() error {
 	if f.Opened {
 		return nil
@@ -129,7 +129,7 @@ func (f *Feed) Open() error {
 	return f.Send([]byte(sse.Retry))
 }
 
-// Unbuffered tells nginx and similar proxies not to hold the answer back until it ends.
+// Unbuffered tells nginx and similar proxies not to hold the response back until it ends.
 func Unbuffered(h http.Header) { h["X-Accel-Buffering"] = unbuffered }
 
 var unbuffered = []string{"no"}

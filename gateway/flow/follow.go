@@ -9,17 +9,17 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// Next says how a live answer continues after a step.
+// Next says how a live response continues after a step.
 type Next int
 
 // What can come after a step.
 const (
 	Wait  Next = iota // everything was sent: wait for the next change
 	Again             // there may be more to send
-	End               // the answer is complete
+	End               // the response is complete
 )
 
-// Follower repeats a step whenever something has changed. All live answers and long polls wait in this way.
+// Follower repeats a step whenever something has changed. All live responses and long polls wait in this way.
 type Follower struct {
 	Live  *Live
 	Watch Watch
@@ -111,9 +111,9 @@ func (f *Follower) await(ctx context.Context, changed <-chan struct{}, beat <-ch
 	}
 }
 
-// Poll is for an answer that begins only when there is something to send. It calls step after each change until
+// Poll is for a response that begins only when there is something to send. It calls step after each change until
 // step reports that it has found something, or until the time is over. It counts as a waiting reader, and removes
-// the server's time limits from the answer.
+// the server's time limits from the response.
 func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func() (found bool, err error)) error {
 	if err := l.Enter(c.Request.Context()); err != nil {
 		return err
@@ -122,7 +122,7 @@ func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func()
 	if err := LiftDeadlines(c); err != nil {
 		return err
 	}
-	defer l.dismissal.notePoll(c.Request)
+	defer l.dismissal.recordPoll(c.Request)
 	limit := time.NewTimer(l.dismissal.pollTime(c.Request, wait))
 	defer limit.Stop()
 	f := Follower{Live: l, Watch: watch, Until: limit.C}

@@ -12,17 +12,17 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// smallValueBytes is the size of an answer of [Folds.Value] that needs no share of the budget.
+// smallValueBytes is the size of a response of [Folds.Value] that needs no share of the budget.
 const smallValueBytes = 128 << 10
 
-// Value answers with the JSON of a value that is usually small, but can be large, such as a run with its result. read must use the
-// context that it gets. Value takes no slot, so a small answer never waits for folds.
+// Value responds with the JSON of a value that is usually small, but can be large, such as a run with its result. read must use the
+// context that it gets. Value takes no slot, so a small response never waits for folds.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
-	ctx, a := c.Request.Context(), &answering{folds: f, deadline: time.Now().Add(f.wait)}
+	ctx, a := c.Request.Context(), &reservation{folds: f, deadline: time.Now().Add(f.wait)}
 	defer a.free()
 	defer a.end()
 	b, err := marshal(read(memory.WithBudget(ctx, a.reserve)))
-	// After a write, an error would say that nothing was written.
+	// Only reads can fail for lack of memory. After a write, an error would wrongly say that nothing was written.
 	if err == nil && len(b) > smallValueBytes && a.reserved == 0 && c.Request.Method == http.MethodGet {
 		err = a.reserve(ctx, memory.Need{Bytes: int64(len(b))})
 	}

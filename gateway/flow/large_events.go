@@ -9,8 +9,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// An event can have many megabytes, and a run can have many readers. This file lets them share one copy of a large event.
+
 // SendLarge sends an event that is too large to copy for each reader: first head, then the event, then end.
-// flatten is called with copies of the event's parts, and changes them to fit the form of the answer.
+// flatten is called with copies of the event's parts, and changes them to fit the form of the response.
 func (w *Writer) SendLarge(head, raw, end []byte, flatten func([]byte)) error {
 	if w.Filter != nil {
 		raw = w.Filter(raw)
@@ -30,7 +32,7 @@ func (w *Writer) SendLarge(head, raw, end []byte, flatten func([]byte)) error {
 	return w.send(end)
 }
 
-// AppendEvent appends the event of a record to buf, which is the next part of an answer. If the event is too large to copy for each
+// AppendEvent appends the event of a record to buf, which is the next part of a response. If the event is too large to copy for each
 // reader, it writes buf and the shared copy instead, and removes the event from the record. log names the run or stream.
 func (l *Live) AppendEvent(c *gin.Context, buf *[]byte, log string, r *event.Record) error {
 	if len(r.Raw) <= ChunkBytes {

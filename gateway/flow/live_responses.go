@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// Live holds what all live answers share: their limits and the signal to end.
+// Live holds what all live responses share: their limits and the signal to end.
 type Live struct {
 	Drain     Drain
 	Heartbeat time.Duration // interval of heartbeats in an idle tail
@@ -29,7 +29,7 @@ type Live struct {
 	logger       *slog.Logger
 }
 
-// Config configures what live answers share. Every field is required.
+// Config configures what live responses share. Every field is required.
 type Config struct {
 	MaxTails     int           // open at the same time; further ones are rejected
 	Heartbeat    time.Duration // interval of heartbeats in an idle tail
@@ -39,7 +39,7 @@ type Config struct {
 	Registry     prometheus.Registerer // receives the metrics of reads
 }
 
-// New returns what a node's live answers share.
+// New returns what a node's live responses share.
 func New(cfg Config) (*Live, error) {
 	m, err := newMetrics(cfg.Registry)
 	l := &Live{
@@ -102,7 +102,7 @@ func leaveClient(ctx context.Context) {
 	}
 }
 
-// Admit is like Enter, for a tail. It also removes the server's time limits from the answer. Call end when the
+// Admit is like Enter, for a tail. It also removes the server's time limits from the response. Call end when the
 // tail ends.
 func (l *Live) Admit(c *gin.Context) (end func(), err error) {
 	ctx := c.Request.Context()
@@ -119,7 +119,7 @@ func (l *Live) Admit(c *gin.Context) (end func(), err error) {
 	}, nil
 }
 
-// Ended records why a tail ended after its answer had begun. It counts readers that were too slow, and logs
+// Ended records why a tail ended after its response had begun. It counts readers that were too slow, and logs
 // internal errors with attrs.
 func (l *Live) Ended(ctx context.Context, err error, what string, attrs ...any) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -191,8 +191,8 @@ func (w *Writer) send(b []byte) error {
 // smallWrite is the size up to which a write is nearly always one packet or a few.
 const smallWrite = 16 << 10
 
-// setLimit gives a small write the time limit for slow readers. To set a limit costs as much as to prepare the write. So
-// a limit stays for the writes of the next moments, which have up to a sixteenth less time.
+// setLimit sets the write deadline before a small write. Setting a deadline costs as much as preparing the write. So the
+// next writes reuse it, and have up to a sixteenth less time.
 func (w *Writer) setLimit() {
 	now := time.Now()
 	if within := w.Live.flushTimeout; w.limit.Sub(now) < within-within/16 {
@@ -201,7 +201,7 @@ func (w *Writer) setLimit() {
 	}
 }
 
-// Drain is closed when the node is about to stop. Then all waiting requests and live answers end.
+// Drain is closed when the node is about to stop. Then all waiting requests and live responses end.
 type Drain <-chan struct{}
 
 // Begun reports whether Drain is closed.

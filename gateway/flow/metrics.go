@@ -8,8 +8,8 @@ import (
 
 // Metrics count the events that clients read.
 type Metrics struct {
-	EventsRead   prometheus.Counter // in answers with a known length
-	EventsTailed prometheus.Counter // in live answers
+	EventsRead   prometheus.Counter // in responses with a known length
+	EventsTailed prometheus.Counter // in live responses
 
 	openTails prometheus.Gauge
 	slowTails prometheus.Counter

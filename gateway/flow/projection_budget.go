@@ -12,8 +12,9 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// Folds limits the memory of answers that are computed from events. A request does not know their size at first, so it begins with
-// a slot, which is enough for a small answer. Before it reads more, it exchanges the slot for bytes: see [memory.Reserve].
+// Folds limits the memory of responses that are computed from events, such as transcripts. A request does not know the size
+// at first. So it begins with a slot, which is enough for a small response. Before it reads more, it exchanges the slot for
+// bytes of the budget: see [memory.Reserve].
 type Folds struct {
 	running  chan struct{} // the slots of small folds that need only this node
 	archived chan struct{} // the slots of small folds that read the archive
@@ -27,13 +28,13 @@ const (
 	maxFolds         = 16
 	maxArchivedFolds = 32
 	maxWaitingFolds  = 128
-	// copies is how often the data of an answer can be in memory at once: in a checkpoint, the fold, a conversion and the answer.
-	copies           = 4
-	smallAnswerBytes = copies * memory.SmallBytes
+	// copies is how often the data of a response can be in memory at once: in a checkpoint, the fold, a conversion and the response.
+	copies             = 4
+	smallResponseBytes = copies * memory.SmallBytes
 )
 
-// answersBytes returns the budget for a soft memory limit of the runtime.
-func answersBytes(limit int64) int64 {
+// responseBudgetBytes returns the budget for a soft memory limit of the runtime.
+func responseBudgetBytes(limit int64) int64 {
 	if limit == math.MaxInt64 { // there is none
 		return 256 << 20
 	}
@@ -44,14 +45,14 @@ func answersBytes(limit int64) int64 {
 func NewFolds(wait time.Duration) *Folds {
 	return &Folds{
 		running: make(chan struct{}, maxFolds), archived: make(chan struct{}, maxArchivedFolds), waiting: make(chan struct{}, maxWaitingFolds),
-		Answers: NewAnswerBudget(answersBytes(debug.SetMemoryLimit(-1))), wait: wait,
+		Answers: NewAnswerBudget(responseBudgetBytes(debug.SetMemoryLimit(-1))), wait: wait,
 	}
 }
 
-// Answer builds an answer from folds. build must read with the context that it gets. Afterwards, only the size of the answer stays
-// reserved. Call free when the answer is written.
+// Response builds a response from folds, within the limits. build must read with the context that it gets. Afterwards, only
+// the size of the response stays reserved. Call free when the response is written.
 func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte, error)) (free func(), err error) {
-	a := &answering{folds: f, deadline: time.Now().Add(f.wait)}
+	a := &reservation{folds: f, deadline: time.Now().Add(f.wait)}
 	wait, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
 	defer cancel()
 	if err := a.enter(wait, f.running); err != nil {
@@ -72,19 +73,19 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 	return a.free, nil
 }
 
-// answering is what one call of [Folds.Answer] holds.
-type answering struct {
+// reservation is the slot or the memory that one call of [Folds.Answer] holds.
+type reservation struct {
 	folds    *Folds
 	deadline time.Time
 	share    share // protected by the budget
 
-	mu       sync.Mutex    // reads of one answer can run at the same time
+	mu       sync.Mutex    // reads of one response can run at the same time
 	slot     chan struct{} // nil: it has none
 	reserved int64
-	ended    bool // a read that outlives its answer takes nothing
+	ended    bool // a read that outlives its response takes nothing
 }
 
-func (a *answering) enter(ctx context.Context, slots chan struct{}) error {
+func (a *reservation) enter(ctx context.Context, slots chan struct{}) error {
 	select {
 	case slots <- struct{}{}:
 		a.slot = slots
@@ -94,15 +95,15 @@ func (a *answering) enter(ctx context.Context, slots chan struct{}) error {
 	}
 }
 
-func (a *answering) leave() {
+func (a *reservation) leave() {
 	if a.slot != nil {
 		<-a.slot
 		a.slot = nil
 	}
 }
 
-// detour moves a small fold to those that read the archive.
-func (a *answering) detour(ctx context.Context) error {
+// detour moves a small fold to the slots for folds that read the archive.
+func (a *reservation) detour(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.slot != a.folds.running {
@@ -113,7 +114,7 @@ func (a *answering) detour(ctx context.Context) error {
 }
 
 // reserve exchanges the slot for bytes.
-func (a *answering) reserve(ctx context.Context, need memory.Need) error {
+func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.ended || need.Bytes <= a.reserved {
@@ -136,7 +137,7 @@ func (a *answering) reserve(ctx context.Context, need memory.Need) error {
 	return err
 }
 
-func (a *answering) resize(ctx context.Context, want share) error {
+func (a *reservation) resize(ctx context.Context, want share) error {
 	if a.folds.Answers.try(&a.share, want) {
 		return nil
 	}
@@ -146,11 +147,11 @@ func (a *answering) resize(ctx context.Context, want share) error {
 	return a.folds.Answers.await(ctx, &a.share, want)
 }
 
-func (a *answering) end() {
+func (a *reservation) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.leave()
 	a.ended = true
 }
 
-func (a *answering) free() { a.folds.Answers.try(&a.share, share{}) }
+func (a *reservation) free() { a.folds.Answers.try(&a.share, share{}) }

@@ -13,7 +13,7 @@ const (
 
 var chunks = sync.Pool{New: func() any { b := make([]byte, 0, 16<<10); return &b }}
 
-// NewChunk returns an empty buffer for a part of an answer. FreeChunk returns it to the pool.
+// NewChunk returns an empty buffer for a part of a response. FreeChunk returns it to the pool.
 func NewChunk() *[]byte { return chunks.Get().(*[]byte) }
 
 // FreeChunk returns a buffer to the pool, unless one large event made it large.

@@ -6,10 +6,11 @@ import (
 	"sync"
 )
 
-// AnswerBudget is the memory of computed answers, from before their folds until their readers have them.
+// AnswerBudget is the memory of computed responses, from before their folds until their readers have them.
 //
-// Unlike a [Budget], it lets a request change its share. One share at a time can be outside the budget, and goes to the request
-// that has waited longest. So a run of any size can be read, and requests that all need more never wait for each other.
+// Unlike a [Budget], it lets a request change its share. One share at a time may exceed the budget: it is "outside". The
+// request that has waited longest gets this right. So a run of any size can be read, and requests that all need more never
+// deadlock.
 type AnswerBudget struct {
 	size int64
 
@@ -32,7 +33,7 @@ type demand struct {
 	granted chan struct{}
 }
 
-// NewAnswerBudget returns a budget of size bytes.
+// NewAnswerBudget returns a budget of size bytes for responses.
 func NewAnswerBudget(size int64) *AnswerBudget { return &AnswerBudget{size: size} }
 
 // Bytes returns how many bytes are reserved.
@@ -45,13 +46,13 @@ func (b *AnswerBudget) Bytes() int64 {
 	return b.used
 }
 
-// ceiling returns how full a share may make the budget. So large answers leave room for small ones, and a slow bucket leaves room
+// ceiling returns how full a share may make the budget. So large responses leave room for small ones, and a slow bucket leaves room
 // for the runs on this node.
 func (b *AnswerBudget) ceiling(s share) int64 {
 	switch {
 	case s.remote:
 		return b.size / 2
-	case s.bytes > smallAnswerBytes:
+	case s.bytes > smallResponseBytes:
 		return b.size / 4 * 3
 	}
 	return b.size
@@ -89,7 +90,7 @@ func (b *AnswerBudget) change(s *share, want share) bool {
 	case s == b.outside:
 	case more <= 0 || b.used+more <= b.ceiling(want):
 		b.used += more
-	case want.remote && s.bytes == 0 && want.bytes <= b.ceiling(want): // it fits later, and could keep the share outside for long
+	case want.remote && s.bytes == 0 && want.bytes <= b.ceiling(want): // it will fit later, and a slow bucket must not keep others from going outside
 		return false
 	case b.outside == nil:
 		b.used, b.outside = b.used-s.bytes, s
@@ -100,7 +101,7 @@ func (b *AnswerBudget) change(s *share, want share) bool {
 	return true
 }
 
-// admit takes the share outside into the budget if it fits now, and grants what it can, in the order of arrival.
+// admit moves the outside share into the budget if it fits now. Then it grants the waiting demands that fit, oldest first.
 func (b *AnswerBudget) admit() {
 	if s := b.outside; s != nil && b.used+s.bytes <= b.ceiling(*s) {
 		b.used, b.outside = b.used+s.bytes, nil

@@ -13,8 +13,10 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// A stale node cannot know whether another node is better. So it dismisses its readers only for a moment, and serves those
-// that come back until the next dismissal. If the whole cluster has no leader, readers then neither spin nor give up.
+// A stale node lags behind the cluster, so its live readers would miss new events. It dismisses them: their requests end,
+// and they try another node. But it cannot know whether another node is better. So it dismisses readers only for a moment,
+// and serves those that come back until the next dismissal. If the whole cluster has no leader, readers then neither spin
+// nor give up.
 const (
 	// dismissFor includes the next request of a reader, because the Go client tries the same node once more.
 	dismissFor = time.Second
@@ -25,8 +27,8 @@ const (
 	serveFor = 9 * time.Second
 	// returnWait is how long a poll waits that has spent its time at other nodes.
 	returnWait = 100 * time.Millisecond
-	// askEvery is how often a node that is up to date is asked again.
-	askEvery = 500 * time.Millisecond
+	// checkEvery is how often a node that is up to date checks whether it has become stale.
+	checkEvery = 500 * time.Millisecond
 )
 
 // dismissal tells waiting readers to try another node.
@@ -44,20 +46,21 @@ func (d *dismissal) C() chan struct{} {
 // reset lets readers wait again.
 func (d *dismissal) reset() { d.begun.Store(make(chan struct{})) }
 
-// leave ends the wait of a reader who was there before the dismissal.
+// leave ends the wait of a reader that was there before the dismissal, after a random delay.
 func leave(ctx context.Context) error {
 	_ = sleep.For(ctx, rand.N(spreadOver)) // the reader leaves in both cases
 	return response.ErrUnavailable
 }
 
-// pollTime returns how long a long poll may wait. The Go client has one time limit for all attempts of a poll, and says what
-// is left of it. If the other nodes were silent, it comes back with less than a second, which it cannot say.
+// pollTime returns how long a long poll may wait. The Go client has one time limit for all attempts of a poll, and sends
+// the remaining seconds in "Prefer: wait". If the other nodes were silent, it comes back with less than a second, which
+// that header cannot express. So a returning poll without the header waits only for returnWait.
 func (d *dismissal) pollTime(r *http.Request, wanted time.Duration) time.Duration {
 	if r.Method != http.MethodGet {
 		return wanted
 	}
-	if patience, ok := detour.Patience(r.Context()); ok {
-		return min(wanted, patience)
+	if maxWait, ok := detour.Patience(r.Context()); ok {
+		return min(wanted, maxWait)
 	}
 	if _, back := d.away.Load(pollOf(r)); back {
 		return min(wanted, returnWait)
@@ -68,8 +71,8 @@ func (d *dismissal) pollTime(r *http.Request, wanted time.Duration) time.Duratio
 // pollOf returns what all attempts of a poll have in common.
 func pollOf(r *http.Request) [2]string { return [2]string{r.URL.Path, r.UserAgent()} }
 
-// notePoll remembers a dismissed poll that has a time limit.
-func (d *dismissal) notePoll(r *http.Request) {
+// recordPoll records a dismissed poll that has a time limit, so that pollTime recognises it when it returns.
+func (d *dismissal) recordPoll(r *http.Request) {
 	if _, limited := detour.Patience(r.Context()); limited && closed(d.C()) {
 		d.away.Store(pollOf(r), true)
 	}
@@ -80,8 +83,8 @@ func (d *dismissal) notePoll(r *http.Request) {
 func (l *Live) DismissWhile(stale func() bool) {
 	ctx, stop := l.Drain.Context(context.Background())
 	defer stop()
-	for pause := askEvery; sleep.For(ctx, pause) == nil; {
-		pause = askEvery
+	for pause := checkEvery; sleep.For(ctx, pause) == nil; {
+		pause = checkEvery
 		if stale() {
 			l.dismissal.away.Clear()
 			close(l.dismissal.C())

@@ -1,8 +1,8 @@
-// Package known leaves out the beginning of a list that a reader has from an earlier answer. So a page reads only the newest
-// messages of a long conversation.
+// Package known leaves out the beginning of a list that a reader has from an earlier response. So a frontend reads only the
+// newest messages of a long conversation.
 //
-// An answer has a token that describes its lists, and the reader sends it back as ?known=. The token has the hashes of several
-// beginnings of each list, because the last elements can still change. So any node can answer, also for another run or branch.
+// A response has a token that describes its lists, and the reader sends it back as ?known=. The token has the hashes of several
+// beginnings of each list, because the last elements can still change. So any node can respond, also for another run or branch.
 package known
 
 import (
@@ -48,16 +48,17 @@ func (v Values) size() (n int) {
 // endBytes is room for the names and the number that follow a list.
 const endBytes = 64
 
-// Lists writes the lists of one answer.
+// Lists writes the lists of one response.
 type Lists struct {
-	had   []string // of the reader's token: the length of a list, ".", and the hash of the list up to there
+	had   []string // the parts of the reader's token. Each has the length of a list, ".", and the hash of the list up to there
 	token []byte
 }
 
 // Parse reads a token. It ignores what it does not understand, because then the reader only gets more.
 func Parse(token string) *Lists { return &Lists{had: strings.Split(token, "-")} }
 
-// Append appends a list as an array, without the elements that the reader has. Their number follows as the member nameKept.
+// Append appends a list as an array, without the elements that the reader has. Their number follows in a field such as
+// messagesKept.
 func (l *Lists) Append(dst []byte, name string, list List) []byte {
 	hashes := hashBeginnings(name, list)
 	kept := 0
@@ -71,7 +72,7 @@ func (l *Lists) Append(dst []byte, name string, list List) []byte {
 		n := len(hashes) - back
 		l.token = append(strconv.AppendUint(append(strconv.AppendInt(l.token, int64(n), 10), '.'), hashes[n-1], 36), '-')
 	}
-	if values, ok := list.(Values); ok { // otherwise a long answer is copied several times while it grows
+	if values, ok := list.(Values); ok { // otherwise a long response is copied several times while it grows
 		dst = slices.Grow(dst, values[kept:].size()+len(l.token)+endBytes)
 	}
 	dst = append(dst, '[')
@@ -84,7 +85,7 @@ func (l *Lists) Append(dst []byte, name string, list List) []byte {
 	return strconv.AppendInt(append(dst, `],"`+name+`Kept":`...), int64(kept), 10)
 }
 
-// AppendToken appends the member known, after the last list.
+// AppendToken appends the field known, after the last list.
 func (l *Lists) AppendToken(dst []byte) []byte {
 	return append(append(append(dst, `,"known":"`...), bytes.TrimSuffix(l.token, []byte("-"))...), '"')
 }

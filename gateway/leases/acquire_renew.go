@@ -17,8 +17,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// grants acquires and renews leases, both of runs and of locks.
-type grants struct {
+// acquirer acquires and renews leases, both of runs and of locks.
+type acquirer struct {
 	log      replica.Log
 	renewals renewer
 	live     *flow.Live
@@ -30,8 +30,8 @@ type renewer interface {
 	Renew(ctx context.Context, renewals []raftlog.Renewal) ([]raftlog.RenewResult, error)
 }
 
-// granted is the answer when a lease was acquired or renewed.
-type granted struct {
+// leaseResponse is the response when a lease was acquired or renewed.
+type leaseResponse struct {
 	Epoch           event.Epoch   `json:"epoch"`
 	Tail            *event.Offset `json:"tail,omitempty"`
 	ExpiresInMs     int64         `json:"expiresInMs"`
@@ -40,9 +40,9 @@ type granted struct {
 	SkippedMs       *int64        `json:"skippedMs,omitempty"`
 }
 
-// terms reads the members that every acquisition has: the holder, the lease time, and how long to wait for the
+// terms reads the fields that every acquisition has: the holder, the lease time, and how long to wait for the
 // lease.
-func (g grants) terms(o *request.Object) (holder event.HolderID, leaseMs int64, wait time.Duration) {
+func (g acquirer) terms(o *request.Object) (holder event.HolderID, leaseMs int64, wait time.Duration) {
 	holder = event.HolderID(o.Required("holder"))
 	leaseMs = request.DefaultLeaseMs
 	if n := o.Number("leaseMs", g.minLease.Milliseconds(), request.MaxLeaseMs); n != nil {
@@ -56,8 +56,8 @@ func (g grants) terms(o *request.Object) (holder event.HolderID, leaseMs int64, 
 
 // acquire proposes an acquisition. While the lease is held by somebody else, it waits and tries again, until
 // the wait time is over. It tries again when this node's state shows that the lease is free. Appends of the
-// holder also wake it; then it only looks at the state.
-func (g grants) acquire(c *gin.Context, cmd event.Command, wait time.Duration, watch flow.Watch, free func() bool) (event.Result, error) {
+// holder also wake it; then it only checks the state.
+func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration, watch flow.Watch, free func() bool) (event.Result, error) {
 	if wait == 0 {
 		return g.log.Write(c, cmd)
 	}
@@ -90,7 +90,7 @@ func heldFor(err error, remaining func() (time.Duration, bool)) error {
 }
 
 // parseRenewal reads a renewal. The caller sets the run or lock.
-func (g grants) parseRenewal(c *gin.Context) (raftlog.Renewal, error) {
+func (g acquirer) parseRenewal(c *gin.Context) (raftlog.Renewal, error) {
 	epoch, err := request.RequiredEpoch(c)
 	if err != nil {
 		return raftlog.Renewal{}, err
@@ -106,8 +106,8 @@ func (g grants) parseRenewal(c *gin.Context) (raftlog.Renewal, error) {
 	return r, o.Err
 }
 
-// renew renews a lease and answers with the result.
-func (g grants) renew(c *gin.Context, r raftlog.Renewal) error {
+// renew renews a lease and responds with the result.
+func (g acquirer) renew(c *gin.Context, r raftlog.Renewal) error {
 	if err := access.Of(c.Request.Context()).Renewal(c.Request.Context(), &r); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (g grants) renew(c *gin.Context, r raftlog.Renewal) error {
 	if results[0].Refusal != nil {
 		return results[0].Refusal
 	}
-	a := granted{Epoch: r.Epoch, ExpiresInMs: results[0].ExpiresInMs}
+	a := leaseResponse{Epoch: r.Epoch, ExpiresInMs: results[0].ExpiresInMs}
 	if !r.Lock {
 		a.CancelRequested = &results[0].CancelRequested
 	}

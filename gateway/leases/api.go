@@ -27,9 +27,9 @@ type API struct {
 
 // Routes registers the handlers of this package.
 func (api *API) Routes(route request.Router) {
-	grants := grants{api.Log, api.Leases, api.Live, api.MinLease}
-	(&leaseAPI{grants, api.Leases, api.Runs, Clock{api.Leases, api.Skips}}).Routes(route)
-	(&lockAPI{grants, api.Leases}).Routes(route)
+	shared := acquirer{api.Log, api.Leases, api.Live, api.MinLease}
+	(&leaseAPI{shared, api.Leases, api.Runs, Clock{api.Leases, api.Skips}}).Routes(route)
+	(&lockAPI{shared, api.Leases}).Routes(route)
 	(&holderAPI{api.Leases, api.State, api.Log, api.MinLease}).Routes(route)
 	(&cancelAPI{api.State, api.Log, Clock{Leases: api.Leases}, api.Folds}).Routes(route)
 }

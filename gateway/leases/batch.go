@@ -22,7 +22,7 @@ import (
 // releasesAtOnce is how many releases of one request are proposed at the same time.
 const releasesAtOnce = 64
 
-// renewedRun is one run in the answer of PUT /v1/leases.
+// renewedRun is one run in the response of PUT /v1/leases.
 type renewedRun struct {
 	RunID           event.RunID `json:"runId"`
 	OK              bool        `json:"ok"`
@@ -64,15 +64,15 @@ func (api *holderAPI) renewLeases(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	answer := struct {
+	body := struct {
 		Runs []renewedRun `json:"runs"`
 	}{make([]renewedRun, len(renewals))}
-	allowed, places, err := api.allowed(c.Request.Context(), renewals)
+	allowed, positions, err := api.allowed(c.Request.Context(), renewals)
 	if err != nil {
 		return err
 	}
-	for i := range renewals { // those that the caller does not cover are as unknown runs to it
-		answer.Runs[i] = renewedRun{RunID: renewals[i].Run, Code: event.CodeRunNotFound}
+	for i := range renewals { // runs that the caller may not write look like unknown runs
+		body.Runs[i] = renewedRun{RunID: renewals[i].Run, Code: event.CodeRunNotFound}
 	}
 	if len(allowed) > 0 {
 		results, err := api.leases.Renew(c.Request.Context(), allowed)
@@ -86,24 +86,24 @@ func (api *holderAPI) renewLeases(c *gin.Context) error {
 			} else {
 				a.ExpiresInMs = &r.ExpiresInMs
 			}
-			answer.Runs[places[i]] = a
+			body.Runs[positions[i]] = a
 		}
 	}
-	return response.Value(c, http.StatusOK, answer)
+	return response.Value(c, http.StatusOK, body)
 }
 
-// allowed returns the renewals of runs that the caller may write, and their places in the list.
-func (api *holderAPI) allowed(ctx context.Context, renewals []raftlog.Renewal) (allowed []raftlog.Renewal, places []int, err error) {
+// allowed returns the renewals of runs that the caller may write, and their positions in the list.
+func (api *holderAPI) allowed(ctx context.Context, renewals []raftlog.Renewal) (allowed []raftlog.Renewal, positions []int, err error) {
 	who := access.Of(ctx)
 	for i, r := range renewals {
 		switch err := who.Renewal(ctx, &r); {
 		case err == nil:
-			allowed, places = append(allowed, r), append(places, i)
+			allowed, positions = append(allowed, r), append(positions, i)
 		case !access.Hidden(err):
 			return nil, nil, err
 		}
 	}
-	return allowed, places, nil
+	return allowed, positions, nil
 }
 
 // renewalsOf reads a list of runs and their epochs.
@@ -128,7 +128,7 @@ func renewalsOf(o *request.Object, name string, leaseMs int64) []raftlog.Renewal
 }
 
 // releaseLeases is DELETE /v1/leases. A host that is about to stop releases all its runs in one request. The
-// answer does not include runs that another host has acquired meanwhile.
+// response does not include runs that another host has acquired meanwhile.
 func (api *holderAPI) releaseLeases(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
@@ -154,19 +154,19 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	answer := struct {
+	body := struct {
 		Runs []*event.Run `json:"runs"`
 	}{[]*event.Run{}}
 	index := uint64(0)
 	for _, res := range released {
 		if res.Run != nil {
 			res.Run.Open = nil
-			answer.Runs = append(answer.Runs, res.Run)
+			body.Runs = append(body.Runs, res.Run)
 		}
 		index = max(index, res.Index)
 	}
 	replica.SetToken(c, index)
-	return response.Value(c, http.StatusOK, answer)
+	return response.Value(c, http.StatusOK, body)
 }
 
 // release releases leases at the epochs that were read. A result without a run means that the release was

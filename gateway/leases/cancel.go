@@ -33,7 +33,7 @@ func (api *cancelAPI) Routes(route request.Router) {
 }
 
 // cancelRun is POST /v1/runs/{runId}/cancel. It asks for the end of a run. The holder sees the request in its
-// next answer. If nobody ends the run in time, the cluster does.
+// next response. If nobody ends the run in time, the cluster does.
 func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {
@@ -65,14 +65,14 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	return api.folds.Value(c, http.StatusAccepted, func(ctx context.Context) (any, error) {
 		run, err := api.replica.Written(ctx, res)
 		if err != nil {
-			run = res.Run // the questions of an archived run are cancelled, also if its last event cannot be read
+			run = res.Run // the interrupts of an archived run are cancelled, also if its last event cannot be read
 		}
 		api.leases.Show(run)
 		return run, nil
 	})
 }
 
-// checkCleanup lets only writers cancel a deferred child. Otherwise a page could prevent the cleanup after its own run.
+// checkCleanup lets only writers cancel a deferred child. Otherwise a frontend could prevent the cleanup after its own run.
 func (api *cancelAPI) checkCleanup(ctx context.Context, id event.RunID) error {
 	who := access.Of(ctx)
 	if who.Run(ctx, event.MayWrite, id) == nil {

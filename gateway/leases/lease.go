@@ -37,7 +37,7 @@ type Node interface {
 
 // leaseAPI serves the lease of one run.
 type leaseAPI struct {
-	grants
+	acquirer
 	leases interface {
 		LeaseRemaining(run event.RunID) (time.Duration, bool)
 	}
@@ -79,7 +79,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 	if err != nil {
 		return heldFor(err, func() (time.Duration, bool) { return api.leases.LeaseRemaining(id) })
 	}
-	a := granted{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open, SkippedMs: api.clock.Skipped(res.Run)}
+	a := leaseResponse{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open, SkippedMs: api.clock.Skipped(res.Run)}
 	if left, ok := api.leases.LeaseRemaining(id); ok {
 		a.ExpiresInMs = min(left.Milliseconds(), cmd.LeaseMs) // less if the request was repeated
 	}

@@ -15,7 +15,7 @@ import (
 
 // lockAPI serves locks: leases that do not belong to a run.
 type lockAPI struct {
-	grants
+	acquirer
 	leases interface {
 		LockRemaining(name event.LockName) (time.Duration, bool)
 		Lock(name event.LockName) (event.LeaseView, bool)
@@ -66,7 +66,7 @@ func (api *lockAPI) acquireLock(c *gin.Context) error {
 	if err != nil {
 		return heldFor(err, remaining)
 	}
-	a := granted{Epoch: res.LockEpoch, ExpiresInMs: cmd.LeaseMs}
+	a := leaseResponse{Epoch: res.LockEpoch, ExpiresInMs: cmd.LeaseMs}
 	if left, ok := remaining(); ok {
 		a.ExpiresInMs = min(left.Milliseconds(), cmd.LeaseMs)
 	}

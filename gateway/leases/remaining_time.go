@@ -6,7 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Clock adds to answers how long a lease still lasts. Only the leader knows this.
+// Clock adds to responses how long a lease still lasts. Only the leader knows this.
 type Clock struct {
 	Leases interface {
 		LeaseRemaining(run event.RunID) (time.Duration, bool)
@@ -14,7 +14,7 @@ type Clock struct {
 	Skips Skips // nil, unless tests move the node's time
 }
 
-// Skips knows how far tests have moved the node's time.
+// Skips knows how far tests have moved the node's clock. A skip is one such jump: see package skip.
 type Skips interface {
 	// SkippedMs returns the sum of the skips up to a time of the log.
 	SkippedMs(at event.Time) int64

@@ -16,6 +16,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file reads the body of a replay while it arrives, and splits it into events.
+
 // piece is the part of a body that arrived together.
 type piece struct {
 	events []event.Event
@@ -41,7 +43,7 @@ func openBody(c *gin.Context) (*body, error) {
 		pieces: make(chan piece), stop: make(chan struct{}),
 		rc: http.NewResponseController(flow.Unwrap(c.Writer)), header: c.Writer.Header(),
 	}
-	// The answer shows progress while the body is still being read.
+	// The response shows progress while the body is still being read.
 	if err := flow.IgnoreUnsupported(b.rc.EnableFullDuplex()); err != nil {
 		return nil, err
 	}
@@ -66,11 +68,11 @@ func openBody(c *gin.Context) (*body, error) {
 	return b, nil
 }
 
-// cut stops reading before the body has ended. The connection cannot be used again.
-func (b *body) cut() {
+// abort stops reading before the body has ended. The connection cannot be used again.
+func (b *body) abort() {
 	b.once.Do(func() {
 		close(b.stop)
-		b.header.Set("Connection", "close")                          // no effect if the answer has begun
+		b.header.Set("Connection", "close")                          // no effect if the response has begun
 		_ = flow.IgnoreUnsupported(b.rc.SetReadDeadline(time.Now())) // wakes a Read that waits
 	})
 }
@@ -78,7 +80,7 @@ func (b *body) cut() {
 // close waits for the reading goroutine.
 func (b *body) close() {
 	if !b.ended {
-		b.cut()
+		b.abort()
 	}
 	b.done.Wait()
 }
@@ -196,7 +198,7 @@ func (s *eventStream) read() error {
 func (s *eventStream) scan() ([]byte, error) {
 	for ; s.at < len(s.buf); s.at++ {
 		if s.quoted && !s.escaped {
-			if s.at += plain(s.buf[s.at:]); s.at == len(s.buf) {
+			if s.at += plainPrefixLen(s.buf[s.at:]); s.at == len(s.buf) {
 				break
 			}
 		}
@@ -217,8 +219,8 @@ func (s *eventStream) scan() ([]byte, error) {
 	return nil, nil
 }
 
-// plain returns how many bytes of a string come before its next quote or backslash.
-func plain(b []byte) int {
+// plainPrefixLen returns how many bytes of a string come before its next quote or backslash.
+func plainPrefixLen(b []byte) int {
 	n := bytes.IndexByte(b, '"')
 	if n < 0 {
 		n = len(b)

@@ -33,7 +33,7 @@ func (l *storedLog) Record(ctx context.Context, at event.Offset) (event.Record, 
 	return page.Records[0], true, nil
 }
 
-// ending returns the error that ends the replay; see [alignment.Ending]. It has no content of step records.
+// ending returns the error that ends the replay; see [alignment.Ending]. The error never shows the content of step records.
 func (r *replay) ending(ctx context.Context, err error) error {
 	diverged, ok := errors.AsType[*event.Diverged](err)
 	if !ok {

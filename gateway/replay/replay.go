@@ -28,7 +28,7 @@ type Config struct {
 	Live     *flow.Live
 	Logger   *slog.Logger
 	Sizes    prometheus.Observer    // events per append
-	Problems *prometheus.CounterVec // by code; only of answers that had begun
+	Problems *prometheus.CounterVec // by code; only of responses that had begun
 }
 
 // Reader is the part of a node's own state with which replays are compared.
@@ -43,13 +43,13 @@ type Reader interface {
 // API serves replays.
 type API struct {
 	Config
-	Patience time.Duration // how long a replay retries while no leader accepts its appends
+	Patience time.Duration // the timeout: how long a replay retries while no leader accepts its appends
 	open     *flow.Slots
 }
 
 // New returns the API.
 func New(cfg *Config) *API {
-	return &API{*cfg, patience, flow.NewSlots(maxOpen)}
+	return &API{*cfg, defaultRetryTimeout, flow.NewSlots(maxOpen)}
 }
 
 // Routes registers the handlers of this package.
@@ -61,8 +61,8 @@ func (api *API) Routes(route request.Router) {
 const (
 	// maxOpen is how many replays can be open at the same time. Each uses up to a few MiB.
 	maxOpen = 1000
-	// patience is the default of [API.Patience].
-	patience = 30 * time.Second
+	// defaultRetryTimeout is the default of [API.Patience].
+	defaultRetryTimeout = 30 * time.Second
 	// batchBytes is how much is appended at once. What arrives meanwhile goes into the next batch.
 	batchBytes = 256 << 10
 	// maxMisses is how often in a row an append can fail because the tail has moved.
@@ -75,11 +75,11 @@ const (
 // alignment has not seen. After a conflict or an unknown outcome, the alignment continues with the new content
 // of the log. The body is never needed a second time.
 type replay struct {
-	api    *API
-	run    event.RunID
-	epoch  *event.Epoch
-	align  *alignment.Aligner
-	answer *answer
+	api       *API
+	run       event.RunID
+	epoch     *event.Epoch
+	align     *alignment.Aligner
+	responder *responder
 
 	misses    int  // conflicts in a row
 	unknown   bool // an append of this replay may still reach the log
@@ -89,7 +89,7 @@ type replay struct {
 	down      time.Time // since when no append succeeds; zero while appends work
 }
 
-// postReplay answers the request.
+// postReplay serves the request.
 func (api *API) postReplay(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {
@@ -126,13 +126,13 @@ func (api *API) postReplay(c *gin.Context) error {
 		return err
 	}
 	defer body.close()
-	r.answer = newAnswer(api, c)
-	defer r.answer.end()
+	r.responder = newResponder(api, c)
+	defer r.responder.end()
 	if err := r.follow(ctx, body); err != nil {
-		body.cut()
-		return r.answer.fail(r.ending(ctx, err))
+		body.abort()
+		return r.responder.fail(r.ending(ctx, err))
 	}
-	return r.answer.finish(r.result(ctx), r.index)
+	return r.responder.finish(r.result(ctx), r.index)
 }
 
 // admit rejects a replay before its first event if an append would be rejected too. This matters for a replay
@@ -158,13 +158,13 @@ func (r *replay) admit(ctx context.Context) (event.ThreadID, error) {
 
 // follow reads the body to its end.
 func (r *replay) follow(ctx context.Context, body *body) error {
-	if err := r.answer.progress(r); err != nil {
+	if err := r.responder.progress(r); err != nil {
 		return err
 	}
 	for {
 		select {
 		case piece := <-body.pieces:
-			if over, err := r.take(ctx, piece); over || err != nil {
+			if over, err := r.process(ctx, piece); over || err != nil {
 				body.ended = over
 				return err
 			}
@@ -176,8 +176,8 @@ func (r *replay) follow(ctx context.Context, body *body) error {
 	}
 }
 
-// take aligns one piece of the body and appends the events that are ready.
-func (r *replay) take(ctx context.Context, p piece) (over bool, err error) {
+// process aligns one piece of the body and appends the events that are ready.
+func (r *replay) process(ctx context.Context, p piece) (over bool, err error) {
 	for _, e := range p.events {
 		if _, err := r.align.Take(ctx, e); err != nil {
 			return false, err
@@ -195,7 +195,7 @@ func (r *replay) take(ctx context.Context, p piece) (over bool, err error) {
 	if p.err != nil {
 		return false, p.err
 	}
-	return false, r.answer.progress(r)
+	return false, r.responder.progress(r)
 }
 
 // checkHolder rejects a replay if another host has acquired the run meanwhile. If the replay found all its events in
@@ -230,7 +230,7 @@ func (r *replay) flush(ctx context.Context) error {
 		case res.Refusal == nil:
 			r.confirm(&res, len(events))
 			most = event.MaxBatchEvents
-			err = r.answer.progress(r)
+			err = r.responder.progress(r)
 		case errors.Is(res.Refusal, event.ErrOffsetConflict):
 			err = r.realign(ctx, res.Refusal)
 		case errors.Is(res.Refusal, event.ErrRunEnded) && !r.ended:
@@ -267,7 +267,7 @@ func (r *replay) realign(ctx context.Context, why error) error {
 	return r.align.Again(ctx, r.unknown)
 }
 
-// retry decides what to do after an append without an answer.
+// retry decides what to do after an append without a response.
 func (r *replay) retry(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, raftlog.ErrOutcomeUnknown):
@@ -312,7 +312,7 @@ func (r *replay) pause(ctx context.Context, why error) error {
 	}
 }
 
-// Result is the answer to a complete replay.
+// Result is the response to a complete replay.
 type Result struct {
 	Matched         int          `json:"matched"`
 	Skipped         int          `json:"skipped"`
@@ -320,7 +320,7 @@ type Result struct {
 	Appended        int          `json:"appended"`
 	Tail            event.Offset `json:"tail"`
 	CancelRequested bool         `json:"cancelRequested,omitempty"`
-	// Token has the value of the Runlog-Token header. If the answer began early, the header could not have it.
+	// Token has the value of the Runlog-Token header. If the response began early, the header could not have it.
 	Token string `json:"token,omitempty"`
 }
 

@@ -18,13 +18,13 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// beat is the interval of empty lines in the answer while events of the replay are still waiting to be
+// beat is the interval of empty lines in the response while events of the replay are still waiting to be
 // written.
 const beat = time.Second
 
-// answer is the answer to a replay. It is either one JSON value at the end, or NDJSON: a line for each
-// progress, and empty lines meanwhile.
-type answer struct {
+// responder writes the response to a replay. That is either one JSON value at the end, or NDJSON: a line whenever the replay
+// makes progress, and empty lines meanwhile.
+type responder struct {
 	live     *flow.Live
 	problems *prometheus.CounterVec
 	logger   *slog.Logger
@@ -34,14 +34,14 @@ type answer struct {
 	writing  chan struct{} // holds one element while somebody writes; the heartbeat writes too, and a slow reader can delay either
 	opened   bool
 	behind   bool // some received events are not written yet
-	said     int  // the number of written events in the last line
+	reported int  // the number of written events in the last line
 	stop     chan struct{}
 	once     sync.Once
 	done     sync.WaitGroup
 }
 
-func newAnswer(api *API, c *gin.Context) *answer {
-	return &answer{
+func newResponder(api *API, c *gin.Context) *responder {
+	return &responder{
 		live: api.Live, problems: api.Problems, logger: api.Logger, c: c, lines: request.AcceptedForm(c.Request.Header) == request.FormNDJSON,
 		rc: http.NewResponseController(flow.Unwrap(c.Writer)), writing: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
@@ -49,7 +49,7 @@ func newAnswer(api *API, c *gin.Context) *answer {
 
 // progress writes a line about how far the replay has come, if the client wants progress and there is some.
 // The first line is sent before any event.
-func (a *answer) progress(r *replay) error {
+func (a *responder) progress(r *replay) error {
 	if !a.lines {
 		return nil
 	}
@@ -57,10 +57,10 @@ func (a *answer) progress(r *replay) error {
 	defer func() { <-a.writing }()
 	through := r.align.Through()
 	a.behind = through < r.align.Taken()
-	if a.opened && through == a.said {
+	if a.opened && through == a.reported {
 		return nil
 	}
-	a.said = through
+	a.reported = through
 	line := strconv.AppendInt([]byte(`{"through":`), int64(through), 10)
 	line = strconv.AppendInt(append(line, `,"appended":`...), int64(r.align.Appended()), 10)
 	line = response.AppendOffset(append(line, `,"tail":`...), r.align.Tail())
@@ -84,7 +84,7 @@ func (a *answer) progress(r *replay) error {
 }
 
 // write sends bytes to the reader at once.
-func (a *answer) write(b []byte) error {
+func (a *responder) write(b []byte) error {
 	_ = a.rc.SetWriteDeadline(a.live.Deadline())
 	if _, err := a.c.Writer.Write(b); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (a *answer) write(b []byte) error {
 }
 
 // beat writes an empty line at intervals, unless another line is being written.
-func (a *answer) beat() {
+func (a *responder) beat() {
 	tick := time.NewTicker(beat)
 	defer tick.Stop()
 	for {
@@ -114,13 +114,13 @@ func (a *answer) beat() {
 }
 
 // end stops the heartbeat and waits for it, so that nothing follows the last line.
-func (a *answer) end() {
+func (a *responder) end() {
 	a.once.Do(func() { close(a.stop) })
 	a.done.Wait()
 }
 
-// finish answers with the result.
-func (a *answer) finish(res Result, index uint64) error {
+// finish responds with the result.
+func (a *responder) finish(res Result, index uint64) error {
 	a.end()
 	if index > 0 {
 		res.Token = replica.FormatToken(index)
@@ -129,7 +129,7 @@ func (a *answer) finish(res Result, index uint64) error {
 	if err != nil {
 		return a.fail(err)
 	}
-	replica.SetToken(a.c, index) // as a trailer if the answer has begun
+	replica.SetToken(a.c, index) // as a trailer if the response has begun
 	if a.opened {
 		_ = a.write(append(b, '\n'))
 		return nil
@@ -137,8 +137,8 @@ func (a *answer) finish(res Result, index uint64) error {
 	return response.JSON(a.c, http.StatusOK, b)
 }
 
-// fail answers with the problem of err: as the whole answer, or as the last line if the answer has begun.
-func (a *answer) fail(err error) error {
+// fail responds with the problem of err: as the whole response, or as the last line if the response has begun.
+func (a *responder) fail(err error) error {
 	err = absent.HowToCreate(err, absent.CreateRun)
 	a.end()
 	if !a.opened {

@@ -65,7 +65,7 @@ type VisibleChanges struct {
 // Visible is like Read, but leaves out changes of runs that the caller may not see. It reads on until there is something
 // to show, or to the tail.
 func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v VisibleChanges, err error) {
-	_, shown, err := access.ListRuns(access.Of(ctx))
+	_, visible, err := access.ListRuns(access.Of(ctx))
 	if err != nil {
 		return v, err
 	}
@@ -77,7 +77,7 @@ func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v V
 			return v, err
 		}
 		for i := 0; i < len(page.Changes) && len(v.Changes) < limit; i, v.Next = i+1, v.Next+1 {
-			if c := &page.Changes[i]; shown(c.RunID, c.ThreadID) && wanted.HasPrefixes(c.RunID, c.ThreadID) {
+			if c := &page.Changes[i]; visible(c.RunID, c.ThreadID) && wanted.HasPrefixes(c.RunID, c.ThreadID) {
 				v.Changes, v.Offsets = append(v.Changes, *c), append(v.Offsets, v.Next)
 			}
 		}

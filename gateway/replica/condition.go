@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Apply checks the condition of a write (If-Match, If-None-Match, Expected-Offset). During a rolling upgrade, older members
+// cannot do that. This file has the fallback for that time.
+
 // forLevel returns a conditional command in a form that all members know. If they know no conditions, this node checks the
 // condition before the write, and another write can come in between.
 func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command, error) {
@@ -34,7 +37,7 @@ func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command,
 	if refusal == nil {
 		return c.Command, nil
 	}
-	if repeated, err := l.mayRepeat(ctx, c.Command); repeated || err != nil {
+	if repeated, err := l.mayBeRetry(ctx, c.Command); repeated || err != nil {
 		return c.Command, err
 	}
 	return nil, refusal
@@ -50,23 +53,24 @@ func (s *State) versionOf(ctx context.Context, c *event.Condition) (event.Stream
 	return event.StreamVersion{Generation: stream.Generation, Tail: stream.Tail, Closed: stream.Closed}, err
 }
 
-// mayRepeat reports whether a command is a producer's append that cannot write, because its number is used or its stream is
-// closed. Only Apply knows the producers. So it gets an empty append with a number that is too high, and names the next one.
-func (l Log) mayRepeat(ctx context.Context, cmd event.Command) (bool, error) {
+// mayBeRetry reports whether a command is a producer's append that cannot write anything, because its sequence number is
+// used or its stream is closed. Only Apply knows the producers. So mayBeRetry proposes a probe: an empty append whose number
+// is too high. Its refusal names the expected number.
+func (l Log) mayBeRetry(ctx context.Context, cmd event.Command) (bool, error) {
 	var producer *event.Producer
-	var question event.Command
+	var probe event.Command
 	ahead := &event.Producer{Seq: math.MaxInt64}
 	switch c := cmd.(type) {
 	case *event.AppendStream:
-		producer, question = c.Producer, &event.AppendStream{Name: c.Name, Producer: ahead}
+		producer, probe = c.Producer, &event.AppendStream{Name: c.Name, Producer: ahead}
 	case *event.AppendRunStream:
-		producer, question = c.Producer, &event.AppendRunStream{Run: c.Run, Epoch: c.Epoch, Holder: c.Holder, Producer: ahead}
+		producer, probe = c.Producer, &event.AppendRunStream{Run: c.Run, Epoch: c.Epoch, Holder: c.Holder, Producer: ahead}
 	}
 	if producer == nil {
 		return false, nil
 	}
 	ahead.ID, ahead.Epoch = producer.ID, producer.Epoch
-	res, err := l.Proposer.Propose(ctx, question)
+	res, err := l.Proposer.Propose(ctx, probe)
 	if gap, ok := res.Refusal.(*event.ProducerGap); ok {
 		return producer.Seq < gap.ExpectedSeq, err
 	}

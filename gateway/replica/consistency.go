@@ -35,7 +35,7 @@ func FreshnessOf(q *request.Query) Freshness {
 }
 
 // State is this node's copy of the state. It can be behind the committed log. So a read waits until the copy
-// is as fresh as required, and answers "not found" only after a proof.
+// is as fresh as required. It reports "not found" only after it has caught up with the leader: see [State.Prove].
 type State struct {
 	Log interface {
 		ReadIndex(ctx context.Context) error
@@ -53,13 +53,13 @@ type State struct {
 	}
 	Wait time.Duration // how long a read waits at most
 
-	own ownWrites
+	writes localWrites
 }
 
 // Settle waits until this node's state is as fresh as f requires. It also waits for the writes that went
 // through this node: those to the run with this id, or all of them if id is empty.
 func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {
-	f.index = max(f.index, s.own.needed(id))
+	f.index = max(f.index, s.writes.needed(id))
 	if f == (Freshness{}) {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {
 		if err := s.Log.WaitApplied(ctx, f.index); err != nil {
 			return behind(ctx, err)
 		}
-		raise(&s.own.state, f.index)
+		raise(&s.writes.state, f.index)
 	}
 	if f.Offset != nil && id != "" {
 		return s.waitTail(ctx, id, *f.Offset)
@@ -99,7 +99,7 @@ func (s *State) HasLevel(ctx context.Context, level event.Level) (bool, error) {
 }
 
 // ETagPrefix returns the beginning of each ETag that names an offset. After a restore, the same offset can stand for other events.
-// Call it after the read, because a restored node answers reads before its era begins.
+// Call it after the read, because a restored node serves reads before its era begins.
 func (s *State) ETagPrefix() string {
 	if began := s.Runs.Roster().Era().Began; began != 0 {
 		return strconv.FormatInt(int64(began), 36) + "."
@@ -124,7 +124,7 @@ func (s *State) waitTail(ctx context.Context, id event.RunID, offset event.Offse
 	})
 }
 
-// Prove repeats a read if its answer may be wrong because this node is behind. Before the second read it waits
+// Prove repeats a read if its result may be wrong because this node is behind. Before the second read it waits
 // until this node has everything that was committed.
 func (s *State) Prove(ctx context.Context, read func() error) error {
 	err := read()

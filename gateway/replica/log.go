@@ -58,7 +58,7 @@ func (s *State) forMembers(cmd event.Command) event.Command {
 }
 
 // Wrote records a command that was applied at index. Later reads through this node wait for it.
-func (s *State) Wrote(cmd event.Command, index uint64) { s.own.note(cmd, index) }
+func (s *State) Wrote(cmd event.Command, index uint64) { s.writes.record(cmd, index) }
 
 // Submit proposes a command. It returns a refusal as an error, together with the result.
 func (l Log) Submit(ctx context.Context, cmd event.Command) (event.Result, error) {
@@ -69,7 +69,7 @@ func (l Log) Submit(ctx context.Context, cmd event.Command) (event.Result, error
 	return res, err
 }
 
-// Write is like Submit, for an HTTP request. It also adds the token to the answer.
+// Write is like Submit, for an HTTP request. It also adds the token to the response.
 func (l Log) Write(c *gin.Context, cmd event.Command) (event.Result, error) {
 	res, err := l.Propose(c.Request.Context(), cmd)
 	if err != nil {

@@ -7,31 +7,31 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// ownWrites remembers how far this node's state must be, so that clients see what they wrote through this
+// localWrites records how far this node's state must be, so that clients see what they wrote through this
 // node. The leader acknowledges a follower's writes, often before the follower has applied them.
 //
-// A read of one run does not wait for writes to others. But the runs share a fixed number of places. So a read
+// A read of one run does not wait for writes to others. But the runs share a fixed number of buckets. So a read
 // may sometimes wait a few milliseconds for a write to another run.
-type ownWrites struct {
-	last  atomic.Uint64                 // index of the last write
-	wide  atomic.Uint64                 // of the last write that can change more than one run
-	runs  [ownWritePlaces]atomic.Uint64 // of the last write to a run
-	state atomic.Uint64                 // this node's state has at least this index
+type localWrites struct {
+	last  atomic.Uint64               // index of the last write
+	wide  atomic.Uint64               // of the last write that can change more than one run
+	runs  [writeBuckets]atomic.Uint64 // of the last write to a run
+	state atomic.Uint64               // this node's state has at least this index
 }
 
-const ownWritePlaces = 4096
+const writeBuckets = 4096
 
-var placeSeed = maphash.MakeSeed()
+var bucketSeed = maphash.MakeSeed()
 
-func (w *ownWrites) place(id event.RunID) *atomic.Uint64 {
-	return &w.runs[maphash.String(placeSeed, string(id))%ownWritePlaces]
+func (w *localWrites) bucket(id event.RunID) *atomic.Uint64 {
+	return &w.runs[maphash.String(bucketSeed, string(id))%writeBuckets]
 }
 
-// note records a write that was applied at index.
-func (w *ownWrites) note(cmd event.Command, index uint64) {
+// record records a write that was applied at index.
+func (w *localWrites) record(cmd event.Command, index uint64) {
 	raise(&w.last, index)
 	if id := runOf(cmd); id != "" {
-		raise(w.place(id), index)
+		raise(w.bucket(id), index)
 	} else {
 		raise(&w.wide, index)
 	}
@@ -39,10 +39,10 @@ func (w *ownWrites) note(cmd event.Command, index uint64) {
 
 // needed returns the index that a read of a run needs; if id is empty, a read of everything. It returns 0 if
 // the state already has it.
-func (w *ownWrites) needed(id event.RunID) uint64 {
+func (w *localWrites) needed(id event.RunID) uint64 {
 	index := w.last.Load()
 	if id != "" {
-		index = max(w.wide.Load(), w.place(id).Load())
+		index = max(w.wide.Load(), w.bucket(id).Load())
 	}
 	if index <= w.state.Load() {
 		return 0
@@ -65,7 +65,7 @@ func runOf(cmd event.Command) event.RunID {
 		}
 		return c.Run
 	case event.CreateRun:
-		if c.Interrupt || c.Enqueue || c.Retry { // it can end or wake others, or answer with another run
+		if c.Interrupt || c.Enqueue || c.Retry { // it can end or wake others, or return another run
 			return ""
 		}
 		return c.Run

@@ -26,7 +26,7 @@ var forms = map[string]Form{
 }
 
 // AcceptedForm chooses the form by the Accept header. The highest quality wins, and the first one if several
-// have it. If the header has no known form, the answer is JSON.
+// have it. If the header has no known form, the result is JSON.
 func AcceptedForm(h http.Header) Form {
 	best, quality := FormJSON, 0.0
 	for _, line := range h["Accept"] {

@@ -17,7 +17,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// Body is a request's body with a buffer for its answer. The memory is reused.
+// This file reads request bodies into pooled buffers, within limits for their size, their memory and their time.
+
+// Body is a request's body with a buffer for its response. The memory is reused.
 type Body struct {
 	In  []byte
 	Out []byte
@@ -27,7 +29,7 @@ type Body struct {
 // reservation. Most appends are much smaller than the largest.
 const SmallBodyBytes = 16 << 10
 
-// LargeBodies limits the memory of all larger bodies together, from their first bytes to the request's answer.
+// LargeBodies limits the memory of all larger bodies together, from their first bytes to the request's response.
 // Without it, a few thousand slow clients would use gigabytes. The whole process has one such budget, as it
 // has one pool of buffers.
 var LargeBodies = flow.NewBudget(LargeBodiesBytes)
@@ -120,7 +122,7 @@ func ReadBodyUpTo(c *gin.Context, limit int64) (*Body, error) {
 		b.Free()
 		full := errors.Is(err, response.ErrOverloaded)
 		if full || errors.As(err, new(*http.MaxBytesError)) {
-			swallow(c)
+			discardBody(c)
 		}
 		if full {
 			return nil, err
@@ -133,7 +135,7 @@ func ReadBodyUpTo(c *gin.Context, limit int64) (*Body, error) {
 // heldBody is the context key of the function that returns the body's bytes to the budget.
 const heldBody = "heldBody"
 
-// ReleaseBody returns them at the end of the request.
+// ReleaseBody returns the body's bytes to the budget at the end of the request.
 func ReleaseBody(c *gin.Context) {
 	if free, ok := c.Get(heldBody); ok {
 		free.(func())()
@@ -183,10 +185,10 @@ func (b *Body) read(c *gin.Context, limit int64) error {
 	if r.ContentLength > limit {
 		return &http.MaxBytesError{Limit: limit}
 	}
-	patient := stepBytes // after how many bytes of the body the time limits move
+	nextStepAt := stepBytes // the length of the body at which the deadlines move next
 	for {
-		if len(b.In) >= patient {
-			patient += stepBytes
+		if len(b.In) >= nextStepAt {
+			nextStepAt += stepBytes
 			if err := moveDeadlines(c); err != nil {
 				return err
 			}
@@ -202,47 +204,47 @@ func (b *Body) read(c *gin.Context, limit int64) error {
 			if errors.Is(err, io.EOF) {
 				err = nil
 			}
-			return errors.Join(err, b.outlive(c))
+			return errors.Join(err, b.liftReadDeadline(c))
 		}
 	}
 }
 
 // A client has stepWithin for each stepBytes of a body, because an attachment can take minutes on a slow
-// connection. answerWithin is the time for the answer after the last step.
+// connection. responseWithin is the time for the response after the last step.
 const (
-	stepBytes    = 256 << 10
-	stepWithin   = 30 * time.Second
-	answerWithin = 60 * time.Second
+	stepBytes      = 256 << 10
+	stepWithin     = 30 * time.Second
+	responseWithin = 60 * time.Second
 )
 
 func moveDeadlines(c *gin.Context) error {
 	rc, now := http.NewResponseController(c.Writer), time.Now()
 	return errors.Join(
 		flow.IgnoreUnsupported(rc.SetReadDeadline(now.Add(stepWithin))),
-		flow.IgnoreUnsupported(rc.SetWriteDeadline(now.Add(stepWithin+answerWithin))),
+		flow.IgnoreUnsupported(rc.SetWriteDeadline(now.Add(stepWithin+responseWithin))),
 	)
 }
 
 // How much of a body that is too large is still read, and for how long. A client on a slow connection gets its
-// answer meanwhile.
+// response meanwhile.
 const (
-	swallowedBytes = 64 << 20
-	swallowWithin  = 5 * time.Second
+	discardBytes  = 64 << 20
+	discardWithin = 5 * time.Second
 )
 
-// swallow continues to read a body that was rejected for its size. If the connection closed while the client
-// is still sending, the client could lose the answer (RFC 9112, 9.6) and send the same body again. A client
+// discardBody continues to read a body that was rejected for its size. If the connection closed while the client
+// is still sending, the client could lose the response (RFC 9112, 9.6) and send the same body again. A client
 // that sends "Expect: 100-continue" does not need this.
-func swallow(c *gin.Context) {
+func discardBody(c *gin.Context) {
 	if c.Request.Header["Expect"] == nil {
-		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(swallowWithin)) // writers in tests have no deadlines
-		_, _ = io.CopyN(io.Discard, c.Request.Body, swallowedBytes)
+		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(discardWithin)) // writers in tests have no deadlines
+		_, _ = io.CopyN(io.Discard, c.Request.Body, discardBytes)
 	}
 }
 
-// outlive removes the server's read deadline after a large body, which may have used most of that time.
+// liftReadDeadline removes the server's read deadline after a large body, which may have used most of that time.
 // Otherwise the deadline would cancel the request while its write is waiting.
-func (b *Body) outlive(c *gin.Context) error {
+func (b *Body) liftReadDeadline(c *gin.Context) error {
 	if c.Request.ContentLength >= 0 && len(b.In) < SmallBodyBytes {
 		return nil
 	}

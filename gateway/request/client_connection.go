@@ -16,7 +16,8 @@ import (
 // their handshake must have ended. Connections with HTTP/2 stay as they are.
 //
 // While a handler runs, net/http waits in another goroutine for one byte of the connection, to notice that the client has
-// left. For an append, this goroutine costs a tenth of the node's processor time, and the answer is usually there first.
+// left. For appends, this goroutine costs a tenth of the node's processor time, and the response usually comes first. So
+// these connections end that read at once, and poll the socket instead.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -26,26 +27,26 @@ func (l listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	switch c := c.(type) {
 	case *net.TCPConn:
-		return &plainConn{TCPConn: c, client: client{tcp: c}}, err
+		return &plainConn{TCPConn: c, disconnectPoller: disconnectPoller{tcp: c}}, err
 	case *tls.Conn:
 		tcp, _ := socket.Inside[*net.TCPConn](c)
-		if state := c.ConnectionState(); noticesGoodbye && tcp != nil && state.HandshakeComplete && state.NegotiatedProtocol != "h2" {
-			return &tlsConn{Conn: c, client: client{tcp: tcp}}, err
+		if state := c.ConnectionState(); detectsTLSClose && tcp != nil && state.HandshakeComplete && state.NegotiatedProtocol != "h2" {
+			return &tlsConn{Conn: c, disconnectPoller: disconnectPoller{tcp: tcp}}, err
 		}
 	}
 	return c, err
 }
 
-// plainConn and tlsConn are connections that can look for their client now and then, instead of waiting for it all the time.
-// net/http uses other methods of the two types.
+// plainConn and tlsConn are connections that can poll for a disconnect, instead of waiting for it in a read. They embed the
+// concrete types, because net/http uses more of their methods than those of net.Conn.
 type (
 	plainConn struct {
 		*net.TCPConn
-		client
+		disconnectPoller
 	}
 	tlsConn struct {
 		*tls.Conn
-		client
+		disconnectPoller
 	}
 )
 
@@ -74,68 +75,68 @@ func (c *plainConn) NetConn() net.Conn { return c.TCPConn }
 // NetConn returns the connection with TLS.
 func (c *tlsConn) NetConn() net.Conn { return c.Conn }
 
-// client watches the client of a connection.
-type client struct {
+// disconnectPoller notices when the client of a connection has left.
+type disconnectPoller struct {
 	tcp     *net.TCPConn
-	looking atomic.Bool // there is a request that this connection watches
+	polling atomic.Bool // there is a request that this connection watches
 	skip    atomic.Bool // the next read of one byte ends at once
-	next    *time.Timer // calls look
-	end     func()      // ends the looking
-	left    func()      // cancels the requests of this connection
+	next    *time.Timer // calls poll
+	end     func()      // ends the polling
+	cancel  func()      // cancels the requests of this connection
 }
 
 type clientKey struct{}
 
 // WithClient returns the context for the requests of a connection.
 func WithClient(ctx context.Context, conn net.Conn) context.Context {
-	var c *client
+	var c *disconnectPoller
 	switch conn := conn.(type) {
 	case *plainConn:
-		c = &conn.client
+		c = &conn.disconnectPoller
 	case *tlsConn:
-		c = &conn.client
+		c = &conn.disconnectPoller
 	default:
 		return ctx
 	}
-	ctx, c.left = context.WithCancel(ctx)
-	c.end = c.endLooking
-	c.next = time.AfterFunc(time.Hour, c.look)
+	ctx, c.cancel = context.WithCancel(ctx)
+	c.end = c.endPolling
+	c.next = time.AfterFunc(time.Hour, c.poll)
 	c.next.Stop()
 	return context.WithValue(ctx, clientKey{}, c)
 }
 
-// lookEvery is how often a connection looks whether its client has left.
-const lookEvery = 50 * time.Millisecond
+// pollEvery is how often a connection checks whether its client has left.
+const pollEvery = 50 * time.Millisecond
 
-// AnswersSoon says that a request is usually answered within milliseconds. If its client leaves, its context ends up to
-// [lookEvery] later than that of another request. Call it before the body is read, and call end after the answer.
+// AnswersSoon says that a request usually gets its response within milliseconds. If its client leaves, its context ends up to
+// [pollEvery] later than that of another request. Call it before the body is read, and call end after the response.
 func AnswersSoon(c *gin.Context) (end func()) {
-	conn, ok := c.Request.Context().Value(clientKey{}).(*client)
+	conn, ok := c.Request.Context().Value(clientKey{}).(*disconnectPoller)
 	if !ok {
 		return func() {}
 	}
-	conn.looking.Store(true)
+	conn.polling.Store(true)
 	conn.skip.Store(true)
-	conn.next.Reset(lookEvery)
+	conn.next.Reset(pollEvery)
 	return conn.end
 }
 
-func (c *client) endLooking() {
+func (c *disconnectPoller) endPolling() {
 	c.skip.Store(false) // if net/http has not read the byte, its next read is for another request
-	c.looking.Store(false)
+	c.polling.Store(false)
 	c.next.Stop()
 }
 
 // skips reports whether a read ends at once. Only the goroutine that waits for the client reads a single byte. If a later version
 // of net/http does this in another way, its read waits as usual.
-func (c *client) skips(b []byte) bool { return len(b) == 1 && c.skip.Swap(false) }
+func (c *disconnectPoller) skips(b []byte) bool { return len(b) == 1 && c.skip.Swap(false) }
 
-func (c *client) look() {
+func (c *disconnectPoller) poll() {
 	switch {
-	case !c.looking.Load():
+	case !c.polling.Load():
 	case c.hasLeft():
-		c.left()
+		c.cancel()
 	default:
-		c.next.Reset(lookEvery)
+		c.next.Reset(pollEvery)
 	}
 }

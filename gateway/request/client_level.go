@@ -8,7 +8,7 @@ import (
 )
 
 // ClientLevel returns the level of the package that has sent a request. It is 0 for other clients, and for packages before
-// [event.LevelConversations]. A page on another origin uses the parameter, because a header would need a preflight request.
+// [event.LevelConversations]. A frontend on another origin uses the parameter, because a header would need a preflight request.
 func ClientLevel(r *http.Request) event.Level {
 	text := r.Header.Get("Runlog-Client-Level")
 	if text == "" {

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file reads the headers of conditional writes, and carries the condition from the request to its commands.
+
 // IsConditional reports whether a request is a write with If-Match, If-None-Match or Expected-Offset.
 func IsConditional(r *http.Request) bool {
 	return (r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil || r.Header["Expected-Offset"] != nil) &&

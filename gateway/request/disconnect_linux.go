@@ -2,11 +2,11 @@ package request
 
 import "golang.org/x/sys/unix"
 
-// noticesGoodbye says that hasLeft also works for clients with TLS, which send some bytes before they leave.
-const noticesGoodbye = true
+// detectsTLSClose says that hasLeft also works for clients with TLS, which send a closing alert before they leave.
+const detectsTLSClose = true
 
 // hasLeft reports whether the client has closed the connection. Unread bytes do not matter.
-func (c *client) hasLeft() bool {
+func (c *disconnectPoller) hasLeft() bool {
 	raw, err := c.tcp.SyscallConn()
 	if err != nil {
 		return true

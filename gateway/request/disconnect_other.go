@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// noticesGoodbye says that hasLeft does not work for clients with TLS, which send some bytes before they leave.
-const noticesGoodbye = false
+// detectsTLSClose is false, because hasLeft does not work for clients with TLS, which send a closing alert before they leave.
+const detectsTLSClose = false
 
 // hasLeft reports whether the client has closed the connection and nothing is left to read.
-func (c *client) hasLeft() bool {
+func (c *disconnectPoller) hasLeft() bool {
 	raw, err := c.tcp.SyscallConn()
 	if err != nil {
 		return true

@@ -13,10 +13,13 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file reads the filters of lists from the query. It also rejects parameters that look like filters but that a route
+// does not apply, because an ignored filter would select too much.
+
 // LabelFilter stands for all parameters of the form metadata.NAME.
 const LabelFilter = names.Label + ".NAME"
 
-// filterWords are the names of the filters of all routes, and names that programs try in their place. They are in lower case,
+// filterWords are the names of the filters of all routes, and names that programs try instead. They are in lower case,
 // and have no "_" and no "-".
 var filterWords = []string{
 	"agent", "caller", "callerrun", "children", "expireswithinms", "filter", "holder", "id", "interrupt", "label", "lease", "meta", "mindurationms", "name",

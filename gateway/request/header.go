@@ -65,14 +65,14 @@ func ProducerHeaders(h http.Header) (*event.Producer, error) {
 	return &event.Producer{ID: event.ProducerID(id), Epoch: *epoch, Seq: *seq}, nil
 }
 
-// CompressedETag comes before the closing quote in the ETag of a compressed answer. The name of the encoding
+// CompressedETag comes before the closing quote in the ETag of a compressed response. The name of the encoding
 // follows it.
 const CompressedETag = "-c"
 
-// encodedETags are the possible ends of the ETags for one answer, compressed or not.
+// encodedETags are the possible ends of the ETags for one response, compressed or not.
 var encodedETags = []string{`"`, CompressedETag + `-gzip"`, CompressedETag + `-zstd"`}
 
-// HeldETag reports whether the client has an answer with this ETag, compressed or not. It returns the ETag of
+// HeldETag reports whether the client has a response with this ETag, compressed or not. It returns the ETag of
 // the client's copy, because a cache needs exactly that one.
 func HeldETag(h http.Header, etag string) (held string, ok bool) {
 	for _, line := range h["If-None-Match"] {

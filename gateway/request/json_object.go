@@ -22,13 +22,13 @@ import (
 // values that become part of an event, event.MaxDepth applies too.
 const maxDepth = 2 * event.MaxDepth
 
-// Object reads the members of a request's JSON object. It keeps the first error, so that a handler checks only
-// once. Unknown members are ignored, unless the name nearly matches that of a known member. null means that the
-// member is absent.
+// Object reads the fields of a request's JSON object. It keeps the first error, so that a handler checks only
+// once. Unknown fields are ignored, unless the name nearly matches that of a known field. null means that the
+// field is absent.
 type Object struct {
-	members  map[string]gjson.Result
+	fields   map[string]gjson.Result
 	known    []string // the fields of the route, if this is the whole body
-	repeated string   // a member that is there more than once; the last one counts
+	repeated string   // a field that is there more than once; the last one counts
 	closed   bool     // Only has checked all names
 	Err      error
 }
@@ -41,7 +41,7 @@ var (
 
 // ParseObject reads a body. The body is empty or one JSON object.
 func ParseObject(b []byte) (*Object, error) {
-	o := &Object{members: map[string]gjson.Result{}}
+	o := &Object{fields: map[string]gjson.Result{}}
 	b = bytes.TrimSpace(b)
 	switch {
 	case len(b) == 0:
@@ -55,13 +55,13 @@ func ParseObject(b []byte) (*Object, error) {
 	case !gjson.ValidBytes(b):
 		return nil, ErrNoJSON
 	}
-	// Parse keeps a copy, and raw members are slices of that copy. So they stay valid when the request's
+	// Parse keeps a copy, and raw fields are slices of that copy. So they stay valid when the request's
 	// buffer is reused.
 	gjson.Parse(string(b)).ForEach(func(k, v gjson.Result) bool {
-		if _, again := o.members[k.Str]; again {
+		if _, again := o.fields[k.Str]; again {
 			o.repeated = k.Str
 		}
-		o.members[k.Str] = v
+		o.fields[k.Str] = v
 		return true
 	})
 	return o, nil
@@ -77,25 +77,25 @@ func ParseBody(c *gin.Context, b []byte) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.known, err = names.CheckFields(c, maps.Keys(o.members)); err != nil {
+	if o.known, err = names.CheckFields(c, maps.Keys(o.fields)); err != nil {
 		return nil, err
 	}
 	return o, nil
 }
 
-// Fail records an error about a member, unless there is an earlier error.
+// Fail records an error about a field, unless there is an earlier error.
 func (o *Object) Fail(name, reason string) {
 	if o.Err == nil {
 		o.Err = response.Invalid("body", name, reason)
 	}
 }
 
-// Only rejects members with other names, and members that are there more than once.
+// Only rejects fields with other names, and fields that are there more than once.
 func (o *Object) Only(names []string) {
 	if o.closed = true; o.repeated != "" {
 		o.Fail(o.repeated, "is there more than once")
 	}
-	for sent := range o.members {
+	for sent := range o.fields {
 		if !slices.Contains(names, sent) {
 			o.Fail(sent, "is not known; the fields are "+strings.Join(names, ", "))
 		}
@@ -110,25 +110,25 @@ func (o *Object) OnlyKnown(tolerated ...string) {
 	}
 }
 
-// Get returns a member if it is present and not null.
+// Get returns a field if it is present and not null.
 func (o *Object) Get(name string) (gjson.Result, bool) {
-	v, ok := o.member(name)
+	v, ok := o.field(name)
 	return v, ok && v.Type != gjson.Null
 }
 
-// Sent reports whether a member is present, even if it is null.
+// Sent reports whether a field is present, even if it is null.
 func (o *Object) Sent(name string) bool {
-	_, sent := o.member(name)
+	_, sent := o.field(name)
 	return sent
 }
 
-// member returns a member. A misspelled name is an error, because its value would be ignored.
-func (o *Object) member(name string) (gjson.Result, bool) {
-	v, ok := o.members[name]
+// field returns a field. A misspelled name is an error, because its value would be ignored.
+func (o *Object) field(name string) (gjson.Result, bool) {
+	v, ok := o.fields[name]
 	if o.closed {
 		return v, ok
 	}
-	for sent, value := range o.members {
+	for sent, value := range o.fields {
 		if Misspelled(sent, name) || !ok && resembles(sent, value, name) {
 			o.Fail(sent, "is not known; the field is called "+name)
 		}
@@ -136,16 +136,16 @@ func (o *Object) member(name string) (gjson.Result, bool) {
 	return v, ok
 }
 
-// Foreign rejects a member by which other systems express something, unless it is null. instead says what to send here.
+// Foreign rejects fields that other systems use for a feature, unless they are null. instead says what to send to runlog.
 func (o *Object) Foreign(instead string, names ...string) {
-	for sent, value := range o.members {
+	for sent, value := range o.fields {
 		if value.Type != gjson.Null && slices.ContainsFunc(names, func(name string) bool { return sent == name || Misspelled(sent, name) }) {
 			o.Fail(sent, "is not known; use "+instead)
 		}
 	}
 }
 
-// ID returns a member that is an id, or "".
+// ID returns a field that is an id, or "".
 func (o *Object) ID(name string) string {
 	v, ok := o.Get(name)
 	if !ok {
@@ -167,7 +167,7 @@ func (o *Object) ID(name string) string {
 // halfReason is the reason for rejecting a string that is not valid Unicode.
 const halfReason = "holds half of a surrogate pair"
 
-// Number returns a member that is a whole number from low to high, or nil.
+// Number returns a field that is a whole number from low to high, or nil.
 func (o *Object) Number(name string, low, high int64) *int64 {
 	v, ok := o.Get(name)
 	if !ok {
@@ -182,7 +182,7 @@ func (o *Object) Number(name string, low, high int64) *int64 {
 	return &m
 }
 
-// NumberOr is [Object.Number] with a value for a member that is missing.
+// NumberOr is [Object.Number] with a value for a field that is missing.
 func (o *Object) NumberOr(name string, absent, low, high int64) int64 {
 	if n := o.Number(name, low, high); n != nil {
 		return *n
@@ -193,7 +193,7 @@ func (o *Object) NumberOr(name string, absent, low, high int64) int64 {
 // MaxAheadMs is how far ahead a wait can end. It has a minute to spare, so a host can send the limit on its own clock.
 const MaxAheadMs = event.MaxStartMs + 60_000
 
-// Time returns a member that says until when a run waits, or 0 if it is absent. now is the log's time, which can be ahead of
+// Time returns a field that says until when a run waits, or 0 if it is absent. now is the log's time, which can be ahead of
 // this node's clock.
 func (o *Object) Time(name string, now event.Time) event.Time {
 	at := o.NumberOr(name, 0, 0, int64(MaxNumber))
@@ -206,7 +206,7 @@ func (o *Object) Time(name string, now event.Time) event.Time {
 	return event.Time(at)
 }
 
-// Nested calls read with a member that is an object, if it is there. An error in it is an error of the member.
+// Nested calls read with a field that is an object, if it is there. An error in it is an error of the field.
 func (o *Object) Nested(name string, read func(*Object)) {
 	raw := o.Raw(name, gjson.Result.IsObject, "an object")
 	if raw == nil {
@@ -219,8 +219,8 @@ func (o *Object) Nested(name string, read func(*Object)) {
 	}
 }
 
-// Term returns a member that says how long something is kept: milliseconds, or -1 for ever. It returns nil if the
-// member is absent or null.
+// Term returns a field that says how long something is kept: milliseconds, or -1 for ever. It returns nil if the
+// field is absent or null.
 func (o *Object) Term(name string) *int64 {
 	v, ok := o.Get(name)
 	if !ok {
@@ -235,7 +235,7 @@ func (o *Object) Term(name string) *int64 {
 	return &ms
 }
 
-// Flag returns a member that is true or false. If it is missing, Flag returns absent.
+// Flag returns a field that is true or false. If it is missing, Flag returns absent.
 func (o *Object) Flag(name string, absent bool) bool {
 	v, ok := o.Get(name)
 	if !ok {
@@ -247,7 +247,7 @@ func (o *Object) Flag(name string, absent bool) bool {
 	return v.Bool()
 }
 
-// OneOf returns a member that is one of the words. If it is missing, OneOf returns absent.
+// OneOf returns a field that is one of the words. If it is missing, OneOf returns absent.
 func (o *Object) OneOf(name, absent, first, second string, more ...string) string {
 	v, ok := o.Get(name)
 	if !ok {
@@ -260,7 +260,7 @@ func (o *Object) OneOf(name, absent, first, second string, more ...string) strin
 	return v.Str
 }
 
-// Raw returns a member's JSON as it was sent, or nil.
+// Raw returns a field's JSON as it was sent, or nil.
 func (o *Object) Raw(name string, is func(gjson.Result) bool, kind string) []byte {
 	v, ok := o.Get(name)
 	if !ok {
@@ -283,7 +283,7 @@ func ReadObject(c *gin.Context) (*Object, error) {
 	return ParseBody(c, b.In)
 }
 
-// Required returns an id. It is an error if the member is missing.
+// Required returns an id. It is an error if the field is missing.
 func (o *Object) Required(name string) string {
 	s := o.ID(name)
 	if s == "" {
@@ -292,7 +292,7 @@ func (o *Object) Required(name string) string {
 	return s
 }
 
-// Natural returns a member that is a whole number from 0, or nil.
+// Natural returns a field that is a whole number from 0, or nil.
 func (o *Object) Natural(name string) *uint64 {
 	n := (*uint64)(nil)
 	if m := o.Number(name, 0, int64(MaxNumber)); m != nil {
@@ -302,7 +302,7 @@ func (o *Object) Natural(name string) *uint64 {
 	return n
 }
 
-// Text returns a member that is a string of at most limit bytes, or "".
+// Text returns a field that is a string of at most limit bytes, or "".
 func (o *Object) Text(name string, limit int) string {
 	v, ok := o.Get(name)
 	if !ok {

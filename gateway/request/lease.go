@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file has what all requests about leases share: their limits, their idempotency key and their epoch.
+
 // Limits and defaults of a lease.
 const (
 	DefaultLeaseMs = 15_000

@@ -8,6 +8,9 @@ import (
 	"github.com/tidwall/gjson"
 )
 
+// A misspelled field would be ignored silently. This file recognises names that nearly match a known one, so that the
+// request can be rejected with the right name.
+
 // Misspelled reports whether a name differs from a known one only in upper and lower case, "_" or "-".
 func Misspelled(sent, known string) bool {
 	i, j := 0, 0
@@ -34,7 +37,7 @@ var (
 	idWords   = []string{"id"} // a threadName is no threadId
 )
 
-// endings has what programs write in place of the ending of a name, if they do not leave it out.
+// endings has what programs write instead of the ending of a name, such as "Seconds" for "Ms". They also leave it out.
 var endings = []struct {
 	known   string
 	instead []string
@@ -51,7 +54,7 @@ const (
 	leastForTypos = 5
 )
 
-// resembles reports whether the sender of a member has probably meant the known one: the name has one typing error, or
+// resembles reports whether the sender of a field has probably meant the known one: the name has one typing error, or
 // another unit, as "timeout" has for "timeoutMs".
 func resembles(sent string, value gjson.Result, known string) bool {
 	if value.Type == gjson.Null || len(sent) > maxNameBytes {

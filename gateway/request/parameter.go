@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file reads and checks the parameters in a request's path and query string.
+
 // MaxNumber is the largest number in a header, path or query. JSON readers can represent it exactly.
 const MaxNumber = uint64(event.MaxOffset)
 

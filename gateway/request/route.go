@@ -2,8 +2,8 @@ package request
 
 import "github.com/gin-gonic/gin"
 
-// Handler answers a request, or returns an error, whose problem then is the answer. If the answer has begun,
-// the handler returns nil.
+// Handler responds to a request, or returns an error, which the router sends as a problem. If the response has begun, the
+// handler returns nil.
 type Handler func(c *gin.Context) error
 
 // Need checks that the caller may send a request, on a node with access control. Package access has these checks.

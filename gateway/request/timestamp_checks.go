@@ -7,10 +7,11 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Programs send a delay, seconds since 1970, or a date such as 20990131 in place of a time. As milliseconds since 1970, all
-// of these are long past. A wait would be over at once, and a filter would select everything or nothing.
+// Times in the API are milliseconds since 1970. By mistake, programs send a delay, seconds since 1970, or a date such as
+// 20990131. As times, all of these are long past: a wait would be over at once, and a filter would select everything or
+// nothing. These bounds recognise such mistakes.
 const (
-	longAgo       = 1    // programs mean this time, and 0
+	longAgo       = 1    // programs send 0 and 1 on purpose
 	leastDuration = 6e4  // in a filter, each smaller number can mean "from the beginning"
 	leastSeconds  = 1e9  // in 2001
 	mostSeconds   = 1e10 // in 2286
@@ -25,14 +26,14 @@ func misreadReason(n int64) string {
 	return "looks like a duration or a date; it must be a time in milliseconds since 1970"
 }
 
-// CheckExpiries rejects a question that should expire, but never would. first is the index of the first event in its request.
+// CheckExpiries rejects an interrupt that should expire, but never would. first is the index of the first event in its request.
 func CheckExpiries(events []event.Event, first int) error {
 	for i := range events {
 		if events[i].Header.Type != event.TypeRunFinished {
 			continue
 		}
-		questions := scan.Elements(event.InterruptsOf(events[i].Raw))
-		for q, ok := questions.Next(); ok; q, ok = questions.Next() {
+		interrupts := scan.Elements(event.InterruptsOf(events[i].Raw))
+		for q, ok := interrupts.Next(); ok; q, ok = interrupts.Next() {
 			if reason := expiryFault(gjson.ParseBytes(q)); reason != "" {
 				return &event.InvalidEvent{Index: first + i, Reason: reason}
 			}
@@ -41,17 +42,17 @@ func CheckExpiries(events []event.Event, first int) error {
 	return nil
 }
 
-// expiryFault says what is wrong with the expiry of a question, or returns "".
-func expiryFault(question gjson.Result) (reason string) {
-	const member = "expiresAt"
-	has := question.Get(member).Exists()
-	question.ForEach(func(name, value gjson.Result) bool {
+// expiryFault says what is wrong with the expiry of an interrupt, or returns "".
+func expiryFault(interrupt gjson.Result) (reason string) {
+	const field = "expiresAt"
+	has := interrupt.Get(field).Exists()
+	interrupt.ForEach(func(name, value gjson.Result) bool {
 		switch {
 		case value.Type == gjson.Null, value.Raw == `""`:
-		case name.Str == member && !event.IsMoment(value.Str):
+		case name.Str == field && !event.IsMoment(value.Str):
 			reason = "the expiresAt of an interrupt must be a time in ISO 8601, such as 2030-01-31T14:00:00Z"
-		case !has && (Misspelled(name.Str, member) || resembles(name.Str, value, member)):
-			reason = "an interrupt has no field " + name.Str + "; the field is called " + member
+		case !has && (Misspelled(name.Str, field) || resembles(name.Str, value, field)):
+			reason = "an interrupt has no field " + name.Str + "; the field is called " + field
 		}
 		return reason == ""
 	})

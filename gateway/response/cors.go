@@ -14,7 +14,7 @@ var (
 		"Stream-SSE-Data-Encoding, Stream-TTL, Stream-Up-To-Date, Vary"}
 )
 
-// AllowPages lets web pages of an origin read the answer. "" allows every origin. If the answer already names
+// AllowPages lets web pages of an origin read the response. "" allows every origin. If the response already names
 // an origin, that one stays.
 func AllowPages(h http.Header, origin string) {
 	if h["Access-Control-Allow-Origin"] == nil {

@@ -40,7 +40,7 @@ func AppendOffset(dst []byte, o event.Offset) []byte {
 	return strconv.AppendUint(dst, uint64(o), 10)
 }
 
-// JSON answers with the parts, which together are complete JSON.
+// JSON responds with the parts, which together are complete JSON.
 func JSON(c *gin.Context, status int, parts ...[]byte) error {
 	c.Writer.Header()["Content-Type"] = ContentTypeJSON
 	c.Writer.WriteHeader(status)
@@ -54,10 +54,10 @@ func JSON(c *gin.Context, status int, parts ...[]byte) error {
 	return nil
 }
 
-// writeWithin is how long a client can take for one part of a large answer.
+// writeWithin is how long a client can take for one part of a large response.
 const writeWithin = 15 * time.Second
 
-// Value answers with v as JSON.
+// Value responds with v as JSON.
 func Value(c *gin.Context, status int, v any) error {
 	b, err := rawjson.Marshal(v)
 	if err != nil {
@@ -66,10 +66,10 @@ func Value(c *gin.Context, status int, v any) error {
 	return JSON(c, status, b)
 }
 
-// Private is the Cache-Control of an answer to a caller with a credential: only the caller's own cache may store it.
+// Private is the Cache-Control of a response to a caller with a credential: only the caller's own cache may store it.
 var Private = []string{"private"}
 
-// NoCache makes caches ask again before they repeat the answer. An answer that is private stays private.
+// NoCache makes caches ask again before they repeat the response. A response that is private stays private.
 func NoCache(h http.Header) {
 	if v := h["Cache-Control"]; len(v) == 1 && v[0] == Private[0] {
 		h["Cache-Control"] = privateNoCache

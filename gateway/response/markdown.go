@@ -11,7 +11,7 @@ import (
 // notInFileName matches what some file system does not accept in a name, and what could hide the name's extension.
 var notInFileName = regexp.MustCompile(`[^\pL\pN._-]+|^\.`)
 
-// Markdown answers with a document that a browser saves under the id of its subject.
+// Markdown responds with a document that a browser saves under the id of its subject.
 func Markdown(c *gin.Context, id string, b []byte) error {
 	h := c.Writer.Header()
 	h.Set("Content-Type", "text/markdown; charset=utf-8")

@@ -14,6 +14,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file maps each error to its problem: the JSON body of an error response (RFC 9457), with a status and a code.
+
 // The codes of problems that do not come from the state machine.
 const (
 	CodeBadRequest       = "bad_request"
@@ -45,7 +47,7 @@ type problemKind struct {
 	retry bool
 }
 
-// problems is the only table from codes to answers (RFC 9457). It has every code of event.RefusalCodes.
+// problems is the only table from codes to responses (RFC 9457). It has every code of event.RefusalCodes.
 var problems = map[string]problemKind{
 	event.CodeRunNotFound:         {status: 404, title: "No such run"},
 	event.CodeRunDeleted:          {status: 410, title: "The run was deleted"},
@@ -150,13 +152,13 @@ func (e *inputError) Error() string {
 // IsInvalid reports whether err comes from [Invalid].
 func IsInvalid(err error) bool { return errors.As(err, new(*inputError)) }
 
-// coded is an error that has its own problem code and members.
+// coded is an error that has its own problem code and fields.
 type coded interface {
 	error
 	Problem() (code string, fields any)
 }
 
-// forbidden is an error that is answered with 403.
+// forbidden is an error that gets the status 403.
 type forbidden struct{ error }
 
 func (f forbidden) Unwrap() error { return f.error }
@@ -176,13 +178,13 @@ var (
 	ErrForkSourceGone = errors.New("the source of the fork was deleted")
 )
 
-// IsArchive reports whether err says that events cannot be read from the archive. An answer that has begun must then
+// IsArchive reports whether err says that events cannot be read from the archive. A response that has begun must then
 // be cut off, so that it does not look complete.
 func IsArchive(err error) bool {
 	return errors.Is(err, event.ErrArchiveUnavailable) || errors.Is(err, event.ErrArchiveDamaged)
 }
 
-// AfterWrite returns the error for a request that has written but cannot be answered. Its problem does not claim
+// AfterWrite returns the error for a request that has written but cannot build its response. Its problem does not claim
 // that nothing was written.
 func AfterWrite(err error) error { return errors.Join(raftlog.ErrOutcomeUnknown, err) }
 
@@ -193,7 +195,7 @@ type Problem struct {
 	title  string
 	detail string
 	retry  bool // the request was not carried out and may succeed soon
-	fields any  // their JSON members are added to the answer; nil: none
+	fields any  // their JSON fields are added to the response; nil: none
 }
 
 // Codes returns the codes of all problems. The documentation lists them.
@@ -224,8 +226,8 @@ func find(err error) Problem {
 	var input *inputError
 	var tooLong *http.MaxBytesError
 	var known coded
-	var member *raftlog.MembershipError
-	var rival *raftlog.RivalError
+	var membership *raftlog.MembershipError
+	var splitBrain *raftlog.RivalError
 	var mismatch *event.ArchiveMismatch
 	switch {
 	// If a retry was refused, the first attempt may be the cause. If the credential ended meanwhile, the request may have
@@ -237,12 +239,12 @@ func find(err error) Problem {
 		return NewProblem(event.CodeArchiveMismatch, mismatch.Error(), mismatch)
 	case errors.Is(err, event.ErrArchiveMisplaced) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // err has the bucket's URL
-	case errors.As(err, &rival) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
-		return NewProblem(CodeUnavailable, rival.Error(), nil)
+	case errors.As(err, &splitBrain) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
+		return NewProblem(CodeUnavailable, splitBrain.Error(), nil)
 	case errors.Is(err, event.ErrStaleReview) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
-		return NewProblem(CodeUnavailable, event.ErrStaleReview.Error(), nil) // clients repeat no rejected request
-	case errors.As(err, &member):
-		return NewProblem(member.Code, member.Reason, nil)
+		return NewProblem(CodeUnavailable, event.ErrStaleReview.Error(), nil) // unavailable, so that clients retry
+	case errors.As(err, &membership):
+		return NewProblem(membership.Code, membership.Reason, nil)
 	case errors.As(err, &refusal) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(refusal.Code(), refusal.Error(), refusal)
 	case errors.As(err, &input):
@@ -285,7 +287,7 @@ var conditions = []struct {
 	{context.DeadlineExceeded, CodeUnavailable},
 }
 
-// Status returns the status of the answer.
+// Status returns the status of the response.
 func (p *Problem) Status() int { return p.status }
 
 // Meaning describes the problem for the manual.
@@ -300,12 +302,12 @@ func (p *Problem) Meaning() string {
 	return text + "."
 }
 
-// Send answers r with the problem.
+// Send responds to r with the problem.
 func (p *Problem) Send(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	if r.ContentLength < 0 && r.ProtoMajor == 1 {
 		// To keep the connection, net/http would first read the rest of the body. But the client of a stream waits for
-		// the answer before it ends its body.
+		// the response before it ends its body.
 		h.Set("Connection", "close")
 	}
 	h["Content-Type"] = contentTypeProblem

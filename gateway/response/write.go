@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// writeBytes is how much a client must accept within one time limit. So a large answer can take longer than a
+// writeBytes is how much a client must accept within one time limit. So a large response can take longer than a
 // small one.
 const writeBytes = 256 << 10
 

@@ -43,10 +43,10 @@ type Reader interface {
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunHead is Run without the values from the terminal event. It never waits for the archive.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	// Asker returns the run that has asked a question in a thread, or nil.
+	// Asker returns the run that has raised an interrupt in a thread, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
-	// EndOfJob returns the newest run of the independent job to which asker belongs, or "" if there is none.
-	EndOfJob(ctx context.Context, thread event.ThreadID, asker event.RunID) (event.RunID, error)
+	// EndOfJob returns the newest run of the independent job to which the interrupted run belongs, or "" if there is none.
+	EndOfJob(ctx context.Context, thread event.ThreadID, interrupted event.RunID) (event.RunID, error)
 	// Watch subscribes to the changes of a run.
 	Watch(id event.RunID) flow.Watch
 	// RunAt returns the run as it was when it had only the events before at.
@@ -184,11 +184,11 @@ func (api *API) listRuns(c *gin.Context) error {
 	if err := api.State.Settle(ctx, "", fresh); err != nil {
 		return err
 	}
-	answer := api.Folds.Value
+	respond := api.Folds.Value
 	if sel.Summary {
-		answer = api.Folds.FoldedValue
+		respond = api.Folds.FoldedValue
 	}
-	return answer(c, http.StatusOK, func(ctx context.Context) (any, error) { return api.runPage(ctx, sel, filter) })
+	return respond(c, http.StatusOK, func(ctx context.Context) (any, error) { return api.runPage(ctx, sel, filter) })
 }
 
 // runPage reads one page of a list.
@@ -214,7 +214,7 @@ func (api *API) runPage(ctx context.Context, sel event.RunQuery, filter func(*ev
 }
 
 // runFilter returns which runs of a list the caller may see. Somebody who may read a thread may list its runs.
-func runFilter(who *access.Caller, q *event.RunQuery) (shown func(*event.Run) bool, err error) {
+func runFilter(who *access.Caller, q *event.RunQuery) (visible func(*event.Run) bool, err error) {
 	if q.ThreadID != "" && who.Thread(event.MayRead, q.ThreadID) == nil {
 		return func(*event.Run) bool { return true }, nil
 	}
@@ -249,7 +249,7 @@ func (api *API) patchRun(c *gin.Context) error {
 		return obj.Err
 	}
 	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
-		// The answer needs the terminal event. Without the archive or the memory for it, the request must fail before it writes.
+		// The response needs the terminal event. Without the archive or the memory for it, the request must fail before it writes.
 		if _, err := api.Reader.Run(ctx, id); response.IsArchive(err) || errors.Is(err, response.ErrOverloaded) {
 			return nil, err
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// nowHeader has the clock by which the caller has computed startAt.
+// nowHeader has the time of the caller's clock when it computed startAt.
 const nowHeader = "Runlog-Now"
 
-// addCallerClock tells Apply the caller's clock, so that a wrong one starts no run early. The header only improves a
-// request, so a cluster that cannot use it yet takes startAt as it is.
+// addCallerClock passes the caller's time to Apply, so that a wrong clock does not start a run early. The header is
+// optional, so a cluster that cannot use it yet takes startAt as it is.
 func (api *API) addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
 	sentAt, err := request.NumberHeader(c.Request.Header, nowHeader)
 	switch {

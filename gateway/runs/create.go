@@ -18,7 +18,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// createdRun is the answer of POST /v1/runs.
+// This file serves POST /v1/runs. It turns the request into a CreateRun command, with the run's RUN_STARTED event.
+
+// createdRun is the response of POST /v1/runs.
 type createdRun struct {
 	*event.Run
 	Created   bool   `json:"created"`
@@ -56,7 +58,7 @@ func (api *API) createRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answerCreation(c, res, retryReport{})
+	return api.respondWithRun(c, res, retryReport{})
 }
 
 // create proposes the run that a request object describes.
@@ -70,7 +72,7 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 		return res, err
 	}
 	onBusy, _ := o.Get("onBusy")
-	if err := access.FixRun(c, cmd, onBusy.Str, api.asker); err != nil {
+	if err := access.FixRun(c, cmd, onBusy.Str, api.interruptedRun); err != nil {
 		return res, err
 	}
 	res, err = api.Log.Write(c, *cmd)
@@ -81,16 +83,16 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 	return res, err
 }
 
-// asker implements [access.Asker].
-func (api *API) asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error) {
-	if err := api.State.Freshen(ctx); err != nil { // the run can have asked a moment ago
+// interruptedRun implements [access.Asker].
+func (api *API) interruptedRun(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error) {
+	if err := api.State.Freshen(ctx); err != nil { // the run can have raised its interrupt a moment ago
 		return nil, err
 	}
 	return api.Reader.Asker(ctx, thread, interruptID)
 }
 
-// answerCreation answers with the run that a command has created or found.
-func (api *API) answerCreation(c *gin.Context, res event.Result, report retryReport) error {
+// respondWithRun responds with the run that a command has created or found.
+func (api *API) respondWithRun(c *gin.Context, res event.Result, report retryReport) error {
 	status := http.StatusOK
 	if res.Created {
 		status = http.StatusCreated
@@ -121,7 +123,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	started, newBranch := o.Flag("started", true), o.Flag("newBranch", false)
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
-	parseWaiting(o, cmd, started, api.Reader.Clock().Now)
+	parseDispatch(o, cmd, started, api.Reader.Clock().Now)
 	if key == "" {
 		o.Foreign("the header Idempotency-Key", "idempotencyKey")
 	}

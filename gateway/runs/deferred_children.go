@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A deferred child waits for the end of its caller, for example to clean up. When a failed run is retried, the retry needs
+// its own copies of these children. This file builds them.
+
 // ChildReader is the part of a node's own state that has the children of a run.
 type ChildReader interface {
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)

@@ -5,9 +5,9 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// parseWaiting reads the members that say which hosts get a new run, and when. started says whether the run gets its
+// parseDispatch reads the fields that say which hosts get a new run, and when. started says whether the run gets its
 // RUN_STARTED. now is the log's time.
-func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now event.Time) {
+func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now event.Time) {
 	busy := o.OneOf("onBusy", "allow", "allow", "reject", "enqueue", "interrupt")
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
 	cmd.Agent = event.AgentName(o.ID("agent"))
@@ -25,15 +25,15 @@ func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now eve
 	}
 }
 
-// JobOf reads the members keepWaiting and priority of a new run.
+// JobOf reads the fields keepWaiting and priority of a new run.
 func JobOf(o *request.Object) event.Job {
 	return event.Job{KeepWaiting: o.Flag("keepWaiting", false), Priority: event.Priority(o.OneOf("priority", "", "high", "normal", "low"))}
 }
 
-// TimeoutOf reads the member timeoutMs of a new run. It is 0 if there is none.
+// TimeoutOf reads the field timeoutMs of a new run. It is 0 if there is none.
 func TimeoutOf(o *request.Object) int64 { return o.NumberOr("timeoutMs", 0, 1, event.MaxTimeoutMs) }
 
-// LimitOf reads the member limit of a new run.
+// LimitOf reads the field limit of a new run.
 func LimitOf(o *request.Object) (l event.Limit) {
 	o.Nested("limit", func(limit *request.Object) {
 		limit.Only([]string{"key", "max"})

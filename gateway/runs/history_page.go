@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// pageOf reads which turns of a history a request wants. Without Turns, it wants all.
+// pageOf reads which page of a conversation's history a request wants. A page is counted in turns. Without the parameter
+// turns, the request wants all of them.
 func pageOf(q *request.Query) projection.PageQuery {
 	page := projection.PageQuery{Turns: q.Count("turns", 0, 1, maxMessages), Before: q.Text("before"), From: q.Text("from")}
 	if page.Turns == 0 && page.Before != "" {
@@ -18,7 +19,7 @@ func pageOf(q *request.Query) projection.PageQuery {
 }
 
 // appendPage appends some turns of a history, and says how to get the older ones.
-func (part extract) appendPage(dst []byte, transcript projection.Fold) ([]byte, error) {
+func (part selection) appendPage(dst []byte, transcript projection.Fold) ([]byte, error) {
 	page, err := projection.ListHistory(transcript).Page(part.page)
 	if err != nil {
 		return nil, response.Invalid("query", "before", "names a turn that this branch does not have. After an edit or a deletion, begin again with the newest turns")

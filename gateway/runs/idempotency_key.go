@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 )
 
-// The id of a run that a request does not name follows from its Idempotency-Key, so that a repetition on any node names the
-// same run. From [event.LevelEndings] on, it also follows from the scope of the key: see [access.Caller.KeyScope].
+// If a request names no run id, the id is derived from its Idempotency-Key, so that a retry on any node names the same run.
+// From [event.LevelEndings] on, the id also depends on the scope of the key: see [access.Caller.KeyScope].
 
 // nameRun sets the id of a run that the request does not name.
 func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) error {

@@ -21,6 +21,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// This file serves the projections of a run: its transcript, tool history, state and outline.
+
 // projectionRoutes registers the handlers of the projections.
 func (api *API) projectionRoutes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/transcript", access.Run(event.MayRead), api.project(projection.KindTranscript, transcriptHead, "messages"))
@@ -30,7 +32,7 @@ func (api *API) projectionRoutes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/markdown", access.Run(event.MayRead), api.getMarkdown)
 }
 
-// The head functions write the part of each projection's answer that comes before the offset.
+// The head functions write the part of each projection's response that comes before the offset.
 func transcriptHead(dst []byte, r *event.Run) []byte {
 	dst = toolsHead(dst, r)
 	dst = response.AppendString(append(dst, `"threadId":`...), string(r.ThreadID))
@@ -44,8 +46,8 @@ func toolsHead(dst []byte, r *event.Run) []byte {
 
 func stateHead(dst []byte, _ *event.Run) []byte { return dst }
 
-// extract says how much of a projection an answer has.
-type extract struct {
+// selection says which part of a projection a response has.
+type selection struct {
 	scope    event.Scope
 	history  bool // messages in the order that models accept
 	messages int  // the number of newest messages; -1: all
@@ -59,9 +61,9 @@ type extract struct {
 // maxMessages is the highest number of messages that a request can name.
 const maxMessages = 1_000_000
 
-// extractOf reads how much of a projection a request wants.
-func (api *API) extractOf(c *gin.Context, kind projection.Kind) (extract, error) {
-	part, q := extract{messages: -1}, request.NewQuery(c.Request)
+// selectionOf reads how much of a projection a request wants.
+func (api *API) selectionOf(c *gin.Context, kind projection.Kind) (selection, error) {
+	part, q := selection{messages: -1}, request.NewQuery(c.Request)
 	part.scope = q.Scope(event.ScopeRun)
 	switch kind {
 	case projection.KindTranscript:
@@ -89,8 +91,8 @@ func (api *API) extractOf(c *gin.Context, kind projection.Kind) (extract, error)
 	return part, part.summary.CheckLevel(c.Request.Context(), api.State)
 }
 
-// suffix distinguishes the ETag of an extract.
-func (part extract) suffix() string {
+// suffix distinguishes the ETag of a partial response.
+func (part selection) suffix() string {
 	switch {
 	case part.brief:
 		return "-brief"
@@ -101,7 +103,7 @@ func (part extract) suffix() string {
 }
 
 // append appends the projection's value. If older messages are left out, it also appends their number.
-func (part extract) append(dst []byte, fold projection.Fold) []byte {
+func (part selection) append(dst []byte, fold projection.Fold) []byte {
 	switch {
 	case part.brief:
 		return projection.AppendBrief(dst, fold)
@@ -118,13 +120,13 @@ func (part extract) append(dst []byte, fold projection.Fold) []byte {
 
 // project returns the handler of one projection. The result at an offset never changes, so the offset is the
 // ETag. With earlier runs there is no ETag, because earlier runs can be deleted.
-func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []byte, member string) request.Handler {
+func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []byte, field string) request.Handler {
 	return func(c *gin.Context) error {
 		id, at, err := readOf(c, api.State)
 		if err != nil {
 			return err
 		}
-		part, err := api.extractOf(c, kind)
+		part, err := api.selectionOf(c, kind)
 		if err != nil {
 			return err
 		}
@@ -169,14 +171,14 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			}
 			size := fold.Size()
 			if part.suffix() != "" || part.known != nil || part.page.Turns > 0 {
-				size = 0 // the answer has only a part, and grows as it is written
+				size = 0 // the response has only a part, and grows as it is written
 			}
 			b = head(append(make([]byte, 0, size+256), '{'), &run)
 			if next != nil {
 				b = fmt.Appendf(b, `"nextSummary":%s,`, next)
 			}
 			b = response.AppendOffset(append(b, `"offset":`...), offset)
-			b = response.AppendString(append(b, ','), member)
+			b = response.AppendString(append(b, ','), field)
 			if b = append(b, ':'); part.page.Turns == 0 {
 				b = part.append(b, fold)
 			} else if b, err = part.appendPage(b, fold); err != nil {
@@ -226,8 +228,8 @@ func (r runIDs) Append(dst []byte, i int) []byte {
 	return response.AppendString(dst, string(r[i].RunID))
 }
 
-// appendBranch appends the members after the projection: those that name the runs of a branch, and the reader's next token.
-func (part extract) appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
+// appendBranch appends the fields after the projection: those that name the runs of a branch, and the reader's next token.
+func (part selection) appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
 	switch ids := runIDs(branch.Runs); {
 	case len(ids) == 0:
 	case part.known != nil:
@@ -279,7 +281,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 const foldVersion = "4"
 
 // projectionETag contains the run's start, because another run can get its id after a restore or when the id is forgotten.
-func (api *API) projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part extract) string {
+func (api *API) projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part selection) string {
 	start := strconv.FormatInt(int64(run.StartedAt), 36)
 	return `"` + api.State.ETagPrefix() + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + "-" + start + `"`
 }

@@ -17,10 +17,12 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file retries failed runs. A retry is a new run that keeps the finished steps of the failed run, and continues there.
+
 // RetryPlanner is the part of a node's own state that knows what a failed run has left.
 type RetryPlanner interface {
 	ChildReader
-	// PlanRetry returns the beginning of the run id, which continues a failed one as note says, or an *event.NotRetryable.
+	// PlanRetry returns how the new run with this id begins, or an *event.NotRetryable. note has the options of the retry.
 	PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (event.RetryPlan, error)
 }
 
@@ -70,7 +72,7 @@ func (api *API) retryRun(c *gin.Context) error {
 	planned := event.RetryNoteOf(cmd.Started.Raw)
 	stored := planned
 	if err == nil && !res.Created {
-		stored, err = api.noteOfFound(ctx, res, note)
+		stored, err = api.noteOfExisting(ctx, res, note)
 	}
 	if err != nil {
 		return err
@@ -84,7 +86,7 @@ func (api *API) retryRun(c *gin.Context) error {
 	default:
 		report.KeptFailures = event.FirstSteps(kept)
 	}
-	return api.answerCreation(c, res, report)
+	return api.respondWithRun(c, res, report)
 }
 
 // maxFromBytes limits the name of the step from which a retry begins.
@@ -106,9 +108,9 @@ func readRetry(c *gin.Context) (note event.RetryNote, err error) {
 	return note, o.Err
 }
 
-// noteOfFound returns the note of a retry that existed before the request. It refuses a request for something that this retry
-// does not do.
-func (api *API) noteOfFound(ctx context.Context, found event.Result, asked event.RetryNote) (note event.RetryNote, err error) {
+// noteOfExisting returns the note of a retry that existed before the request. It rejects a request for something that this
+// retry does not do.
+func (api *API) noteOfExisting(ctx context.Context, found event.Result, requested event.RetryNote) (note event.RetryNote, err error) {
 	if err := api.State.Reach(ctx, found.Index); err != nil {
 		return note, err
 	}
@@ -117,14 +119,14 @@ func (api *API) noteOfFound(ctx context.Context, found event.Result, asked event
 		return note, err
 	}
 	note = event.RetryNoteOf(page.Records[0].Raw)
-	if asked.From != "" && asked.From != note.From || asked.RetryKept && !note.RetryKept {
+	if requested.From != "" && requested.From != note.From || requested.RetryKept && !note.RetryKept {
 		return note, &event.NotRetryable{Reason: event.RetryMovedOn}
 	}
 	return note, nil
 }
 
 // Retry returns the command that continues a failed run. The new id has the same prefix as that of the failed run, so the
-// same grants cover it. It passes no later run, because nobody would learn which messages to send again.
+// same grants cover it. It skips no later run of the thread, because nobody would learn which messages to send again.
 func Retry(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
 	cmd, _, err = retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force})
 	return cmd, err

@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// A mark in the metadata of RUN_STARTED keeps what only the request for a run shows. Each mark allows something, so a run that an
-// older node has created is on the safe side.
+// Some facts show only in the request that creates a run, such as who has sent it. The node stores them as marks in the
+// metadata of RUN_STARTED. Each mark allows something, so a run without marks, from an older node, is on the safe side.
 
 // trustedEditsKey marks a run whose editedArgs an adapter may apply. An approval lets a browser run the call that the model has
 // made, but an edit would let it choose the arguments.

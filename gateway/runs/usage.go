@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// getUsage is GET /v1/runs/{runId}/usage.
+// getUsage is GET /v1/runs/{runId}/usage. It returns the model tokens that a run and its descendants have used.
 func (api *API) getUsage(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {
@@ -37,7 +37,7 @@ func (api *API) getUsage(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	f := family{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
+	f := usageCounter{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
 	if who := access.Of(ctx); who.Run(ctx, event.MayWrite, id) != nil { // the budget of a host must miss no child
 		f.reads = who
 	}
@@ -53,15 +53,15 @@ func (api *API) getUsage(c *gin.Context) error {
 	return response.Value(c, http.StatusOK, &usage)
 }
 
-// family adds the tokens of runs and their children, for one request.
-type family struct {
+// usageCounter adds up the tokens of a run and its descendants, for one request.
+type usageCounter struct {
 	reader    Reader
 	summaries Summaries
-	reads     *access.Caller // only the children count that it may read. Nil: all
+	reads     *access.Caller // only children that this caller may read are counted. nil: all
 	seen      map[event.RunID]bool
 }
 
-func (f *family) usageOf(ctx context.Context, run *event.Run) (u event.RunUsage, err error) {
+func (f *usageCounter) usageOf(ctx context.Context, run *event.Run) (u event.RunUsage, err error) {
 	if f.summaries == nil {
 		return u, nil
 	}
@@ -87,7 +87,7 @@ func (f *family) usageOf(ctx context.Context, run *event.Run) (u event.RunUsage,
 	}
 }
 
-func (f *family) addChild(ctx context.Context, sum *event.RunUsage, child *event.Run) error {
+func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child *event.Run) error {
 	if f.seen[child.RunID] || f.reads.Run(ctx, event.MayRead, child.RunID) != nil {
 		return ctx.Err()
 	}

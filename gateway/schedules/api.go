@@ -29,8 +29,8 @@ type API struct {
 type Reader interface {
 	// Schedule returns a schedule, or event.ErrScheduleNotFound.
 	Schedule(id event.ScheduleID) (event.Schedule, error)
-	// Schedules returns at most limit schedules whose ids begin with prefix, come after cursor, and are accepted by shown.
-	Schedules(prefix, cursor string, limit int, shown func(id string) bool) event.SchedulePage
+	// Schedules returns at most limit schedules whose ids begin with prefix, come after cursor, and are accepted by visible.
+	Schedules(prefix, cursor string, limit int, visible func(id string) bool) event.SchedulePage
 }
 
 // Routes registers the handlers of this package.
@@ -56,18 +56,18 @@ func (api *API) list(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
-	prefix, shown, err := access.Of(ctx).List(prefix)
+	prefix, visible, err := access.Of(ctx).List(prefix)
 	if err != nil {
 		return err
 	}
-	if shown == nil {
+	if visible == nil {
 		return response.Value(c, http.StatusOK, event.SchedulePage{Schedules: []event.Schedule{}})
 	}
 	if err := api.State.Freshen(ctx); err != nil {
 		return err
 	}
 	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
-		page, size := api.Reader.Schedules(prefix, cursor, limit, shown), 0
+		page, size := api.Reader.Schedules(prefix, cursor, limit, visible), 0
 		for i := range page.Schedules {
 			size += len(page.Schedules[i].Input) + len(page.Schedules[i].Metadata)
 		}

@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/internal/timetable"
 )
 
+// This file reads and checks the body of PUT /v1/schedules/{scheduleId}.
+
 // readOnly are the fields that only a response has. They are ignored, so that a client can send a schedule back as it has read
 // it. Other unknown fields are rejected: with an ignored "timezone", the runs would come at the wrong hour.
 var readOnly = []string{"scheduleId", "next", "lastRunId", "expiresAt", "skipped"}
@@ -49,7 +51,7 @@ func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, 
 	return cmd, checkRun(id, &cmd.Plan)
 }
 
-// checkRun returns an error if the cluster would refuse the runs of a plan.
+// checkRun returns an error if the cluster would reject the runs of a plan.
 func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 	switch {
 	case len(p.Input) > event.MaxScheduleInputBytes:

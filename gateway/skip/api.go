@@ -27,13 +27,13 @@ type Node interface {
 	Clock() event.Clock
 	// Leases returns the open runs that have a lease or can get one, and the locks.
 	Leases() (views []event.LeaseView, unreadable []error)
-	// HasOverdueTimeout reports whether the time of a run, a call or a child's question is over.
+	// HasOverdueTimeout reports whether the time of a run, a call or a child's interrupt is over.
 	HasOverdueTimeout() bool
 	// DueSchedules returns the commands for the schedules whose time has come.
 	DueSchedules(limit int) (due []event.Command, unusable []error)
 }
 
-// API serves skips.
+// API serves the test clock. A skip is one jump of that clock.
 type API struct {
 	node   Node
 	live   *flow.Live
@@ -78,7 +78,7 @@ func (api *API) skip(c *gin.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	working, err := api.settle(ctx)
+	working, err := api.awaitIdle(ctx)
 	if err != nil {
 		return err
 	}
@@ -103,10 +103,10 @@ func warningOf(working []event.RunID) string {
 		which += fmt.Sprintf(" and %d more", len(working)-1)
 	}
 	return fmt.Sprintf("skip has moved the time while a host still works on %s. It waits at most %.0f s for running steps. "+
-		"A sleep that begins later needs another skip.", which, longestSettle.Seconds())
+		"A sleep that begins later needs another skip.", which, maxIdleWait.Seconds())
 }
 
-// clock is POST /v1/test/clock.
+// clock is POST /v1/test/clock. A host reports which of its runs only wait, and polls for the next jump.
 func (api *API) clock(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {

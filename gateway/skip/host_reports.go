@@ -12,8 +12,8 @@ type lease struct {
 	epoch event.Epoch
 }
 
-// rounds asks the hosts which of their runs only wait. A report counts only in the round that it names, so it is newer than
-// the question.
+// rounds collects the reports in which hosts say which of their runs only wait. The clock may jump only when all runs do. A
+// report counts only in the round that it names, so it is never older than the start of that round.
 type rounds struct {
 	mu      sync.Mutex
 	number  int64
@@ -58,8 +58,8 @@ func (r *rounds) report(round int64, waiting []lease) <-chan struct{} {
 	return r.over
 }
 
-// heard returns the number of reports in this round.
-func (r *rounds) heard() int {
+// reportCount returns the number of reports in this round.
+func (r *rounds) reportCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reports

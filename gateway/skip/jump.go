@@ -9,18 +9,21 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file moves the test clock. It first waits until all runs are idle, so that no step is surprised by the jump. After
+// the jump, it waits until the cluster and the hosts have reacted.
+
 const (
-	// A skip waits for runs on which no host works: longer if a host has reported, than for a host that may not exist.
-	hostPatience    = 2 * time.Second
-	absencePatience = 500 * time.Millisecond
-	// longestSettle ends the wait for running steps. A test of a timeout has a step that never ends.
-	longestSettle = 10 * time.Second
-	// echoTime is how long a host can need to learn that a message has come, or that a child has ended.
-	echoTime = 25 * time.Millisecond
+	// How long a skip waits for runs on which no host works: after a host has reported, and while there may be no host.
+	maxWaitWithHost    = 2 * time.Second
+	maxWaitWithoutHost = 500 * time.Millisecond
+	// maxIdleWait ends the wait for running steps. A test of a timeout has a step that never ends.
+	maxIdleWait = 10 * time.Second
+	// hostDelay is how long a host can need to learn that a message has come, or that a child has ended.
+	hostDelay = 25 * time.Millisecond
 	// Rounds get longer while runs work, so that the report of a slow host counts, too.
 	shortestRound = 4 * time.Millisecond
 	longestRound  = 250 * time.Millisecond
-	lookEvery     = 2 * time.Millisecond
+	pollEvery     = 2 * time.Millisecond
 )
 
 // jump moves the time. It returns when the hosts know it, and the cluster has done what became due.
@@ -28,54 +31,54 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 	if ms == 0 {
 		return nil
 	}
-	hosts := api.rounds.heard()
+	hosts := api.rounds.reportCount()
 	if err := api.node.Skip(ctx, ms); err != nil {
 		return err
 	}
 	api.rounds.begin()
-	if _, err := await(ctx, longestSettle, func() bool { return !api.look().due }); err != nil {
+	if _, err := await(ctx, maxIdleWait, func() bool { return !api.currentActivity().due }); err != nil {
 		return err
 	}
 	// A host whose last run has ended sends no report.
-	_, err := await(ctx, longestRound, func() bool { return api.rounds.heard() >= hosts || len(api.look().held) == 0 })
+	_, err := await(ctx, longestRound, func() bool { return api.rounds.reportCount() >= hosts || len(api.currentActivity().held) == 0 })
 	return err
 }
 
-// settle returns when all runs only wait, or when it gives up. Then it returns the runs on which hosts still work.
-func (api *API) settle(ctx context.Context) (working []event.RunID, _ error) {
+// awaitIdle returns when all runs only wait, or when it gives up. Then it returns the runs on which hosts still work.
+func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) {
 	began := time.Now()
-	last, lastAt, patience := api.look(), began, absencePatience
-	for length := shortestRound; time.Since(began) < longestSettle; length = min(2*length, longestRound) {
+	last, lastAt, maxWait := api.currentActivity(), began, maxWaitWithoutHost
+	for length := shortestRound; time.Since(began) < maxIdleWait; length = min(2*length, longestRound) {
 		// A step can block the event loop of its host, so a silent host counts as a working one.
-		if stepsRun := len(working) > 0 && api.rounds.haveHosts(); !stepsRun && time.Since(lastAt) >= patience {
+		if stepsRun := len(working) > 0 && api.rounds.haveHosts(); !stepsRun && time.Since(lastAt) >= maxWait {
 			break
 		}
-		asked := time.Now()
+		roundBegan := time.Now()
 		api.rounds.begin()
-		var now scene
-		rests, err := await(ctx, length, func() bool {
-			now = api.look()
+		var now activity
+		idle, err := await(ctx, length, func() bool {
+			now = api.currentActivity()
 			working = api.working(now)
 			return !now.due && !now.moving && len(working) == 0
 		})
 		if err != nil {
 			return nil, err
 		}
-		if api.rounds.heard() > 0 && len(now.held) > 0 {
-			patience = hostPatience
+		if api.rounds.reportCount() > 0 && len(now.held) > 0 {
+			maxWait = maxWaitWithHost
 		}
 		if !now.equal(last) {
 			last, lastAt, length = now, time.Now(), shortestRound
 		}
-		if !rests {
+		if !idle {
 			continue
 		}
-		// Only a second look proves that no run has changed while the first one went through the list.
-		if asked.After(lastAt) && (len(now.held) == 0 || asked.Sub(lastAt) >= echoTime) {
+		// Only a second check proves that no run has changed while the first one went through the list.
+		if roundBegan.After(lastAt) && (len(now.held) == 0 || roundBegan.Sub(lastAt) >= hostDelay) {
 			return nil, nil
 		}
 		if len(now.held) > 0 {
-			if err := sleep.For(ctx, echoTime-time.Since(lastAt)); err != nil {
+			if err := sleep.For(ctx, hostDelay-time.Since(lastAt)); err != nil {
 				return nil, err
 			}
 		}
@@ -84,7 +87,7 @@ func (api *API) settle(ctx context.Context) (working []event.RunID, _ error) {
 }
 
 // working returns the runs whose hosts have not said in this round that they only wait.
-func (api *API) working(s scene) (runs []event.RunID) {
+func (api *API) working(s activity) (runs []event.RunID) {
 	for _, l := range s.held {
 		if !api.rounds.waits(l) {
 			runs = append(runs, l.run)
@@ -93,25 +96,25 @@ func (api *API) working(s scene) (runs []event.RunID) {
 	return runs
 }
 
-// scene is what the runs do that have a host, or that claims can get.
-type scene struct {
-	marks  []mark
-	held   []lease
-	moving bool // a run is ready or must end
-	due    bool // the time of a wait, a timeout or a schedule has come
+// activity is a snapshot of the runs that have a host, or that claims can get.
+type activity struct {
+	progress []runProgress
+	held     []lease
+	moving   bool // a run is ready or must end
+	due      bool // the time of a wait, a timeout or a schedule has come
 }
 
-// mark changes when a run makes progress.
-type mark struct {
+// runProgress changes when a run makes progress.
+type runProgress struct {
 	lease
 	tail     event.Offset
 	state    event.LeaseState
 	deferred bool
 }
 
-func (s scene) equal(other scene) bool { return slices.Equal(s.marks, other.marks) }
+func (s activity) equal(other activity) bool { return slices.Equal(s.progress, other.progress) }
 
-func (api *API) look() (s scene) {
+func (api *API) currentActivity() (s activity) {
 	now := api.node.Clock().Now
 	schedules, _ := api.node.DueSchedules(1) // before the runs, so that a run that has just been created is among those
 	s.due = len(schedules) > 0 || api.node.HasOverdueTimeout()
@@ -121,7 +124,7 @@ func (api *API) look() (s scene) {
 		if v.Lock || v.Offer.Order == 0 && v.State != event.LeaseStateHeld {
 			continue
 		}
-		s.marks = append(s.marks, mark{l, v.Tail, v.State, d.Deferred()})
+		s.progress = append(s.progress, runProgress{l, v.Tail, v.State, d.Deferred()})
 		switch {
 		case v.CancelRequested:
 			s.moving = true
@@ -142,7 +145,7 @@ func await(ctx context.Context, limit time.Duration, holds func() bool) (bool, e
 		if time.Since(began) >= limit {
 			return false, nil
 		}
-		if err := sleep.For(ctx, lookEvery); err != nil {
+		if err := sleep.For(ctx, pollEvery); err != nil {
 			return false, err
 		}
 	}

@@ -32,8 +32,8 @@ func TestHowLongASkipWaits(t *testing.T) {
 		working    int
 	}{
 		"a slow step":          {[]event.LeaseView{held}, 8 * time.Second, 8 * time.Second, 0},
-		"an endless step":      {[]event.LeaseView{held}, time.Hour, longestSettle, 1},
-		"a run without a host": {[]event.LeaseView{held, ready}, 0, hostPatience, 0},
+		"an endless step":      {[]event.LeaseView{held}, time.Hour, maxIdleWait, 1},
+		"a run without a host": {[]event.LeaseView{held, ready}, 0, maxWaitWithHost, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			api, began := New(quietNode{views: c.views}, nil), time.Now()
@@ -47,7 +47,7 @@ func TestHowLongASkipWaits(t *testing.T) {
 					api.rounds.report(api.rounds.current(), []lease{{run: held.Run}})
 				}
 			})
-			working, err := api.settle(ctx)
+			working, err := api.awaitIdle(ctx)
 			if took := time.Since(began).Truncate(time.Second); err != nil || took != c.want || len(working) != c.working {
 				t.Errorf("%s: %v work after %v, want %d after %v: %v", name, working, took, c.working, c.want, err)
 			}

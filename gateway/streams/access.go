@@ -9,13 +9,16 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 )
 
+// This file checks the caller's grants for streams and subscriptions. The routes cannot do that, because the kind of a
+// stream follows from its name.
+
 // verbs say what the methods of the protocol do with a stream. HEAD counts as GET.
 var verbs = map[string]event.Verb{
 	http.MethodGet: event.MayRead, http.MethodHead: event.MayRead, http.MethodPut: event.MayCreate,
 	http.MethodPost: event.MayWrite, http.MethodDelete: event.MayDelete,
 }
 
-// allow checks that the caller may use a stream with the request's method. It comes before the first look at the stream.
+// allow checks that the caller may use a stream with the request's method. It comes before the first read of the stream.
 func allow(c *gin.Context, s stream) error {
 	who, verb := access.Of(c.Request.Context()), verbs[c.Request.Method]
 	if verb == event.MayDelete {

@@ -88,7 +88,7 @@ func (api *API) onStream(known *names.Route, h func(*gin.Context, stream) error)
 }
 
 // BrowserHeaders allow pages of other origins to use streams, and prevent browsers from reading a stream as
-// another content type. Every answer has them.
+// another content type. Every response has them.
 func BrowserHeaders(h http.Header) {
 	response.AllowPages(h, "")
 	response.AllowRequests(h)
@@ -142,7 +142,7 @@ func (api *API) create(c *gin.Context, s stream) error {
 	r.body = b.In
 	v, created, index, err := s.create(c.Request.Context(), r)
 	if err != nil {
-		return createRefused(err) // b may still be read, so it is not freed
+		return explainCreateError(err) // b may still be read, so it is not freed
 	}
 	b.Free()
 	replica.SetToken(c, index)
@@ -156,9 +156,9 @@ func (api *API) create(c *gin.Context, s stream) error {
 	return nil
 }
 
-// createRefused tells apart two causes of a refusal: the new stream's name belongs to a deleted stream, or the
+// explainCreateError tells apart two causes of a refusal: the new stream's name belongs to a deleted stream, or the
 // fork's source is deleted.
-func createRefused(err error) error {
+func explainCreateError(err error) error {
 	var source *event.ForkSource
 	switch {
 	case errors.Is(err, event.ErrStreamGone):

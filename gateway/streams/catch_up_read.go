@@ -9,16 +9,16 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 )
 
-// maxCatchUp is the highest number of messages in one answer to a read that is not live.
+// maxCatchUp is the highest number of messages in one response to a read that is not live.
 const maxCatchUp = 64 << 10
 
-// writeOn answers with a page of messages and all that follow, up to the tail at that time. With live: false
-// the published client reads only one answer and expects all messages in it.
+// writeToTail responds with a page of messages and all that follow, up to the tail at that time. With live: false, the
+// published client reads only one response and expects all messages in it.
 //
-// If the answer cannot be completed, the connection is cut, so that it does not look complete.
-func (r *reads) writeOn(c *gin.Context, s stream, v *event.Stream, from event.Offset, page *event.StreamPage) error {
+// If the response cannot be completed, the connection is cut, so that it does not look complete.
+func (r *reads) writeToTail(c *gin.Context, s stream, v *event.Stream, from event.Offset, page *event.StreamPage) error {
 	end := min(page.Tail, from+maxCatchUp)
-	if !r.showMessages(c, v, from, end, page) {
+	if !r.setMessageHeaders(c, v, from, end, page) {
 		return nil
 	}
 	c.Writer.WriteHeader(http.StatusOK)
@@ -48,7 +48,7 @@ func (r *reads) writeOn(c *gin.Context, s stream, v *event.Stream, from event.Of
 	}
 }
 
-// writePart writes some of an answer's messages. first and last tell whether they begin or end the answer.
+// writePart writes some of a response's messages. first and last tell whether they begin or end the response.
 func (r *reads) writePart(c *gin.Context, v *event.Stream, messages []event.Record, first, last bool) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)

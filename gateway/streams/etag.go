@@ -22,7 +22,7 @@ type etags struct {
 }
 
 // of returns the ETag for a read from start. The generation separates streams that had the same name one
-// after the other. closed is included because a close without a message changes the answer but not the end.
+// after the other. closed is included because a close without a message changes the response but not the end.
 func (e etags) of(s *event.Stream, start, end event.Offset, closed bool) string {
 	tag := `"` + e.replica.ETagPrefix() + string(s.Generation) + ":" + e.clusterDigits() + start.String() + ":" + end.String()
 	if closed {

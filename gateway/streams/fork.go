@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// A fork is a new stream that begins with the messages of another stream or of a run. This file reads the headers of a
+// fork, and finds the position at which it leaves its source.
+
 // forkHeaders reads the source and the position of a fork. It returns nil if the PUT does not create a fork.
 func forkHeaders(h header) (*forkPoint, error) {
 	path, forks, err := h.text("Stream-Forked-From")

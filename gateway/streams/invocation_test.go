@@ -18,7 +18,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// platform is a leader with subscriptions to ready runs, and their receiver. It answers only when a test says so.
+// platform is a leader with subscriptions to ready runs, and their receiver. It responds only when a test says so.
 type platform struct {
 	Subscriptions
 	flow.Watch
@@ -95,13 +95,13 @@ func TestTheClusterWaitsForAServerlessHost(t *testing.T) {
 		p.unserved.Store(false)
 		after(15*time.Minute, 1, 1)
 
-		p.unserved.Store(true) // the host has left, and its answer is on the way
+		p.unserved.Store(true) // the host has left, and its response is on the way
 		after(200*time.Millisecond, 1, 1)
 		p.answers <- `{"runs":1}`
 		after(0, 2, 1)
 
 		after(10*time.Millisecond, 2, 1)
-		p.answers <- `{"runs":1}` // no look has seen this host
+		p.answers <- `{"runs":1}` // no poll has seen this host
 		after(0, 3, 1)
 
 		p.answers <- `{"runs":0}` // this one could not take the run
@@ -130,7 +130,7 @@ func TestFullHandlersGetAFurtherOneUpToALimit(t *testing.T) {
 		p.unserved.Store(false)
 		for hosts := int64(1); hosts < maxHandlers; hosts++ {
 			p.full.Add(1)
-			after(answerGrace/2, hosts, hosts)
+			after(responseGrace/2, hosts, hosts)
 			after(5*time.Second, hosts+1, hosts+1) // one wake for a whole cold start
 		}
 		p.full.Add(1)
@@ -140,7 +140,7 @@ func TestFullHandlersGetAFurtherOneUpToALimit(t *testing.T) {
 	})
 }
 
-func TestAFullHostThatHasAnsweredGetsNoFurtherOne(t *testing.T) {
+func TestAFullHostThatHasRespondedGetsNoFurtherOne(t *testing.T) {
 	onPlatform(t, 1, func(p *platform, after func(time.Duration, int64, int64)) {
 		p.answers <- ""
 		p.unserved.Store(false)

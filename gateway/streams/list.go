@@ -24,13 +24,13 @@ func (p *plainStreams) list(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
-	prefix, shown, err := access.Of(ctx).List(prefix)
+	prefix, visible, err := access.Of(ctx).List(prefix)
 	if err == nil {
 		err = p.replica.Freshen(ctx)
 	}
 	var found []event.Stream
-	if err == nil && shown != nil {
-		found, err = p.state.Streams(ctx, prefix, event.StreamName(cursor), limit+1, shown)
+	if err == nil && visible != nil {
+		found, err = p.state.Streams(ctx, prefix, event.StreamName(cursor), limit+1, visible)
 	}
 	if err != nil {
 		return err

@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
+// This file has the two kinds of positions in the Durable Streams protocol: offsets, and the cursors of live reads.
+
 // For readers, offsets of streams are opaque, but they can compare them as strings. So offsets have a fixed
 // number of decimal digits.
 const offsetDigits = 20
@@ -42,7 +44,7 @@ func parseOffset(s string) (event.Offset, bool) {
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// cursor creates the cursors of one live answer. Caches use them to combine readers. So a cursor only grows,
+// cursor creates the cursors of one live response. Caches use them to combine readers. So a cursor only grows,
 // and it is never the same as the one that the reader sent.
 type cursor struct{ last uint64 }
 

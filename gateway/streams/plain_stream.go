@@ -16,8 +16,8 @@ import (
 type Plain interface {
 	Stream(ctx context.Context, name event.StreamName) (event.Stream, error)
 	// Streams returns at most limit streams, sorted by name. Their names begin with prefix, come after the name after, and are
-	// accepted by shown.
-	Streams(ctx context.Context, prefix string, after event.StreamName, limit int, shown func(name string) bool) ([]event.Stream, error)
+	// accepted by visible.
+	Streams(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(name string) bool) ([]event.Stream, error)
 	// Messages reads messages from the offset from. It returns at most maxMessages, and stops after the
 	// message that reaches maxBytes. At the tail the page is empty. After the tail the error is an
 	// *event.OffsetOutOfRange.
@@ -48,7 +48,7 @@ func (s plainStream) create(ctx context.Context, r *createRequest) (event.Stream
 	c := &event.CreateStream{
 		Name: s.name, ContentType: r.contentType, TTLSeconds: r.ttlSeconds, ExpiresAt: r.expiresAt, Closed: r.closed,
 	}
-	// A new key for each request: if the log repeats the command, it gets the first answer again.
+	// A new key for each request: if the log repeats the command, it gets the first result again.
 	_, _ = rand.Read(c.Key[:]) // never fails
 	var res event.Result
 	var err error

@@ -14,6 +14,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file serves GET on a stream: catch-up reads and long polls. tail.go serves server-sent events.
+
 // readQuery holds the parameters of a GET.
 type readQuery struct {
 	from   event.Offset
@@ -62,7 +64,7 @@ func (api *API) get(c *gin.Context, s stream) error {
 	ctx := c.Request.Context()
 	if err := api.replica.Freshen(ctx); err != nil {
 		if q.live == liveSSE && response.ProblemOf(err).Code == response.CodeUnavailable {
-			// An EventSource stops for good at a 503. After an empty answer, it asks again.
+			// An EventSource stops for good at a 503. After an empty response, it asks again.
 			return (&flow.Feed{Writer: api.reads.live.Writer(c), SSE: true}).Open()
 		}
 		return err
@@ -92,13 +94,13 @@ func (api *API) get(c *gin.Context, s stream) error {
 	case q.live == liveLongPoll:
 		return api.reads.poll(c, s, &v, q)
 	case q.now:
-		return answerNow(c, &v)
+		return respondAtTail(c, &v)
 	}
 	return api.reads.catchUp(c, s, &v, q)
 }
 
-// answerNow answers a read from the tail. The answer has no message, only the tail's offset.
-func answerNow(c *gin.Context, v *event.Stream) error {
+// respondAtTail responds to a read with offset=now. The response has no message, only the tail's offset.
+func respondAtTail(c *gin.Context, v *event.Stream) error {
 	showStream(c, v)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
@@ -118,10 +120,10 @@ type reads struct {
 	window   time.Duration // how long a connection with server-sent events lasts
 }
 
-// pageBytes is the largest size of one answer, unless a single message is larger.
+// pageBytes is the largest size of one response, unless a single message is larger.
 const pageBytes = 1 << 20
 
-// readPiece reads at most the given number of bytes, and less if other answers use much memory. Call free when
+// readPiece reads at most the given number of bytes, and less if other responses use much memory. Call free when
 // the data is written.
 func (r *reads) readPiece(ctx context.Context, s stream, from event.Offset, most int) (page event.StreamPage, free func(), err error) {
 	most, free = r.live.Piece(most)
@@ -140,14 +142,14 @@ func (r *reads) catchUp(c *gin.Context, s stream, v *event.Stream, q readQuery) 
 	}
 	defer free()
 	if n := len(page.Messages); n > 0 && page.Next == 0 && q.from+event.Offset(n) < page.Tail {
-		return r.writeOn(c, s, v, q.from, &page)
+		return r.writeToTail(c, s, v, q.from, &page)
 	}
 	return r.writeMessages(c, v, q.from, &page)
 }
 
-// writeMessages answers with a page of messages.
+// writeMessages responds with a page of messages.
 func (r *reads) writeMessages(c *gin.Context, v *event.Stream, from event.Offset, page *event.StreamPage) error {
-	if !r.showMessages(c, v, from, page.After(from), page) {
+	if !r.setMessageHeaders(c, v, from, page.After(from), page) {
 		return nil
 	}
 	size := 0
@@ -164,9 +166,9 @@ func (r *reads) writeMessages(c *gin.Context, v *event.Stream, from event.Offset
 	return nil
 }
 
-// showMessages sets the headers of an answer with the messages between two offsets. If the reader already has
-// this answer, it answers 304 and returns false.
-func (r *reads) showMessages(c *gin.Context, v *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
+// setMessageHeaders sets the headers of a response with the messages between two offsets. If the reader already has
+// this response, it sends 304 and returns false.
+func (r *reads) setMessageHeaders(c *gin.Context, v *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
 	atTail := end == page.Tail
 	closed := atTail && page.Closed
 	h := c.Writer.Header()
@@ -218,9 +220,9 @@ func appendMessages(dst []byte, contentType string, messages []event.Record) []b
 	return dst
 }
 
-// poll answers with the messages from the offset. If there are none, it waits.
+// poll responds with the messages from the offset. If there are none, it waits.
 //
-// A message that is appended together with a close is always visible before the close. So the answer has the
+// A message that is appended together with a close is always visible before the close. So the response has the
 // message, and never only the end.
 func (r *reads) poll(c *gin.Context, s stream, v *event.Stream, q readQuery) error {
 	defer flow.RestoreDeadline(c)
@@ -253,11 +255,11 @@ func (r *reads) poll(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 	if page.Closed {
 		free()
 	}
-	return answerNothing(c, page.Tail, page.Closed, cursor)
+	return respondEmpty(c, page.Tail, page.Closed, cursor)
 }
 
-// answerNothing answers a long poll that found no new message.
-func answerNothing(c *gin.Context, tail event.Offset, closed bool, cursor cursor) error {
+// respondEmpty responds to a long poll that found no new message.
+func respondEmpty(c *gin.Context, tail event.Offset, closed bool, cursor cursor) error {
 	h := c.Writer.Header()
 	h["Stream-Next-Offset"] = []string{formatOffset(tail)}
 	h["Stream-Up-To-Date"] = isTrue

@@ -9,11 +9,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// readyLookout is how often the leader looks for ready runs without a host, if a subscription wants them.
-const readyLookout = 50 * time.Millisecond
+// A subscription to ready runs starts serverless hosts. The leader sends its webhook, a "wake", when such runs have no host,
+// or when their hosts are full. This file decides when a wake begins, and tracks the deliveries that are still open.
 
-// readyShare limits the time of these searches to this part of all time, because claims wait meanwhile.
-const readyShare = 20
+// readyPollEvery is how often the leader checks for ready runs without a host, if a subscription wants them.
+const readyPollEvery = 50 * time.Millisecond
+
+// readyPauseFactor limits the cost of these checks, because claims wait meanwhile. The pause after a check is at least this
+// many times as long as the check.
+const readyPauseFactor = 20
 
 // demand is the reason for a wake. The zero value says that ready runs have no host.
 type demand struct {
@@ -21,10 +25,10 @@ type demand struct {
 	newestHost uint64 // see [Subscriptions.Unclaimed]
 }
 
-// demandOf reports whether some runs need a wake. open is the number of their wakes that have no answer yet.
+// demandOf reports whether some runs need a wake. open is the number of their wakes that have no response yet.
 //
-// Only a receiver that works before it answers gets wakes beside full hosts. For another one, nothing would limit the number of
-// hosts that it starts.
+// While there are full hosts, a receiver gets further wakes only if it works before it responds. For another receiver,
+// nothing would limit the number of hosts that it starts.
 func demandOf(from Subscriptions, runs event.ReadyRuns, open int) (_ demand, ok bool) {
 	if from.Unserved(runs) {
 		return demand{}, true
@@ -45,14 +49,14 @@ type readyWake struct {
 // readyWakes are not in the log, because only the leader knows which hosts are alive. A new leader begins new ones.
 type readyWakes map[event.SubscriptionID]readyWake
 
-// look returns the subscriptions that have a wake, and the time until the next look. If no host has claimed within the lease
-// of a wake, the next wake begins. open counts the deliveries that have no answer yet.
-func (wakes *readyWakes) look(from Subscriptions, open func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
+// poll returns the subscriptions that have a wake, and the time until the next poll. If no host has claimed within the lease
+// of a wake, the next wake begins. open counts the deliveries that have no response yet.
+func (wakes *readyWakes) poll(from Subscriptions, open func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
 	leads := from.Leads() // first, because only a leader's state is sure to have the pause of a restore
 	all, now, before := from.ReadyWebhooks(), time.Now(), *wakes
 	*wakes = nil
 	if len(all) == 0 || !leads {
-		return nil, webhookLookout
+		return nil, webhookPollEvery
 	}
 	*wakes = make(readyWakes)
 	for _, s := range all {
@@ -62,7 +66,7 @@ func (wakes *readyWakes) look(from Subscriptions, open func(event.SubscriptionID
 		}
 		wake, continues := before[s.ID]
 		if continues && (d.full != wake.full || d.newestHost > wake.newestHost) {
-			continue // a host has come or gone. The next look begins a new wake, with a new grace and no earlier failures
+			continue // a host has come or gone. The next poll begins a new wake, with a new grace and no earlier failures
 		}
 		if now.Sub(wake.began) >= time.Duration(s.Config.LeaseMs)*time.Millisecond {
 			wake = readyWake{d, now}
@@ -72,19 +76,19 @@ func (wakes *readyWakes) look(from Subscriptions, open func(event.SubscriptionID
 		s.WakeID = fmt.Sprintf("r_%x", s.Generation)
 		woken = append(woken, s)
 	}
-	return woken, max(readyLookout, readyShare*time.Since(now))
+	return woken, max(readyPollEvery, readyPauseFactor*time.Since(now))
 }
 
-// A serverless host runs only until it has answered its wake. So that answer can take as long as the platform allows.
+// A serverless host runs only until it has responded to its wake. So that response can take as long as the platform allows.
 const (
 	invocationTimeout = time.Hour
 	// maxHandlers is the number of open deliveries at which full hosts cause no further wake.
 	maxHandlers = 64
 	// maxInvocations limits the open deliveries of one subscription. A further one ends the oldest.
 	maxInvocations = maxHandlers + 16
-	// answerGrace is how long a wake waits for the answer to an earlier one. A host leaves just before it answers, and its
-	// platform uses the warm process again only after the answer. It also gives a new host the time to fill its places.
-	answerGrace = 500 * time.Millisecond
+	// responseGrace is how long a wake waits for the response to an earlier one. A host leaves just before it responds, and its
+	// platform uses the warm process again only after the response. It also gives a new host the time to fill its slots.
+	responseGrace = 500 * time.Millisecond
 )
 
 // invocations has the open deliveries of wakes for ready runs, the oldest first. They hold up no other delivery. Nor do they

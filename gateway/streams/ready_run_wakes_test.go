@@ -30,7 +30,7 @@ func TestReadyRunsWakeOncePerLease(t *testing.T) {
 			var ids []string
 			hook.unserved = unserved
 			for end := time.Now().Add(d); time.Now().Before(end); {
-				woken, pause := wakes.look(hook, func(event.SubscriptionID) int { return 0 })
+				woken, pause := wakes.poll(hook, func(event.SubscriptionID) int { return 0 })
 				for _, s := range woken {
 					ids = append(ids, s.WakeID)
 				}

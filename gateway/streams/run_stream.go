@@ -34,7 +34,7 @@ type RunStreams interface {
 type runStream struct {
 	*runStreams
 	id  event.RunID
-	out http.Header // headers of the answer for which the protocol has no field
+	out http.Header // headers of the response for which the protocol has no field
 	// records: the path is that of TanStack AI's adapter, which reads only records.
 	records bool
 	// generation is what head has found. It holds for the whole request, because a read ends when its run is deleted.
@@ -62,27 +62,27 @@ func (s runStream) onRun(c *gin.Context, h func(*gin.Context, stream) error) err
 	if c.Request.Method != http.MethodGet && c.Request.Method != http.MethodHead {
 		err = s.fencedFirst(c.Request, err)
 	}
-	return s.refused(err)
+	return s.protocolError(err)
 }
 
 // fencedFirst returns Fenced instead of any other error if the request's Run-Epoch is below the run's epoch. A
 // writer with an old epoch must learn this first.
-func (s runStream) fencedFirst(r *http.Request, complaint error) error {
-	if access.Hidden(complaint) {
-		return complaint // the caller may not know whether the run exists
+func (s runStream) fencedFirst(r *http.Request, cause error) error {
+	if access.Hidden(cause) {
+		return cause // the caller may not know whether the run exists
 	}
 	epoch, err := request.NumberHeader(r.Header, "Run-Epoch")
-	if epoch == nil || err != nil || complaint == nil || errors.Is(complaint, event.ErrFenced) || s.replica.Freshen(r.Context()) != nil {
-		return complaint
+	if epoch == nil || err != nil || cause == nil || errors.Is(cause, event.ErrFenced) || s.replica.Freshen(r.Context()) != nil {
+		return cause
 	}
 	if run, err := s.runs.RunHead(r.Context(), s.id); err == nil && event.Epoch(*epoch) < run.Epoch {
 		return &event.Fenced{Epoch: event.Epoch(*epoch), CurrentEpoch: run.Epoch}
 	}
-	return complaint
+	return cause
 }
 
-// refused returns the error that clients of the protocol understand.
-func (s runStream) refused(err error) error {
+// protocolError returns the error that clients of the protocol understand.
+func (s runStream) protocolError(err error) error {
 	var fenced *event.Fenced
 	var required *event.EpochRequired
 	switch {
@@ -222,11 +222,11 @@ func (s runStream) append(ctx context.Context, r *appendRequest) (event.StreamRe
 	if err != nil {
 		return event.StreamResult{}, res.Index, err
 	}
-	answer := *res.Stream
-	answer.Stream = s.view(res.Run)
+	result := *res.Stream
+	result.Stream = s.view(res.Run)
 	// For its writer the stream is closed, even if the run waits for another writer.
-	answer.Stream.Closed = answer.Stream.Closed || r.close
-	return answer, res.Index, nil
+	result.Stream.Closed = result.Stream.Closed || r.close
+	return result, res.Index, nil
 }
 
 func (s runStream) delete(ctx context.Context, h http.Header) (uint64, error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// stream is one stream of the Durable Streams protocol. Handlers and answers are the same for all kinds of
+// stream is one stream of the Durable Streams protocol. Handlers and responses are the same for all kinds of
 // streams. Each kind implements the requests in its own way.
 //
 // Errors are refusals from the log and from this node's state. If only this kind of stream rejects a request,

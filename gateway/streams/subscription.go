@@ -134,7 +134,7 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 	return response.ErrNoRoute
 }
 
-// done proposes a command and answers without a body.
+// done proposes a command and responds without a body.
 func (s *subscriptionState) done(c *gin.Context, cmd event.Command) error {
 	if _, err := s.log.Write(c, cmd); err != nil {
 		return err
@@ -208,7 +208,7 @@ func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) 
 	return api.done(c, &event.LinkStreams{ID: id, Add: added})
 }
 
-// showSubscription answers with a subscription.
+// showSubscription responds with a subscription.
 func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *event.Subscription) error {
 	v := subscriptionView{
 		ID: s.ID, SubscriptionID: s.ID, Type: s.Config.Type, Pattern: s.Config.Pattern, WakeStream: s.Config.WakeStream,

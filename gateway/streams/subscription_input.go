@@ -72,7 +72,7 @@ func watchesOnlyChanges(cfg *event.SubscriptionConfig) bool {
 	return cfg.Ready == nil && !other(event.StreamName(cfg.Pattern)) && !slices.ContainsFunc(cfg.Streams, other)
 }
 
-// nameList reads the member streams. It returns the names sorted and without duplicates.
+// nameList reads the field streams. It returns the names sorted and without duplicates.
 func nameList(o *request.Object) (names []event.StreamName, err error) {
 	list, ok := o.Get("streams")
 	if !ok {

@@ -33,11 +33,11 @@ type tail struct {
 	cursor cursor
 
 	watch  flow.Watch
-	opened bool // the answer has begun
+	opened bool // the response has begun
 	begun  bool // a control event was sent
 }
 
-// tail answers a read with live=sse.
+// tail responds to a read with live=sse.
 func (r *reads) tail(c *gin.Context, s stream, v *event.Stream, q readQuery) error {
 	end, err := r.live.Admit(c)
 	if err != nil {
@@ -62,7 +62,7 @@ func (r *reads) tail(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 // contentTypeSSE names no charset, because the protocol's conformance tests demand exactly this value.
 var contentTypeSSE = []string{"text/event-stream"}
 
-// open begins the answer. It is called after the first read, so that an error of that read reaches the reader.
+// open begins the response. It is called after the first read, so that an error of that read reaches the reader.
 func (t *tail) open() error {
 	if t.opened {
 		return nil

@@ -18,7 +18,8 @@ import (
 // maxWorkerBytes is the longest name of a worker.
 const maxWorkerBytes = event.MaxIDBytes
 
-// wakeAPI serves the consumers that a subscription has woken.
+// wakeAPI serves the consumers that a subscription has woken. A wake tells a consumer that its streams have new messages.
+// The consumer claims the wake, acknowledges messages, and ends or releases it.
 type wakeAPI struct{ subscriptionState }
 
 // claim makes a worker the holder of a wake. The subscription must be of type pull-wake.
@@ -48,7 +49,7 @@ func (api *wakeAPI) claim(c *gin.Context, id event.SubscriptionID) error {
 	return response.Value(c, http.StatusOK, a)
 }
 
-// claimedView is the answer to a claim.
+// claimedView is the response to a claim.
 type claimedView struct {
 	WakeID     string           `json:"wake_id"`
 	Generation uint64           `json:"generation"`

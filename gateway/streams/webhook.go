@@ -22,11 +22,11 @@ import (
 
 // Limits of webhook deliveries.
 const (
-	maxDeliveries  = 16               // for streams of one tenant at the same time, so that its slow receivers delay no other tenant
-	webhookTimeout = 10 * time.Second // of such a delivery
-	maxRetryDelay  = time.Minute
-	maxHookAnswer  = 64 << 10
-	webhookLookout = time.Second // how often the leader checks for wakes even without a signal
+	maxDeliveries        = 16               // for streams of one tenant at the same time, so that its slow receivers delay no other tenant
+	webhookTimeout       = 10 * time.Second // of such a delivery
+	maxRetryDelay        = time.Minute
+	maxHookResponseBytes = 64 << 10
+	webhookPollEvery     = time.Second // how often the leader checks for wakes even without a signal
 )
 
 // Webhooks sends the wakes of webhook subscriptions while this node is the leader. A new leader sends
@@ -48,15 +48,15 @@ type Webhooks struct {
 
 // delivery is the state of sending a subscription's current wake.
 type delivery struct {
-	wakeID  string
-	posted  bool // it was delivered, and the consumer must answer
-	busy    bool
-	failed  int // failed attempts in a row
-	earlier time.Time
+	wakeID    string
+	posted    bool // it was delivered, and the consumer must respond
+	busy      bool
+	failed    int // failed attempts in a row
+	notBefore time.Time
 
 	// These are for ready runs.
-	graceEnd time.Time // see answerGrace
-	worked   bool      // the receiver has answered that it has worked on runs, so the wake is over
+	graceEnd time.Time // see responseGrace
+	worked   bool      // the receiver has reported that it has worked on runs, so the wake is over
 }
 
 // NewWebhooks returns the sender of a node's webhooks. Results of deliveries are written to log.
@@ -74,13 +74,13 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	again := make(chan struct{}, 1)
 	var posts sync.WaitGroup
 	defer posts.Wait()
-	tick := time.NewTimer(webhookLookout)
+	tick := time.NewTimer(webhookPollEvery)
 	defer tick.Stop()
 	var ready readyWakes
 	for {
 		changed := watch.C()
 		maps.DeleteFunc(ready, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
-		woken, pause := ready.look(w.subscriptions, w.openInvocations)
+		woken, pause := ready.poll(w.subscriptions, w.openInvocations)
 		tick.Reset(pause)
 		for _, s := range w.due(woken...) {
 			posts.Go(func() {
@@ -101,14 +101,14 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	}
 }
 
-// hasWorked reports whether a host has come and gone for the present wake. That can happen between two looks.
+// hasWorked reports whether a host has come and gone for the present wake. That can happen between two polls.
 func (w *Webhooks) hasWorked(id event.SubscriptionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.tries[id] != nil && w.tries[id].worked
 }
 
-// openInvocations returns how many wakes for ready runs have no answer yet.
+// openInvocations returns how many wakes for ready runs have no response yet.
 func (w *Webhooks) openInvocations(id event.SubscriptionID) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,9 +126,9 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 		d, forRuns := w.tries[s.ID], s.Config.Ready != nil
 		switch {
 		case d == nil:
-			d = &delivery{wakeID: s.WakeID, graceEnd: now.Add(answerGrace)}
+			d = &delivery{wakeID: s.WakeID, graceEnd: now.Add(responseGrace)}
 		case d.wakeID != s.WakeID && (!d.busy || forRuns): // the number of failures stays: it is the same receiver
-			*d = delivery{wakeID: s.WakeID, failed: d.failed, earlier: d.earlier}
+			*d = delivery{wakeID: s.WakeID, failed: d.failed, notBefore: d.notBefore}
 		}
 		known[s.ID] = d
 		if !leads {
@@ -137,7 +137,7 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 		}
 		tenant := s.Config.Tenant(s.ID)
 		switch {
-		case d.posted, d.busy, now.Before(d.earlier):
+		case d.posted, d.busy, now.Before(d.notBefore):
 			continue
 		case forRuns && len(w.invoked[s.ID]) > 0 && now.Before(d.graceEnd), !forRuns && w.running[tenant] == maxDeliveries:
 			continue
@@ -157,8 +157,8 @@ func (d *delivery) follow(failing bool, now time.Time) {
 	d.posted = false // a new leader sends again what the current one has sent
 	switch {
 	case !failing:
-		d.failed, d.earlier = 0, time.Time{}
-	case !now.Before(d.earlier):
+		d.failed, d.notBefore = 0, time.Time{}
+	case !now.Before(d.notBefore):
 		d.fail(now)
 	}
 }
@@ -166,7 +166,7 @@ func (d *delivery) follow(failing bool, now time.Time) {
 // fail records a failed attempt.
 func (d *delivery) fail(now time.Time) {
 	d.failed++
-	d.earlier = now.Add(retryDelay(d.failed))
+	d.notBefore = now.Add(retryDelay(d.failed))
 }
 
 // wakeNotice is the body of a webhook.
@@ -180,8 +180,8 @@ type wakeNotice struct {
 	Ready        *event.ReadyRuns     `json:"ready,omitempty"`
 }
 
-// wakeAnswer is what a receiver can say.
-type wakeAnswer struct {
+// wakeResponse is the body of a receiver's response.
+type wakeResponse struct {
 	Done bool // the consumer has processed all messages
 	Runs int  // how many runs the host has worked on, before it has left
 }
@@ -206,16 +206,16 @@ func (w *Webhooks) begin(ctx context.Context, s *event.Subscription) (_ context.
 // post sends one wake and records the result.
 func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	sending, end := w.begin(ctx, &s)
-	answer, err := w.send(sending, s)
+	received, err := w.send(sending, s)
 	w.mu.Lock()
 	if end(); ctx.Err() != nil {
 		w.mu.Unlock()
 		return
 	}
 	if d := w.tries[s.ID]; d != nil && d.wakeID == s.WakeID { // ignore the result if another wake has begun
-		d.busy, d.posted, d.worked = false, err == nil, answer.Runs > 0
+		d.busy, d.posted, d.worked = false, err == nil, received.Runs > 0
 		if err == nil {
-			d.failed, d.earlier = 0, time.Time{}
+			d.failed, d.notBefore = 0, time.Time{}
 		} else {
 			d.fail(time.Now())
 		}
@@ -227,7 +227,7 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	if s.Failing != (err != nil) {
 		w.propose(ctx, event.NoteWebhook{ID: s.ID, Failing: err != nil})
 	}
-	if answer.Done && s.Config.Ready == nil {
+	if received.Done && s.Config.Ready == nil {
 		ack := &event.AckWake{ID: s.ID, Generation: s.Generation, WakeID: s.WakeID, Done: true}
 		for _, l := range s.Streams {
 			ack.Acks = append(ack.Acks, event.Ack{Stream: l.Name, Offset: max(l.Tail, l.Acked)})
@@ -252,14 +252,14 @@ func (w *Webhooks) propose(ctx context.Context, cmd event.Command) {
 	}
 }
 
-// send sends the webhook and reads the answer.
-func (w *Webhooks) send(ctx context.Context, s event.Subscription) (said wakeAnswer, err error) {
+// send sends the webhook and reads the response.
+func (w *Webhooks) send(ctx context.Context, s event.Subscription) (result wakeResponse, err error) {
 	if err := w.targets.checkURL(s.Config.URL); err != nil {
-		return said, err // it was allowed when the subscription was created, with other settings
+		return result, err // it was allowed when the subscription was created, with other settings
 	}
 	keys, ok := w.subscriptions.SigningKeys()
 	if !ok {
-		return said, errors.New("the signing keys are missing")
+		return result, errors.New("the signing keys are missing")
 	}
 	notice := wakeNotice{Subscription: s.ID, WakeID: s.WakeID, Generation: s.Generation, Streams: []subscribedView{}, Ready: s.Config.Ready}
 	if notice.Ready == nil { // a claim ends a wake for ready runs
@@ -271,28 +271,28 @@ func (w *Webhooks) send(ctx context.Context, s event.Subscription) (said wakeAns
 	}
 	body, err := json.Marshal(notice)
 	if err != nil {
-		return said, err
+		return result, err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.Config.URL, bytes.NewReader(body))
 	if err != nil {
-		return said, err
+		return result, err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Webhook-Signature", newSigner(keys).sign(body, time.Now()))
 	res, err := w.client.Do(req)
 	if err != nil {
-		return said, withoutURL(err)
+		return result, withoutURL(err)
 	}
 	defer res.Body.Close()
 	if res.StatusCode < 200 || res.StatusCode > 299 {
-		return said, fmt.Errorf("the receiver responded with %d", res.StatusCode)
+		return result, fmt.Errorf("the receiver responded with %d", res.StatusCode)
 	}
-	answer, err := io.ReadAll(io.LimitReader(res.Body, maxHookAnswer))
+	received, err := io.ReadAll(io.LimitReader(res.Body, maxHookResponseBytes))
 	if err != nil {
-		return said, nil // it was delivered; the consumer can still report the end with a callback
+		return result, nil // it was delivered; the consumer can still report the end with a callback
 	}
-	_ = json.Unmarshal(answer, &said) // any other answer says nothing
-	return said, nil
+	_ = json.Unmarshal(received, &result) // any other response says nothing
+	return result, nil
 }
 
 // withoutURL returns the cause of a failed request without its URL. A webhook's URL can contain a secret and

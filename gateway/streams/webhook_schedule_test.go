@@ -38,7 +38,7 @@ func TestScheduleOutlivesTheLeader(t *testing.T) {
 			if due := w.due(); due != nil {
 				t.Fatal("a follower posts")
 			}
-			time.Sleep(webhookLookout)
+			time.Sleep(webhookPollEvery)
 		}
 		hook.leads = true
 		since, attempts := time.Now(), 0
@@ -47,7 +47,7 @@ func TestScheduleOutlivesTheLeader(t *testing.T) {
 				attempts++
 				w.post(t.Context(), s) // fails: there are no keys
 			}
-			time.Sleep(webhookLookout)
+			time.Sleep(webhookPollEvery)
 		}
 		if attempts < 8 || attempts > 13 { // one attempt every 48 to 72 s
 			t.Errorf("%d attempts in ten minutes", attempts)

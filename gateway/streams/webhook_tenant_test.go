@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A tenant whose receivers do not answer delays only its own webhooks.
+// A tenant whose receivers do not respond delays only its own webhooks.
 func TestSlowReceiversOfOneTenant(t *testing.T) {
 	t.Parallel()
 	w := NewWebhooks(&failingHook{leads: true}, nil, WebhookTargets{}, slog.New(slog.DiscardHandler))

@@ -58,9 +58,9 @@ func TestWebhookTargets(t *testing.T) {
 	}
 }
 
-// TestWebhookClientLooksWhereNamesLead: the client checks the address to which a name resolves, and follows no
+// TestWebhookClientChecksResolvedAddresses: the client checks the address to which a name resolves, and follows no
 // redirects.
-func TestWebhookClientLooksWhereNamesLead(t *testing.T) {
+func TestWebhookClientChecksResolvedAddresses(t *testing.T) {
 	t.Parallel()
 	reached := 0
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

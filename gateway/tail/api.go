@@ -49,7 +49,7 @@ type API struct {
 	// Continue is called before the host of a run gets steps of earlier runs.
 	Continue func(ctx context.Context, run *event.Run, steps []event.EarlierStep) error
 
-	newest newestEvents
+	buffers sharedBuffers
 }
 
 // Routes registers the routes of a run's events.

@@ -174,7 +174,7 @@ func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
 	return flow.Wait, nil
 }
 
-// page answers with one JSON page. If there is no change yet, it waits for one, at most for the given time.
+// page responds with one JSON page. If there is no change yet, it waits for one, at most for the given time.
 func (f *changeFeed) page(wait time.Duration) error {
 	ctx := f.C.Request.Context()
 	end := time.Now().Add(wait)
@@ -188,21 +188,21 @@ func (f *changeFeed) page(wait time.Duration) error {
 			return err
 		}
 	}
-	type placed struct {
+	type changeWithOffset struct {
 		Offset event.Offset `json:"offset"`
 		event.Change
 	}
-	answer := struct {
-		Changes []placed     `json:"changes"`
-		First   event.Offset `json:"first"`
-		Tail    event.Offset `json:"tail"`
-		Next    event.Offset `json:"next"`
-	}{make([]placed, len(page.Changes)), page.First, page.Tail, page.Next}
+	body := struct {
+		Changes []changeWithOffset `json:"changes"`
+		First   event.Offset       `json:"first"`
+		Tail    event.Offset       `json:"tail"`
+		Next    event.Offset       `json:"next"`
+	}{make([]changeWithOffset, len(page.Changes)), page.First, page.Tail, page.Next}
 	for i, change := range page.Changes {
-		answer.Changes[i] = placed{page.Offsets[i], change}
+		body.Changes[i] = changeWithOffset{page.Offsets[i], change}
 	}
 	response.NoCache(f.C.Writer.Header())
-	return response.Value(f.C, http.StatusOK, &answer)
+	return response.Value(f.C, http.StatusOK, &body)
 }
 
 // poll waits for a first change.

@@ -13,13 +13,16 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Connect answers with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
+// An AG-UI client can join a run in the middle. It gets a snapshot of the messages and the state, and then the new events.
+// This file builds that snapshot, and converts the later events so that they fit it.
+
+// Connect responds with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
 // thread, and then the run's next events. known has the ids of the client's messages, in the client's order.
 func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark attachment.Mark) error {
 	scope := event.ScopeThread
 	t := &tail{
 		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
-		frame: frameSSE, join: &scope, known: known, late: true,
+		frame: frameSSE, join: &scope, known: known, awaitsFirstEvent: true,
 	}
 	t.Filter = mark.Filter()
 	return t.serve()
@@ -30,7 +33,7 @@ var errDrained = errors.New("draining")
 // awaitFirst waits for the first event of a run that a client connects to. Before that event, nothing can tell
 // the client that the run has begun. After it, the earlier messages of the thread would come too late.
 func (t *tail) awaitFirst(ctx context.Context) error {
-	if !t.late {
+	if !t.awaitsFirstEvent {
 		return nil
 	}
 	begun := false
@@ -52,7 +55,7 @@ func (t *tail) awaitFirst(ctx context.Context) error {
 // snapshot. If the run has ended, the cursor is set before its terminal event, because the client needs that
 // event. If the run has no events, the cursor is at its start.
 //
-// The result counts against the budget of answers until free is called.
+// The result counts against the budget of responses until free is called.
 func (t *tail) prelude(ctx context.Context) (frames []byte, free func(), err error) {
 	free, err = t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		frames, err = t.buildPrelude(ctx)

@@ -10,14 +10,13 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 )
 
-// deliverer writes the new events of a run to all tails that wait for them. So an event costs little more than one write
-// for each reader, and thousands of readers do not make thousands of goroutines ready to run, behind which other requests
-// would have to wait.
+// fanOut writes the new events of a run to all tails that wait for them, from one goroutine. So an event costs little more
+// than one write for each reader. Otherwise each event would wake thousands of goroutines, and delay other requests.
 //
-// It never waits for a reader. A tail does itself whatever is more than a write: it ends, it continues with a slow reader,
-// and it sends a large event.
-type deliverer struct {
-	newest *newest
+// It never waits for a reader. For anything more than a write, it wakes the tail's own goroutine: to end the response, to
+// continue with a slow reader, or to send a large event.
+type fanOut struct {
+	buffer *sharedBuffer
 
 	mu        sync.Mutex
 	receivers []*receiver // in no order
@@ -27,20 +26,20 @@ type deliverer struct {
 
 // receiver is a tail at the end of its run. It is the tail's [flow.Watch].
 type receiver struct {
-	of     *deliverer
-	place  int // in deliverer.receivers
+	of     *fanOut
+	index  int // in fanOut.receivers
 	watch  flow.Watch
 	direct *flow.Direct
 	wake   chan struct{}
 
 	mu    sync.Mutex
-	waits bool         // the deliverer may write to the reader
+	waits bool         // the fan-out may write to the reader
 	from  event.Offset // the next event
-	err   error        // of the deliverer's last write
+	err   error        // of the fan-out's last write
 }
 
 // add makes a tail a receiver. Until it pauses, it is only woken.
-func (d *deliverer) add(t *tail, direct *flow.Direct) *receiver {
+func (d *fanOut) add(t *tail, direct *flow.Direct) *receiver {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.receivers) == 0 {
@@ -54,16 +53,16 @@ func (d *deliverer) add(t *tail, direct *flow.Direct) *receiver {
 			d.run(ctx, watch, t.api.Reader, t.Live)
 		}(d.watch)
 	}
-	r := &receiver{of: d, place: len(d.receivers), watch: d.watch, direct: direct, wake: make(chan struct{}, 1), from: t.sel.from}
+	r := &receiver{of: d, index: len(d.receivers), watch: d.watch, direct: direct, wake: make(chan struct{}, 1), from: t.sel.from}
 	d.receivers = append(d.receivers, r)
 	return r
 }
 
-func (d *deliverer) remove(r *receiver) {
+func (d *fanOut) remove(r *receiver) {
 	d.mu.Lock()
 	last := len(d.receivers) - 1
-	d.receivers[r.place] = d.receivers[last]
-	d.receivers[r.place].place = r.place
+	d.receivers[r.index] = d.receivers[last]
+	d.receivers[r.index].index = r.index
 	d.receivers[last] = nil
 	d.receivers = d.receivers[:last]
 	stop := d.stop
@@ -74,16 +73,16 @@ func (d *deliverer) remove(r *receiver) {
 }
 
 // run delivers until ctx is done.
-func (d *deliverer) run(ctx context.Context, watch flow.Watch, reader Reader, live *flow.Live) {
+func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live *flow.Live) {
 	var idle []byte
-	if text := d.newest.frame.idle; text != "" {
+	if text := d.buffer.frame.idle; text != "" {
 		idle = flow.AppendChunk(nil, []byte(text))
 	}
 	beat := time.NewTimer(live.Heartbeat)
 	defer beat.Stop()
 	for {
 		changed := watch.C()
-		round := round{reader: reader, newest: d.newest, version: watch.Version()}
+		round := round{reader: reader, buffer: d.buffer, version: watch.Version()}
 		for more := true; more && ctx.Err() == nil; {
 			more = false
 			d.each(func(r *receiver) { more = round.deliver(ctx, r) || more })
@@ -110,7 +109,7 @@ func (d *deliverer) run(ctx context.Context, watch flow.Watch, reader Reader, li
 const yieldEvery = 64
 
 // each calls f for each waiting receiver, and wakes the others, because they may have read before the last change.
-func (d *deliverer) each(f func(*receiver)) {
+func (d *fanOut) each(f func(*receiver)) {
 	d.mu.Lock()
 	all := append([]*receiver(nil), d.receivers...)
 	d.mu.Unlock()
@@ -131,18 +130,18 @@ func (d *deliverer) each(f func(*receiver)) {
 // round delivers what is new after one change. Nearly all receivers need the same text.
 type round struct {
 	reader  Reader
-	newest  *newest
-	version uint64 // of the run's watches, after the change
-	events  int    // that were delivered
-	last    *news  // the last with text
+	buffer  *sharedBuffer
+	version uint64  // of the run's watches, after the change
+	events  int     // that were delivered
+	last    *update // the last with text
 }
 
-// news is what is new for a receiver at an offset.
-type news struct {
+// update is what is new for a receiver at an offset.
+type update struct {
 	from, end event.Offset
 	chunk     []byte
 	more      bool // there are events after end
-	own       bool // the tail must do the rest: it ends, or reads by itself
+	needsTail bool // the tail must do the rest: it ends, or reads by itself
 }
 
 // deliver writes to a waiting receiver what is new for it. It returns true if there is more.
@@ -156,19 +155,19 @@ func (d *round) deliver(ctx context.Context, r *receiver) (more bool) {
 		d.events += int(n.end - n.from)
 		r.write(n.chunk, n.end)
 	}
-	if n.own {
+	if n.needsTail {
 		r.signal()
 	}
 	return n.more
 }
 
-func (d *round) read(ctx context.Context, from event.Offset) *news {
-	s, err := d.newest.upTo(ctx, d.reader, d.version, from)
+func (d *round) read(ctx context.Context, from event.Offset) *update {
+	s, err := d.buffer.upTo(ctx, d.reader, d.version, from)
 	if s == nil || err != nil {
-		return &news{from: from, end: from, own: true} // the tail also finds the error
+		return &update{from: from, end: from, needsTail: true} // the tail also finds the error
 	}
-	n := &news{from: from, end: s.end(), more: s.end() < s.tail}
-	n.own = s.ended && !n.more
+	n := &update{from: from, end: s.end(), more: s.end() < s.tail}
+	n.needsTail = s.ended && !n.more
 	if n.end > from {
 		n.chunk = flow.AppendChunk(nil, s.after(from))
 	}
@@ -192,7 +191,7 @@ func (r *receiver) signal() {
 	}
 }
 
-// C returns the channel that wakes the tail. A tail calls it before it reads, so the deliverer stops writing.
+// C returns the channel that wakes the tail. A tail calls it before it reads, so the fan-out stops writing.
 func (r *receiver) C() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -203,7 +202,7 @@ func (r *receiver) C() <-chan struct{} {
 // Version implements [flow.Watch].
 func (r *receiver) Version() uint64 { return r.watch.Version() }
 
-// resume returns the offset of the reader's next event, after what the deliverer has sent.
+// resume returns the offset of the reader's next event, after what the fan-out has sent.
 func (r *receiver) resume() (event.Offset, error) {
 	if r.err != nil {
 		return r.from, r.err
@@ -228,24 +227,24 @@ func (r *receiver) Close() {
 	r.of.remove(r)
 }
 
-// Waiting counts the tails at the end of a run, and those of them to which a deliverer writes now.
+// Waiting counts the tails at the end of a run, and those of them to which a fan-out writes now.
 func (api *API) Waiting(run event.RunID) (atEnd, receiving int) {
-	api.newest.mu.Lock()
-	defer api.newest.mu.Unlock()
-	for key, n := range api.newest.all {
+	api.buffers.mu.Lock()
+	defer api.buffers.mu.Unlock()
+	for key, n := range api.buffers.all {
 		if key.run != run {
 			continue
 		}
 		atEnd += int(n.tails.Load())
-		n.deliverer.mu.Lock()
-		for _, r := range n.deliverer.receivers {
+		n.fanOut.mu.Lock()
+		for _, r := range n.fanOut.receivers {
 			r.mu.Lock()
 			if r.waits {
 				receiving++
 			}
 			r.mu.Unlock()
 		}
-		n.deliverer.mu.Unlock()
+		n.fanOut.mu.Unlock()
 	}
 	return atEnd, receiving
 }

@@ -17,7 +17,7 @@ import (
 // at once.
 const maxPageBytes = 4 << 20
 
-// page answers with one JSON page. If there is no event yet, it waits for one, at most for the given time.
+// page responds with one JSON page. If there is no event yet, it waits for one, at most for the given time.
 func (api *API) page(c *gin.Context, sel selection, wait time.Duration) error {
 	ctx := c.Request.Context()
 	if err := api.State.Settle(ctx, sel.run, sel.fresh); err != nil {
@@ -90,7 +90,7 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 			if ctx.Err() == nil && !response.IsArchive(err) {
 				api.Logger.Error("page cut off", "run", sel.run, "offset", next, "error", err)
 			}
-			panic(http.ErrAbortHandler) // an incomplete answer must not look complete
+			panic(http.ErrAbortHandler) // an incomplete response must not look complete
 		}
 	}
 	*buf = append(*buf, `],"tail":`...)

@@ -9,13 +9,12 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// restoredStep is in a scope that no agent enters, so no host replays it.
+// restoredStep is a made-up step record. It is in a scope that no agent enters, so no host replays it.
 const restoredStep = `{"type":"RAW","source":"runlog.record","event":{"step":"%restore#1/skip#1","value":null}}`
 
-// withoutSkip prepares a page of step records for the host of a run that has skipped epochs after a restore. Earlier packages count
-// takeovers as their epoch minus that of the last finished step, or else minus 1. They would fail the run with too_many_takeovers. So
-// the records get epochs of the host's cycle, and a run without a finished step gets one at the first epoch of that cycle.
-func (api *API) withoutSkip(r *http.Request, id event.RunID, from event.Offset, records []event.Record) ([]event.Record, error) {
+// hideEpochJump prepares a page of step records for an older host of a restored run. The records get epochs of the host's
+// cycle. A run without a finished step gets restoredStep, at the first epoch of that cycle.
+func (api *API) hideEpochJump(r *http.Request, id event.RunID, from event.Offset, records []event.Record) ([]event.Record, error) {
 	if api.Reader.Roster().Era().Began == 0 || r.URL.Query().Get("consistency") != "linearizable" { // hosts always read in this way
 		return records, nil
 	}
@@ -43,6 +42,6 @@ func alwaysUsesSteps(r *http.Request) bool {
 }
 
 func isFinishedStep(r event.Record) bool {
-	content := memberOf(r.Raw, "event")
-	return memberOf(content, "step")[0] == '"' && string(memberOf(content, "interrupted")) != "true"
+	content := fieldOf(r.Raw, "event")
+	return fieldOf(content, "step")[0] == '"' && string(fieldOf(content, "interrupted")) != "true"
 }

@@ -10,30 +10,30 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 )
 
-// newestEvents contains the newest events of the runs that several tails follow. One of the tails reads and encodes
+// sharedBuffers contains the newest events of the runs that several tails follow. One of the tails reads and encodes
 // them for all. So a delivery costs little more than the write to the reader.
-type newestEvents struct {
+type sharedBuffers struct {
 	mu   sync.Mutex
-	all  map[newestKey]*newest
+	all  map[bufferKey]*sharedBuffer
 	runs atomic.Int64 // the length of all
 }
 
-type newestKey struct {
+type bufferKey struct {
 	run  event.RunID
 	form string
 }
 
 // join adds a tail of a run. Its [flow.Watch] must be open until it leaves.
-func (e *newestEvents) join(run event.RunID, frame *framer) *newest {
+func (e *sharedBuffers) join(run event.RunID, frame *framer) *sharedBuffer {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	key := newestKey{run, frame.form}
+	key := bufferKey{run, frame.form}
 	n := e.all[key]
 	if n == nil {
-		n = &newest{of: e, key: key, frame: *frame}
-		n.deliverer.newest = n
+		n = &sharedBuffer{of: e, key: key, frame: *frame}
+		n.fanOut.buffer = n
 		if e.all == nil {
-			e.all = make(map[newestKey]*newest)
+			e.all = make(map[bufferKey]*sharedBuffer)
 		}
 		e.all[key] = n
 		e.runs.Add(1)
@@ -42,7 +42,7 @@ func (e *newestEvents) join(run event.RunID, frame *framer) *newest {
 	return n
 }
 
-func (e *newestEvents) leave(n *newest) {
+func (e *sharedBuffers) leave(n *sharedBuffer) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if n.tails.Add(-1) == 0 {
@@ -51,21 +51,21 @@ func (e *newestEvents) leave(n *newest) {
 	}
 }
 
-// newest contains the newest events of one run in one form.
-type newest struct {
-	of    *newestEvents
-	key   newestKey
+// sharedBuffer contains the newest events of one run in one form.
+type sharedBuffer struct {
+	of    *sharedBuffers
+	key   bufferKey
 	frame framer
-	tails atomic.Int64 // changed under newestEvents.mu
+	tails atomic.Int64 // changed under sharedBuffers.mu
 
 	reading sync.Mutex // held by the tail that reads for all
 	last    atomic.Pointer[span]
 
-	deliverer deliverer
+	fanOut fanOut
 }
 
 // shared reports whether more than one tail uses it.
-func (n *newest) shared() bool { return n.tails.Load() > 1 }
+func (n *sharedBuffer) shared() bool { return n.tails.Load() > 1 }
 
 // span is a part of a run as text. It never changes. The next span can use the same memory and add text after
 // the end of this one.
@@ -83,11 +83,13 @@ type span struct {
 // So all of them together hold at most what the run has received within flow.Config.FlushTimeout.
 const spanBytes = 64 << 10
 
-// newestBytes is the memory for the text of all runs together. If there are many runs, each has less than spanBytes.
-const newestBytes = 16 << 20
+// allBuffersBytes is the memory for the text of all runs together. If there are many runs, each has less than spanBytes.
+const allBuffersBytes = 16 << 20
 
 // share returns the limit for the text of one run.
-func (e *newestEvents) share() int { return min(spanBytes, newestBytes/int(max(1, e.runs.Load()))) }
+func (e *sharedBuffers) share() int {
+	return min(spanBytes, allBuffersBytes/int(max(1, e.runs.Load())))
+}
 
 func (s *span) end() event.Offset { return s.first + event.Offset(len(s.ends)) }
 
@@ -106,7 +108,7 @@ func (s *span) serves(version uint64, from event.Offset) bool {
 
 // upTo returns a span that a tail at that offset can send. It is as new as the version that the tail has seen. It
 // returns nil if the tail must read by itself.
-func (n *newest) upTo(ctx context.Context, reader Reader, version uint64, from event.Offset) (*span, error) {
+func (n *sharedBuffer) upTo(ctx context.Context, reader Reader, version uint64, from event.Offset) (*span, error) {
 	if s := n.last.Load(); s.serves(version, from) {
 		return s, nil
 	}

@@ -22,7 +22,7 @@ func (g *growingRuns) Records(_ context.Context, _ event.RunID, from event.Offse
 // The text that tails share is limited for all runs together, and every tail still gets each event.
 func TestNewestEventsOfManyRuns(t *testing.T) {
 	t.Parallel()
-	all, runs := new(newestEvents), make([]*newest, 2000)
+	all, runs := new(sharedBuffers), make([]*sharedBuffer, 2000)
 	for i := range runs {
 		for range 2 {
 			runs[i] = all.join(event.RunID(fmt.Sprint("r", i)), &frameNDJSON)
@@ -39,7 +39,7 @@ func TestNewestEventsOfManyRuns(t *testing.T) {
 			}
 			kept += cap(s.text)
 		}
-		if kept > 2*newestBytes {
+		if kept > 2*allBuffersBytes {
 			t.Fatalf("%d runs keep %d bytes after event %d", len(runs), kept, at)
 		}
 	}

@@ -9,15 +9,16 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// appendRow appends the first step record as [offset,epoch,time,content], and returns the records that are left. That has half the
-// bytes of an envelope, and reading the records is a large part of a replay.
+// appendRow appends the first step record as a row, [offset,epoch,time,content], and returns the records that are left. A row
+// has half the bytes of an envelope, and reading the records is a large part of a replay.
 //
-// With joined, the row of an outcome also stands for the begin directly before it. It then ends with the ms between them.
+// A step can have two records: its begin and its outcome. With joined, a begin and the outcome directly after it share one
+// row. That row has a fifth element: the milliseconds between the two.
 func appendRow(b []byte, records []event.Record, joined bool) ([]byte, []event.Record) {
-	first, content := &records[0], memberOf(records[0].Raw, "event")
+	first, content := &records[0], fieldOf(records[0].Raw, "event")
 	if joined && len(records) > 1 && records[1].Epoch == first.Epoch {
 		if name := plainBegin(content); name != nil {
-			if next := memberOf(records[1].Raw, "event"); bytes.Equal(name, memberOf(next, "step")) {
+			if next := fieldOf(records[1].Raw, "event"); bytes.Equal(name, fieldOf(next, "step")) {
 				records, content = records[1:], next
 			}
 		}
@@ -32,17 +33,18 @@ func appendRow(b []byte, records []event.Record, joined bool) ([]byte, []event.R
 	return append(b, ']'), records[1:]
 }
 
-// plainBegin returns the name in a begin as JSON, if the record says nothing else that matters after the step's outcome.
+// plainBegin returns the step's name as JSON if content is a begin record, and has nothing else that matters after the
+// step's outcome. Otherwise it returns nil.
 func plainBegin(content []byte) (name []byte) {
 	if content[0] != '{' {
 		return nil
 	}
-	members := scan.Members(content)
-	for member, value, ok := members.Next(); ok; member, value, ok = members.Next() {
-		switch member := string(scan.Text(member)); {
-		case member == "begin" && value[0] == '"':
+	fields := scan.Members(content)
+	for field, value, ok := fields.Next(); ok; field, value, ok = fields.Next() {
+		switch field := string(scan.Text(field)); {
+		case field == "begin" && value[0] == '"':
 			name = value
-		case member != "until" && member != "clock":
+		case field != "until" && field != "clock":
 			return nil
 		}
 	}
@@ -51,15 +53,15 @@ func plainBegin(content []byte) (name []byte) {
 
 var null = []byte("null")
 
-// memberOf returns the last member of a JSON value with this name, or null.
-func memberOf(object []byte, name string) []byte {
+// fieldOf returns the last field of a JSON value with this name, or null.
+func fieldOf(object []byte, name string) []byte {
 	found := null
 	if !bytes.HasPrefix(bytes.TrimSpace(object), []byte("{")) {
 		return found
 	}
-	members := scan.Members(object)
-	for member, value, ok := members.Next(); ok; member, value, ok = members.Next() {
-		if string(scan.Text(member)) == name {
+	fields := scan.Members(object)
+	for field, value, ok := fields.Next(); ok; field, value, ok = fields.Next() {
+		if string(scan.Text(field)) == name {
 			found = value
 		}
 	}

@@ -42,7 +42,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			return err
 		})
 		if err == nil {
-			page.Records, err = api.withoutSkip(c.Request, id, from, page.Records)
+			page.Records, err = api.hideEpochJump(c.Request, id, from, page.Records)
 		}
 		b = append(b, `{"records":[`...)
 		for left, comma := page.Records, ""; len(left) > 0; comma = "," {
@@ -55,14 +55,14 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		b = response.AppendOffset(append(b, `],"next":`...), page.Next)
 		b = response.AppendOffset(append(b, `,"tail":`...), page.Tail)
 		if withEarlier && err == nil {
-			b, err = api.appendPast(ctx, b, id, withRetried)
+			b, err = api.appendStepHistory(ctx, b, id, withRetried)
 		}
 		return append(b, '}'), err
 	})
 }
 
-// appendPast appends the members that say what a run continues from other runs.
-func (api *API) appendPast(ctx context.Context, b []byte, id event.RunID, knowsRetries bool) ([]byte, error) {
+// appendStepHistory appends the fields that say what a run continues from other runs.
+func (api *API) appendStepHistory(ctx context.Context, b []byte, id event.RunID, knowsRetries bool) ([]byte, error) {
 	run, err := api.Reader.RunHead(ctx, id)
 	switch {
 	case err != nil:
@@ -79,11 +79,11 @@ func (api *API) appendPast(ctx context.Context, b []byte, id event.RunID, knowsR
 	if err != nil {
 		return nil, err
 	}
-	members, err := rawjson.Marshal(steps)
+	fields, err := rawjson.Marshal(steps)
 	if err != nil {
 		return nil, err
 	}
-	b = append(append(b, ','), members[1:len(members)-1]...)
+	b = append(append(b, ','), fields[1:len(fields)-1]...)
 	return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
 }
 
@@ -115,8 +115,8 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 	return append(b, steps...), err
 }
 
-// AnswerStepRecords answers with the page of step records that build returns. The page should end after maxBytes. Hosts
-// use these routes to ask whether they may write step records. So the answer is an error until the cluster accepts them.
+// AnswerStepRecords responds with the page of step records that build returns. The page should end after maxBytes. Hosts
+// use these routes to ask whether they may write step records. So the response is an error until the cluster accepts them.
 func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context, maxBytes int) ([]byte, error)) error {
 	ctx := c.Request.Context()
 	if err := api.requireSteps(ctx); err != nil {

@@ -14,7 +14,7 @@ import (
 // tail streams a run to one reader. The reader gets every event after its cursor, once and in order: first the
 // stored events, then new ones as they arrive. A tail is only woken when there is something new, and then
 // reads from its own offset. So nothing is queued for it, and it holds at most one part of the run in memory. While it
-// waits at the end of the run, a [deliverer] can write to its reader.
+// waits at the end of the run, a [fanOut] can write to its reader.
 //
 // A tail ends after the terminal event, at the tail if it does not follow the run, between two events when the
 // gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
@@ -22,21 +22,21 @@ import (
 // unless it has sent everything.
 type tail struct {
 	flow.Feed
-	api    *API
-	sel    selection
-	frame  framer
-	join   *event.Scope       // begin with a snapshot of this scope; nil: begin with the events
-	joined *event.Scope       // it began with a snapshot of this scope, and continues after a broken connection
-	known  []string           // ids of the messages that a joining client already has
-	client *projection.Joined // the events that a joined client can read; nil for other clients
-	scope  event.Scope        // of the messages that a joined client has
-	newest *newest            // what this tail shares with the run's other tails; nil: nothing
-	late   bool               // a joining client must get the thread's state before the run's first event
+	api              *API
+	sel              selection
+	frame            framer
+	join             *event.Scope       // begin with a snapshot of this scope; nil: begin with the events
+	joined           *event.Scope       // it began with a snapshot of this scope, and continues after a broken connection
+	known            []string           // ids of the messages that a joining client already has
+	client           *projection.Joined // the events that a joined client can read; nil for other clients
+	scope            event.Scope        // of the messages that a joined client has
+	buffer           *sharedBuffer      // what this tail shares with the run's other tails; nil: nothing
+	awaitsFirstEvent bool               // a joining client must get the thread's state before the run's first event
 
 	sent int // events
 }
 
-// serve answers the request. It returns an error only if the answer has not begun.
+// serve responds to the request. It returns an error only if the response has not begun.
 func (t *tail) serve() error {
 	end, err := t.Live.Admit(t.C)
 	if err != nil {
@@ -72,11 +72,11 @@ func (t *tail) run(ctx context.Context) error {
 	if t.C.Request.Method == http.MethodHead {
 		return nil // a HEAD request has no body to wait for
 	}
-	defer t.leaveNewest()
+	defer t.leaveBuffer()
 	var direct *flow.Direct
 	err = t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
 		next, err := t.step(ctx)
-		if next == flow.Wait && !t.Finite && t.newest != nil && t.newest.shared() {
+		if next == flow.Wait && !t.Finite && t.buffer != nil && t.buffer.shared() {
 			if direct = t.Direct(); direct != nil {
 				return flow.End, err
 			}
@@ -98,13 +98,13 @@ func (t *tail) step(ctx context.Context) (flow.Next, error) {
 	case t.sel.from < page.Tail:
 		return flow.Again, nil
 	}
-	t.joinNewest()
+	t.joinBuffer()
 	return flow.Wait, nil
 }
 
-// receive lets the run's deliverer write to the reader. The tail only does what the deliverer cannot do.
+// receive lets the run's fan-out write to the reader. The tail only does what the fan-out cannot do.
 func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
-	r := t.newest.deliverer.add(t, direct)
+	r := t.buffer.fanOut.add(t, direct)
 	defer r.Close()
 	t.Watch.Close()
 	t.Watch = r
@@ -120,20 +120,20 @@ func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
 	})
 }
 
-// joinNewest lets a tail that has reached the end of the run share the next events with the other tails there.
-func (t *tail) joinNewest() {
-	if t.newest == nil && t.client == nil && t.sel.limit == 0 {
-		t.newest = t.api.newest.join(t.sel.run, &t.frame)
+// joinBuffer lets a tail that has reached the end of the run share the next events with the other tails there.
+func (t *tail) joinBuffer() {
+	if t.buffer == nil && t.client == nil && t.sel.limit == 0 {
+		t.buffer = t.api.buffers.join(t.sel.run, &t.frame)
 	}
 }
 
-func (t *tail) leaveNewest() {
-	if t.newest != nil {
-		t.api.newest.leave(t.newest)
+func (t *tail) leaveBuffer() {
+	if t.buffer != nil {
+		t.api.buffers.leave(t.buffer)
 	}
 }
 
-// start begins the answer, with a snapshot if the request asks for one.
+// start begins the response, with a snapshot if the request asks for one.
 func (t *tail) start(ctx context.Context, located *event.Page) error {
 	if t.joined != nil {
 		if err := t.rejoin(ctx); err != nil {
@@ -142,7 +142,7 @@ func (t *tail) start(ctx context.Context, located *event.Page) error {
 	}
 	if t.join == nil {
 		if located.Ended && t.sel.from < located.Tail && t.C.Request.Method != http.MethodHead {
-			// The events may be in the archive. The answer begins when their first part is read. Otherwise a reader
+			// The events may be in the archive. The response begins when their first part is read. Otherwise a reader
 			// would get 200 and no event each time that it reconnects, and never the reason.
 			return nil
 		}
@@ -173,8 +173,8 @@ func (t *tail) over(p *event.Page) bool {
 // pump reads the next part of the run and writes it. The part is small if other tails with slow readers hold
 // much memory.
 func (t *tail) pump(ctx context.Context) (event.Page, error) {
-	if t.newest != nil && t.newest.shared() {
-		if page, done, err := t.sendNewest(ctx); done {
+	if t.buffer != nil && t.buffer.shared() {
+		if page, done, err := t.sendShared(ctx); done {
 			return page, err
 		}
 	}
@@ -204,10 +204,10 @@ func (t *tail) pump(ctx context.Context) (event.Page, error) {
 	return page, nil
 }
 
-// sendNewest writes the run's newest events, which were read and encoded once for all its tails. It returns false
+// sendShared writes the run's newest events, which were read and encoded once for all its tails. It returns false
 // if this tail must read by itself, because it is the only one or has other events to send.
-func (t *tail) sendNewest(ctx context.Context) (page event.Page, done bool, err error) {
-	s, err := t.newest.upTo(ctx, t.api.Reader, t.Watch.Version(), t.sel.from)
+func (t *tail) sendShared(ctx context.Context) (page event.Page, done bool, err error) {
+	s, err := t.buffer.upTo(ctx, t.api.Reader, t.Watch.Version(), t.sel.from)
 	if s == nil {
 		return page, err != nil, err
 	}
@@ -272,7 +272,7 @@ func (t *tail) locate(ctx context.Context) (page event.Page, err error) {
 }
 
 // pastEnd turns a cursor after the end of an ended run into an empty page. There is nothing to wait for; a
-// server-sent event stream then answers 204.
+// server-sent event stream then gets 204.
 func (t *tail) pastEnd(ctx context.Context, page *event.Page, err error) error {
 	if !t.SSE || !errors.Is(err, event.ErrOffsetOutOfRange) {
 		return err

@@ -39,13 +39,13 @@ type API struct {
 
 	Attachments *attachment.Finder
 
-	answers answerCache
+	replies replyCache
 }
 
 // Reader is the part of a node's own state that has threads. An unknown thread is the same as an empty one.
 type Reader interface {
 	// Thread returns a thread as it is at one moment. If the head is not a run of the thread, the error is
-	// event.ErrRunNotFound or event.ErrRunDeleted. If the cursor never came from an answer, the error is
+	// event.ErrRunNotFound or event.ErrRunDeleted. If the cursor never came from a response, the error is
 	// event.ErrBadCursor.
 	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
 	// ThreadEnd returns only the cursor of Thread. It never waits for the archive.
@@ -56,9 +56,9 @@ type Reader interface {
 	Threads(ctx context.Context, prefix string, limit int, cursor string) ([]event.ThreadSummary, string, error)
 	// FilterThreads is Threads for those that a filter selects.
 	FilterThreads(ctx context.Context, f event.ThreadFilter, limit int, cursor string) ([]event.ThreadSummary, string, error)
-	// Interrupts returns the interrupts of the threads that shown accepts, the newest first, and the cursor after each. If
+	// Interrupts returns the interrupts of the threads that visible accepts, the newest first, and the cursor after each. If
 	// more follow, it returns one more than q.Limit.
-	Interrupts(ctx context.Context, q event.InterruptQuery, shown func(event.ThreadID) bool) ([]event.ListedInterrupt, []string, error)
+	Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) ([]event.ListedInterrupt, []string, error)
 	// ThreadRecords reads the events of a thread after a cursor, in the order of its runs. A run's events come
 	// only when all earlier runs have ended.
 	ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error)
@@ -95,7 +95,7 @@ type Records interface {
 
 // Routes registers the handlers of this package.
 func (api *API) Routes(route request.Router) {
-	api.answers = newAnswerCache()
+	api.replies = newReplyCache()
 	route(http.MethodGet, "/v1/threads", access.Some(event.MayRead), api.listThreads)
 	route(http.MethodGet, "/v1/threads/:threadId", access.Thread(event.MayRead), api.getThread)
 	route(http.MethodPatch, "/v1/threads/:threadId", access.Thread(event.MayCreate), api.patchThread)
@@ -163,7 +163,7 @@ func (r *threadRequest) messages() int {
 	}
 }
 
-// getThread is GET /v1/threads/{threadId}. The answer has the messages, the open runs, the open interrupts and
+// getThread is GET /v1/threads/{threadId}. The response has the messages, the open runs, the open interrupts and
 // the cursor to follow from. All of it is from the same moment.
 func (api *API) getThread(c *gin.Context) error {
 	r, err := threadOf(c)
@@ -182,7 +182,7 @@ func (api *API) getThread(c *gin.Context) error {
 		return err
 	}
 	cursors := api.cursorsFor(c)
-	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
+	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		for i := range t.Runs {
 			t.Runs[i].Open = nil
 			api.Leases.Show(&t.Runs[i])
@@ -195,8 +195,8 @@ func (api *API) getThread(c *gin.Context) error {
 			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
 		}
 		for i := range t.Interrupts {
-			asked := &t.Interrupts[i]
-			asked.Interrupt, asked.Response = mark.Apply(asked.Interrupt), mark.Apply(asked.Response)
+			interrupt := &t.Interrupts[i]
+			interrupt.Interrupt, interrupt.Response = mark.Apply(interrupt.Interrupt), mark.Apply(interrupt.Response)
 		}
 		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t, cursors), t.transcript, messages, lists)), t)
 	})
@@ -225,19 +225,19 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 		return err
 	}
 	cursors := api.cursorsFor(c)
-	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
+	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		b := projection.AppendHistory(appendThreadHead(nil, t, cursors), t.transcript)
 		return append(appendMissing(b, t), '}'), nil
 	})
 }
 
-// answerThread reads a thread and answers with the result of build. Before it answers that a head does not
-// exist, it proves that.
-func (api *API) answerThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
+// respondWithThread reads a thread and responds with the JSON from build. Before it reports that a head does not exist, it
+// makes sure that this node is not behind.
+func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
 	return api.sendThread(c, id, sel, build, func(b []byte) error { return response.JSON(c, http.StatusOK, b) })
 }
 
-// sendThread is answerThread for an answer of any type.
+// sendThread is respondWithThread for a response of any type.
 func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error), send func([]byte) error) error {
 	ctx := c.Request.Context()
 	var b []byte
@@ -268,7 +268,7 @@ func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQu
 	return send(b)
 }
 
-// appendThreadHead appends the part of the answer before the messages.
+// appendThreadHead appends the part of the response before the messages.
 func appendThreadHead(dst []byte, t *threadRead, cursors cursorForm) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	return append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","messages":`...)
@@ -281,7 +281,7 @@ func appendMissing(dst []byte, t *threadRead) []byte {
 	return response.AppendString(append(dst, `,"missingRunId":`...), string(t.missing))
 }
 
-// appendThreadRest appends the part of the answer after the messages.
+// appendThreadRest appends the part of the response after the messages.
 func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
 	rest := struct {
 		ActiveRun  *event.Run        `json:"activeRun"`
@@ -326,16 +326,16 @@ func (api *API) listThreads(c *gin.Context) error {
 		Threads    []event.ThreadSummary `json:"threads"`
 		NextCursor string                `json:"nextCursor,omitempty"`
 	}
-	prefix, shown, err := threadFilter(access.Of(c.Request.Context()), prefix)
+	prefix, visible, err := threadFilter(access.Of(c.Request.Context()), prefix)
 	if err != nil {
 		return err
 	}
-	answer := api.Folds.Value
+	respond := api.Folds.Value
 	if summary {
-		answer = api.Folds.FoldedValue
+		respond = api.Folds.FoldedValue
 	}
-	return answer(c, http.StatusOK, func(ctx context.Context) (_ any, err error) {
-		page.Threads, page.NextCursor, err = access.Filtered(limit, cursor, shown, func(limit int, cursor string) ([]event.ThreadSummary, string, error) {
+	return respond(c, http.StatusOK, func(ctx context.Context) (_ any, err error) {
+		page.Threads, page.NextCursor, err = access.Filtered(limit, cursor, visible, func(limit int, cursor string) ([]event.ThreadSummary, string, error) {
 			filter.Prefix = prefix
 			return api.Threads.FilterThreads(ctx, filter, limit, cursor)
 		})
@@ -358,7 +358,7 @@ func (api *API) listThreads(c *gin.Context) error {
 }
 
 // threadFilter returns the prefix of the threads that the caller may see, and which of them it may see.
-func threadFilter(who *access.Caller, prefix string) (longest string, shown func(*event.ThreadSummary) bool, err error) {
+func threadFilter(who *access.Caller, prefix string) (longest string, visible func(*event.ThreadSummary) bool, err error) {
 	longest, covered, err := who.List(prefix)
 	if covered == nil {
 		return longest, nil, err

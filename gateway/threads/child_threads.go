@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// family is a thread with the threads of its descendants. To find them, it reads no events, so it never waits for the archive.
-type family struct {
+// threadTree is a thread with the threads of its descendants, for a deletion. Finding them reads no events, so it never waits
+// for the archive.
+type threadTree struct {
 	runs Records
 	// generations has the root, then the threads of its children, then those of their children, and so on.
 	generations [][]event.ThreadID
@@ -17,7 +18,7 @@ type family struct {
 	open map[event.ThreadID][]event.Run
 }
 
-func (f *family) addOpenRuns(ctx context.Context, thread event.ThreadID) error {
+func (f *threadTree) addOpenRuns(ctx context.Context, thread event.ThreadID) error {
 	for q := (event.RunQuery{ThreadID: thread, Status: event.StatusRunning, Limit: event.MaxRunLimit}); ; {
 		runs, next, err := f.runs.Runs(ctx, q)
 		if len(runs) > 0 {
@@ -30,7 +31,7 @@ func (f *family) addOpenRuns(ctx context.Context, thread event.ThreadID) error {
 }
 
 // addDescendants goes by the ids of the threads, and not from caller to child, because a caller can be purged.
-func (f *family) addDescendants(ctx context.Context, threads Reader, root event.ThreadID) error {
+func (f *threadTree) addDescendants(ctx context.Context, threads Reader, root event.ThreadID) error {
 	for cursor := ""; ; {
 		page, next, err := threads.Threads(ctx, string(root)+"/", event.MaxRunLimit, cursor)
 		for i := 0; i < len(page) && err == nil; i++ {
@@ -42,7 +43,7 @@ func (f *family) addDescendants(ctx context.Context, threads Reader, root event.
 	}
 }
 
-func (f *family) addIfDescendant(ctx context.Context, root event.ThreadID, t *event.ThreadSummary) error {
+func (f *threadTree) addIfDescendant(ctx context.Context, root event.ThreadID, t *event.ThreadSummary) error {
 	depth := 0
 	for above := t.ThreadID; above != root; above = event.CallerThread(above) {
 		if called, err := f.wasCalled(ctx, above); !called {
@@ -66,7 +67,7 @@ func (f *family) addIfDescendant(ctx context.Context, root event.ThreadID, t *ev
 
 // wasCalled tells the thread of a child from one that only has such a name. A child has the id of its thread. If the child is
 // deleted, that id is not forgotten while the thread has runs or descendants.
-func (f *family) wasCalled(ctx context.Context, thread event.ThreadID) (bool, error) {
+func (f *threadTree) wasCalled(ctx context.Context, thread event.ThreadID) (bool, error) {
 	if !event.IsCallThread(thread) {
 		return false, nil
 	}

@@ -59,7 +59,7 @@ func (api *API) connectThread(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(view.Runs) == 0 { // a node that is behind must not answer that the thread is empty
+	if len(view.Runs) == 0 { // a node that is behind must not report that the thread is empty
 		if err := api.State.Freshen(ctx); err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func readConnect(c *gin.Context) (*connectInput, error) {
 	case err == nil, response.IsInvalid(err), errors.As(err, &tooLong):
 		return in, err
 	case errors.Is(err, io.EOF) && dec.InputOffset() == 0:
-		return in, nil // an empty body has no special wishes
+		return in, nil // an empty body is allowed
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)), errors.Is(err, errNotObject):
 		return nil, response.Invalid("body", "", "is not a RunAgentInput")
 	}

@@ -14,15 +14,16 @@ import (
 // and change 0.10 to 0.1.
 const cursorMark = "c"
 
-// cursorForm writes the thread cursors of one answer.
+// cursorForm writes the thread cursors of one response.
 type cursorForm struct {
 	mark string
 	laps event.Ordinal // is added to each ordinal: see [lap]
 }
 
-// A forgotten thread begins again with the ordinal 0, but Go clients drop events whose cursors do not rise. So a reader that stays
-// connected gets cursors that are one lap higher. The laps are in bits that no thread reaches, below those of the era.
-// has_deleted_runs of the Python package reads the bits below them as the number of runs that the thread has had.
+// A thread that was deleted and forgotten begins again with the ordinal 0, but Go clients drop events whose cursors do not
+// rise. So for a reader that stays connected, each such restart adds a large constant, one lap, to the ordinals. The laps
+// use bits that no thread reaches, below those of the era. has_deleted_runs of the Python package reads the bits below them
+// as the number of runs that the thread has had.
 const (
 	lap     event.Ordinal = 1 << 32
 	lapBits               = 0xff * lap
@@ -43,7 +44,7 @@ func (f cursorForm) append(dst []byte, c event.ThreadCursor) []byte {
 	return response.AppendOffset(append(dst, '.'), c.Offset)
 }
 
-// parse reads a cursor with or without the mark. Later cursors of the answer get its laps.
+// parse reads a cursor with or without the mark. Later cursors of the response get its laps.
 func (f *cursorForm) parse(text string) (event.ThreadCursor, error) {
 	c, err := event.ParseThreadCursor(strings.TrimPrefix(text, cursorMark))
 	f.laps, c.Ordinal = c.Ordinal&lapBits, c.Ordinal&^lapBits

@@ -17,6 +17,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file deletes a thread. With options, it first cancels the open runs, and also deletes the threads of all children.
+
 const (
 	// threadsAtOnce is how many threads a deletion changes at the same time, so that their commands share log entries.
 	threadsAtOnce = 64
@@ -94,11 +96,11 @@ func (d deletion) run(c *gin.Context) error {
 }
 
 // find returns what is left to delete.
-func (d deletion) find(ctx context.Context) (*family, error) {
+func (d deletion) find(ctx context.Context) (*threadTree, error) {
 	if err := d.api.State.Freshen(ctx); err != nil {
 		return nil, err
 	}
-	f := &family{runs: d.api.Runs, generations: [][]event.ThreadID{{d.root}}, open: map[event.ThreadID][]event.Run{}}
+	f := &threadTree{runs: d.api.Runs, generations: [][]event.ThreadID{{d.root}}, open: map[event.ThreadID][]event.Run{}}
 	err := f.addOpenRuns(ctx, d.root)
 	if err == nil && d.children {
 		err = f.addDescendants(ctx, d.api.Threads, d.root)
@@ -107,7 +109,7 @@ func (d deletion) find(ctx context.Context) (*family, error) {
 }
 
 // check returns the error that a part of the work would meet, so that the request fails before it has an effect.
-func (d deletion) check(ctx context.Context, f *family) error {
+func (d deletion) check(ctx context.Context, f *threadTree) error {
 	who := access.Of(ctx)
 	for _, thread := range slices.Concat(f.generations...) {
 		needs := []event.Verb{event.MayDelete}
@@ -115,7 +117,7 @@ func (d deletion) check(ctx context.Context, f *family) error {
 			needs = append(needs, event.MayCreate)
 		}
 		if d.cancel && slices.ContainsFunc(f.open[thread], func(r event.Run) bool { return r.DeferOn != 0 }) {
-			needs = append(needs, event.MayWrite) // as for a single cancel: a page must not prevent a cleanup
+			needs = append(needs, event.MayWrite) // as for a single cancel: a frontend must not prevent a cleanup
 		}
 		for _, verb := range needs {
 			if err := who.Thread(verb, thread); err != nil {
@@ -130,7 +132,7 @@ func (d deletion) check(ctx context.Context, f *family) error {
 }
 
 // stillActive returns the error that names the first open run.
-func (f *family) stillActive() error {
+func (f *threadTree) stillActive() error {
 	for _, thread := range slices.Concat(f.generations...) {
 		if open := f.open[thread]; len(open) > 0 {
 			return &event.RunActive{ActiveRunID: open[0].RunID}
@@ -141,7 +143,7 @@ func (f *family) stillActive() error {
 
 // cancelRuns ends the open runs. Deferred children that no host has got come first, because the end of their caller would start
 // them. Then callers come before their children, because a caller would take the end of a child as a result, and go on.
-func (d deletion) cancelRuns(ctx context.Context, f *family) error {
+func (d deletion) cancelRuns(ctx context.Context, f *threadTree) error {
 	for _, unstartedDeferred := range []bool{true, false} {
 		err := eachThread(ctx, f.generations, func(ctx context.Context, thread event.ThreadID) error {
 			for _, r := range f.open[thread] {
@@ -161,7 +163,8 @@ func (d deletion) cancelRuns(ctx context.Context, f *family) error {
 	return nil
 }
 
-// cancelRun gives the host its usual time if a deferred child stays. Otherwise a refund could overtake its charge.
+// cancelRun ends a run at once, unless it has a deferred child that is not deleted. Then the host gets its usual time to stop.
+// Otherwise the child, such as a refund, could overtake a step that is still running, such as the charge.
 func (d deletion) cancelRun(ctx context.Context, r *event.Run) error {
 	if d.children {
 		return endRun(ctx, d.api.Log, r.RunID)
@@ -190,7 +193,7 @@ func endRun(ctx context.Context, log replica.Log, id event.RunID) error {
 }
 
 // deleteThreads deletes the deepest threads first. So after a crash, the root is still there, and its user deletes it again.
-func (d deletion) deleteThreads(c *gin.Context, f *family) error {
+func (d deletion) deleteThreads(c *gin.Context, f *threadTree) error {
 	descendants := slices.Clone(f.generations[1:])
 	slices.Reverse(descendants)
 	err := eachThread(c.Request.Context(), descendants, func(ctx context.Context, thread event.ThreadID) error {

@@ -35,7 +35,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		return err
 	}
 	cursors := api.cursorsFor(c)
-	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
+	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil}
 		transcript, err := api.transcriptToPack(c.Request.Context(), t, sel.Head, at, &packing)
 		if err != nil {
@@ -74,7 +74,7 @@ func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.
 	return branch, err
 }
 
-// appendRehydration appends the answer without its closing brace.
+// appendRehydration appends the response without its closing brace.
 func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)

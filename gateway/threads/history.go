@@ -46,7 +46,7 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 		if t.ThreadView, err = r.threads.Thread(ctx, id, q); err != nil {
 			return t, err
 		}
-		same, calls := true, askedCalls{runs: r.runs}
+		same, calls := true, interruptCalls{runs: r.runs}
 		switch err = calls.addTo(ctx, &t.ThreadView); {
 		case err != nil:
 		case q.Head != "":
@@ -54,7 +54,7 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 		default:
 			err = r.foldThread(ctx, &t)
 		}
-		if same && err == nil || err != nil && !movedOn(err) {
+		if same && err == nil || err != nil && !mayBeDeleted(err) {
 			return t, err
 		}
 	}
@@ -76,7 +76,7 @@ func (r history) foldThread(ctx context.Context, t *threadRead) (err error) {
 	return err
 }
 
-// exported returns the transcript for an export. Without a head, this is the newest branch, so that the export has no answers
+// exported returns the transcript for an export. Without a head, this is the newest branch, so that the export has no replies
 // that the user has replaced.
 func (r history) exported(ctx context.Context, t *threadRead, head event.RunID) (projection.Fold, error) {
 	if head != "" {
@@ -89,8 +89,8 @@ func (r history) exported(ctx context.Context, t *threadRead, head event.RunID) 
 	return branch, err
 }
 
-// movedOn reports whether the cause of an error may be that a run was deleted between two reads.
-func movedOn(err error) bool {
+// mayBeDeleted reports whether the cause of an error may be that a run was deleted between two reads.
+func mayBeDeleted(err error) bool {
 	return errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrThreadPurged) ||
 		errors.Is(err, event.ErrOffsetOutOfRange)
 }
@@ -132,7 +132,7 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 			continue
 		}
 		page, err := r.runs.Records(ctx, last.RunID, last.Tail-1, 1, 1)
-		if movedOn(err) {
+		if mayBeDeleted(err) {
 			continue
 		}
 		if err != nil {

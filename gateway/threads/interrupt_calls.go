@@ -10,23 +10,23 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// askedCalls finds the calls of interrupts as the runs that asked have stored them. Approvers and hosts both get them from here,
-// so later turns cannot make the two disagree.
-type askedCalls struct {
+// interruptCalls finds the tool call that an interrupt is about, as the interrupted run has stored it. Approvers and hosts
+// both get the call from here, so later turns cannot make the two disagree.
+type interruptCalls struct {
 	runs        Records
-	asker       event.RunID                     // of the last interrupt
-	transcripts map[event.Scope]projection.Fold // of asker
+	lastRun     event.RunID                     // the run of the last interrupt
+	transcripts map[event.Scope]projection.Fold // of that run
 }
 
-// of returns the call that an interrupt names, or nil. The interrupt must still have the id that its event has. Usually the run that
-// asks has made the call.
-func (a *askedCalls) of(ctx context.Context, i *event.Interrupt) (*event.AskedCall, error) {
+// of returns the call that an interrupt names, or nil. The interrupt must still have the id that its event has. Usually the
+// interrupted run has made the call itself, so of searches that run before its branch.
+func (a *interruptCalls) of(ctx context.Context, i *event.Interrupt) (*event.AskedCall, error) {
 	id := gjson.GetBytes(i.Interrupt, "toolCallId").Str
 	if id == "" {
 		return nil, nil
 	}
-	if a.asker != i.RunID {
-		a.asker, a.transcripts = i.RunID, make(map[event.Scope]projection.Fold)
+	if a.lastRun != i.RunID {
+		a.lastRun, a.transcripts = i.RunID, make(map[event.Scope]projection.Fold)
 	}
 	for _, scope := range []event.Scope{event.ScopeRun, event.ScopeBranch} {
 		if a.transcripts[scope] == nil {
@@ -46,8 +46,8 @@ func (a *askedCalls) of(ctx context.Context, i *event.Interrupt) (*event.AskedCa
 	return nil, nil
 }
 
-// addTo gives their calls to the interrupts that a host can be working on. So old interrupts cost a read of the thread nothing.
-func (a *askedCalls) addTo(ctx context.Context, v *event.ThreadView) (err error) {
+// addTo adds their calls to the interrupts that a host can be working on. It skips old ones, to keep reads of a thread cheap.
+func (a *interruptCalls) addTo(ctx context.Context, v *event.ThreadView) (err error) {
 	for _, n := range v.Resumed {
 		if v.Interrupts[n].ToolCall, err = a.of(ctx, &v.Interrupts[n]); err != nil {
 			return err

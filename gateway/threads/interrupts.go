@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// maxInterruptBytes is the size of questions, answers and arguments after which a page ends.
+// maxInterruptBytes is the size of interrupts, decisions and arguments after which a page ends.
 const maxInterruptBytes = 4 << 20
 
 // listInterrupts is GET /v1/interrupts.
@@ -28,13 +28,13 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	shown, err := interruptFilter(access.Of(c.Request.Context()), &q)
+	visible, err := interruptFilter(access.Of(c.Request.Context()), &q)
 	if err != nil {
 		return err
 	}
 	var b []byte
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
-		page, err := api.interruptPage(ctx, q, func(id event.ThreadID) bool { return shown != nil && shown(string(id)) })
+		page, err := api.interruptPage(ctx, q, func(id event.ThreadID) bool { return visible != nil && visible(string(id)) })
 		if err == nil {
 			b, err = rawjson.Marshal(page)
 		}
@@ -51,19 +51,19 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	return response.JSON(c, http.StatusOK, b)
 }
 
-// interruptFilter returns whose questions the caller may see. Somebody who may read a thread may list its questions.
-func interruptFilter(who *access.Caller, q *event.InterruptQuery) (shown func(thread string) bool, err error) {
+// interruptFilter returns the threads whose interrupts the caller may see. A reader of a thread may list its interrupts.
+func interruptFilter(who *access.Caller, q *event.InterruptQuery) (visible func(thread string) bool, err error) {
 	if q.ThreadID != "" && who.Thread(event.MayRead, q.ThreadID) == nil {
 		return func(string) bool { return true }, nil
 	}
-	_, shown, err = who.List(q.Prefix)
-	return shown, err
+	_, visible, err = who.List(q.Prefix)
+	return visible, err
 }
 
-func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, shown func(event.ThreadID) bool) (event.InterruptPage, error) {
+func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) (event.InterruptPage, error) {
 	page, size := event.InterruptPage{Interrupts: []event.ListedInterrupt{}}, 0
-	found, cursors, err := api.Threads.Interrupts(ctx, q, shown)
-	calls := askedCalls{runs: api.Runs}
+	found, cursors, err := api.Threads.Interrupts(ctx, q, visible)
+	calls := interruptCalls{runs: api.Runs}
 	for i, v := range found {
 		if err != nil {
 			break

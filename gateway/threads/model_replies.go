@@ -15,6 +15,9 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// A model's original reply can have more than the transcript shows, such as signed reasoning, and providers want it back in
+// the next prompt. Hosts store these replies in step records. This file finds them for a prompt.
+
 const (
 	// So many runs are read at once, because each can wait for the archive.
 	parallelRuns = 8
@@ -22,24 +25,24 @@ const (
 	pageRecords, pageBytes = 1000, memory.SmallBytes / parallelRuns
 )
 
-// answerSearch finds the answers of a model in the step records of a branch.
-type answerSearch struct {
+// replySearch finds the replies of a model in the step records of a branch.
+type replySearch struct {
 	runs   Records
-	cache  answerCache
+	cache  replyCache
 	query  *promptQuery
 	wanted map[string]bool // by [export.Answer.MessageID]
 	bytes  atomic.Int64    // that the request holds
 }
 
-// in returns the answers, the oldest first. The caller must be a writer of the head, and of all runs that are searched.
-func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
+// in returns the replies, the oldest first. The caller must be a writer of the head, and of all runs that are searched.
+func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
 	ids, older := export.AnswerIDs(read.Messages), make(map[string]bool)
 	isOlder := func(ofMessage []string) bool { return len(ofMessage) > 0 && read.older[ofMessage[0]] }
 	if !read.packing.Weighed {
 		ids = slices.DeleteFunc(ids, isOlder)
 	}
-	if read.lastAnswer != "" && s.query.format == export.FormatOpenAI { // it shows which fields the note after a summary needs
-		ids = append(ids, export.AnswerIDsOf(read.lastAnswer))
+	if read.lastReply != "" && s.query.format == export.FormatOpenAI { // it shows which fields the note after a summary needs
+		ids = append(ids, export.AnswerIDsOf(read.lastReply))
 	}
 	for _, ofMessage := range ids {
 		for _, id := range ofMessage {
@@ -49,7 +52,7 @@ func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answe
 			}
 		}
 	}
-	runs := writersOf(ids, read.runs[:len(read.runs)-1])
+	runs := authorRuns(ids, read.runs[:len(read.runs)-1])
 	if who := access.Of(ctx); who.Thread(event.MayWrite, s.query.thread) != nil {
 		for _, run := range slices.Concat(read.runs[len(read.runs)-1:], runs) {
 			if err := who.EarlierRun(ctx, run.RunID); err != nil {
@@ -58,31 +61,31 @@ func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answe
 		}
 	}
 	s.bytes.Store(int64(read.bytes))
-	answers, err := s.inRuns(ctx, runs)
-	return slices.DeleteFunc(answers, func(a export.Answer) bool {
+	replies, err := s.inRuns(ctx, runs)
+	return slices.DeleteFunc(replies, func(a export.Answer) bool {
 		isOnlyCached := read.packing.Weighed && !s.wanted[a.MessageID]
 		return isOnlyCached || older[a.MessageID] && a.HasSignedThinking()
 	}), err
 }
 
-// inRuns returns the answers of runs whose step records the caller may read.
-func (s *answerSearch) inRuns(ctx context.Context, runs []projection.ThreadRun) ([]export.Answer, error) {
+// inRuns returns the replies of runs whose step records the caller may read.
+func (s *replySearch) inRuns(ctx context.Context, runs []projection.ThreadRun) ([]export.Answer, error) {
 	found := make([][]export.Answer, len(runs))
 	group, searching := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRuns)
 	for i, run := range runs {
-		key := answersKey{run, s.query.format, s.query.model}
+		key := repliesKey{run, s.query.format, s.query.model}
 		if cached, ok := s.cache.get(key, s.wanted); ok {
 			found[i] = cached.found
 			s.bytes.Add(int64(cached.bytes))
 			continue
 		}
 		group.Go(func() error {
-			answers, err := s.inRun(searching, run)
+			replies, err := s.inRun(searching, run)
 			if err == nil {
-				found[i] = answers.found
-				s.cache.put(key, answers)
-			} else if movedOn(err) {
+				found[i] = replies.found
+				s.cache.put(key, replies)
+			} else if mayBeDeleted(err) {
 				return nil
 			}
 			return err
@@ -94,9 +97,9 @@ func (s *answerSearch) inRuns(ctx context.Context, runs []projection.ThreadRun) 
 	return slices.Concat(found...), memory.Reserve(ctx, memory.Need{Bytes: s.bytes.Load()})
 }
 
-// writersOf returns the runs that the ids of [export.AnswerIDs] name. In a copy of a thread, the runs have other ids. So if a
+// authorRuns returns the runs that the ids of [export.AnswerIDs] name. In a copy of a thread, the runs have other ids. So if a
 // message names an unknown run, it returns all.
-func writersOf(ids [][]string, runs []projection.ThreadRun) []projection.ThreadRun {
+func authorRuns(ids [][]string, runs []projection.ThreadRun) []projection.ThreadRun {
 	known, named := make(map[event.RunID]bool, len(runs)), make(map[event.RunID]bool, len(runs))
 	for _, run := range runs {
 		known[run.RunID] = true
@@ -115,7 +118,7 @@ func writersOf(ids [][]string, runs []projection.ThreadRun) []projection.ThreadR
 	return slices.DeleteFunc(slices.Clone(runs), func(run projection.ThreadRun) bool { return !named[run.RunID] })
 }
 
-func (s *answerSearch) inRun(ctx context.Context, run projection.ThreadRun) (all runAnswers, _ error) {
+func (s *replySearch) inRun(ctx context.Context, run projection.ThreadRun) (all runReplies, _ error) {
 	for from := event.Offset(1); from < run.Tail && ctx.Err() == nil; { // the first event has the input, with its attachments
 		page, err := s.runs.StepRecords(ctx, run.RunID, from, pageRecords, pageBytes)
 		if err != nil {
@@ -128,7 +131,7 @@ func (s *answerSearch) inRun(ctx context.Context, run projection.ThreadRun) (all
 			}
 			if !s.wanted[a.MessageID] {
 				all.skipped = append(all.skipped, a.MessageID)
-				if err := s.hold(ctx, len(a.MessageID)); err != nil {
+				if err := s.reserve(ctx, len(a.MessageID)); err != nil {
 					return all, err
 				}
 				continue
@@ -142,7 +145,7 @@ func (s *answerSearch) inRun(ctx context.Context, run projection.ThreadRun) (all
 					continue
 				}
 			}
-			if err := s.hold(ctx, a.Size()); err != nil {
+			if err := s.reserve(ctx, a.Size()); err != nil {
 				return all, err
 			}
 			all.found, all.bytes = append(all.found, a), all.bytes+a.Size()
@@ -153,7 +156,7 @@ func (s *answerSearch) inRun(ctx context.Context, run projection.ThreadRun) (all
 }
 
 // events returns the events of one append between two offsets.
-func (s *answerSearch) events(ctx context.Context, run event.RunID, from, to event.Offset) (events []json.RawMessage, _ error) {
+func (s *replySearch) events(ctx context.Context, run event.RunID, from, to event.Offset) (events []json.RawMessage, _ error) {
 	for bytes := 0; from < to && bytes <= event.MaxResultBytes+event.MaxBatchBytes; {
 		page, err := s.runs.Records(ctx, run, from, int(min(to-from, pageRecords)), pageBytes)
 		if err != nil || len(page.Records) == 0 {
@@ -169,7 +172,7 @@ func (s *answerSearch) events(ctx context.Context, run event.RunID, from, to eve
 	return events, nil
 }
 
-// hold reserves memory for more data. Later records can be in the archive.
-func (s *answerSearch) hold(ctx context.Context, bytes int) error {
+// reserve reserves memory for more data. Later records can be in the archive.
+func (s *replySearch) reserve(ctx context.Context, bytes int) error {
 	return memory.Reserve(ctx, memory.Need{Bytes: s.bytes.Add(int64(bytes)), Remote: true})
 }

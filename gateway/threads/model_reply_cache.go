@@ -10,45 +10,45 @@ import (
 )
 
 const (
-	answerCacheBytes = 32 << 20
-	// listedBytes is about what an element of [runAnswers] takes in addition to its texts.
+	replyCacheBytes = 32 << 20
+	// listedBytes is about what an element of [runReplies] takes in addition to its texts.
 	listedBytes = 128
 )
 
-// answerCache has the answers of ended runs. Each turn of a chat needs those of all earlier turns, and a search for them reads
+// replyCache has the replies of ended runs. Each turn of a chat needs those of all earlier turns, and a search for them reads
 // every token.
 //
 // Nothing has to be removed when a run is deleted. A request asks only for the runs of a branch that it has just read, and a
 // [projection.ThreadRun] differs from each other run with its id. The cache checks no access.
-type answerCache struct {
-	byRun *memory.Cache[answersKey, runAnswers]
+type replyCache struct {
+	byRun *memory.Cache[repliesKey, runReplies]
 }
 
-type answersKey struct {
+type repliesKey struct {
 	run    projection.ThreadRun
 	format export.Format
 	model  string
 }
 
-// runAnswers is what a search has found in one run.
-type runAnswers struct {
+// runReplies is what a search has found in one run.
+type runReplies struct {
 	found   []export.Answer
-	skipped []string // the ids of the answers that the prompt did not show
+	skipped []string // the ids of the replies that the prompt did not show
 	bytes   int      // of found
 }
 
-func newAnswerCache() answerCache {
-	return answerCache{memory.NewCache[answersKey, runAnswers](answerCacheBytes)}
+func newReplyCache() replyCache {
+	return replyCache{memory.NewCache[repliesKey, runReplies](replyCacheBytes)}
 }
 
-// get returns the result of an earlier search, unless that has skipped an answer that is wanted now.
-func (c answerCache) get(key answersKey, wanted map[string]bool) (runAnswers, bool) {
+// get returns the result of an earlier search, unless that has skipped a reply that is wanted now.
+func (c replyCache) get(key repliesKey, wanted map[string]bool) (runReplies, bool) {
 	a, ok := c.byRun.Get(key)
 	return a, ok && !slices.ContainsFunc(a.skipped, func(id string) bool { return wanted[id] })
 }
 
 // put keeps the result of a search, if the run has ended.
-func (c answerCache) put(key answersKey, a runAnswers) {
+func (c replyCache) put(key repliesKey, a runReplies) {
 	if !key.run.Ended {
 		return
 	}

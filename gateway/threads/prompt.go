@@ -26,6 +26,8 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// This file serves a thread's conversation as a prompt, in the format of a model provider's API.
+
 // promptQuery is a request for a prompt.
 type promptQuery struct {
 	thread      event.ThreadID
@@ -44,7 +46,7 @@ type promptQuery struct {
 	roster      func() *event.Roster
 }
 
-var attachmentPlace = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
+var attachmentPosition = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
 
 func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	q := &promptQuery{
@@ -60,8 +62,8 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	if q.resultsHead != "" && q.resultsAt == nil {
 		r.q.Fail("resultsHead", "needs resultsAt")
 	}
-	for place := range strings.FieldsFuncSeq(r.q.Text("leftOut"), func(r rune) bool { return r == ',' }) {
-		if q.leftOut[place] = true; !attachmentPlace.MatchString(place) {
+	for position := range strings.FieldsFuncSeq(r.q.Text("leftOut"), func(r rune) bool { return r == ',' }) {
+		if q.leftOut[position] = true; !attachmentPosition.MatchString(position) {
 			r.q.Fail("leftOut", "must be positions of attachments such as 0a1b2c3d.0, separated by commas")
 		}
 	}
@@ -75,7 +77,7 @@ func isOfJavaScript(r *http.Request) bool {
 	return request.ClientLevel(r) == 0 && query.Has("known") && query.Has("attachmentMark") && !request.IsFromPython(r)
 }
 
-// getPrompt is GET /v1/threads/{threadId}/prompt. It returns the conversation up to the question of a run, for a model.
+// getPrompt is GET /v1/threads/{threadId}/prompt. It returns the conversation up to the user message of a run, for a model.
 func (api *API) getPrompt(c *gin.Context) error {
 	r, err := threadOf(c)
 	if err != nil {
@@ -92,7 +94,7 @@ func (api *API) getPrompt(c *gin.Context) error {
 	var b []byte
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		err := api.State.Prove(ctx, func() (err error) {
-			b, err = q.answer(ctx, api.Runs, api.answers)
+			b, err = q.build(ctx, api.Runs, api.replies)
 			return err
 		})
 		return b, err
@@ -105,7 +107,7 @@ func (api *API) getPrompt(c *gin.Context) error {
 	return response.JSON(c, http.StatusOK, b)
 }
 
-func (q *promptQuery) answer(ctx context.Context, runs Records, cache answerCache) ([]byte, error) {
+func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache) ([]byte, error) {
 	read, err := q.read(ctx, runs)
 	if err != nil {
 		return nil, err
@@ -115,7 +117,7 @@ func (q *promptQuery) answer(ctx context.Context, runs Records, cache answerCach
 	options.LeftOut = q.leftOut
 	options.ChatFilesOnly = options.ChatFilesOnly || !q.allFiles
 	if q.model != "" {
-		search := answerSearch{runs: runs, cache: cache, query: q, wanted: map[string]bool{}}
+		search := replySearch{runs: runs, cache: cache, query: q, wanted: map[string]bool{}}
 		if options.Answers, err = search.in(ctx, read); err != nil {
 			return nil, err
 		}
@@ -151,13 +153,13 @@ func (q *promptQuery) answer(ctx context.Context, runs Records, cache answerCach
 // promptRead has the messages for a prompt, before their conversion.
 type promptRead struct {
 	projection.Rehydration
-	runs       []projection.ThreadRun // of the branch. The head is the last
-	bytes      int                    // of the transcript
-	older      map[string]bool        // see [projection.ShortConversation]
-	lastAnswer string                 // the same
-	kind       projection.Kind        // of the transcript
-	packing    projection.Packing
-	later      projection.Fold // see [projection.ForPrompt]
+	runs      []projection.ThreadRun // of the branch. The head is the last
+	bytes     int                    // of the transcript
+	older     map[string]bool        // see [projection.ShortConversation]
+	lastReply string                 // the same
+	kind      projection.Kind        // of the transcript
+	packing   projection.Packing
+	later     projection.Fold // see [projection.ForPrompt]
 }
 
 func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, err error) {
@@ -169,7 +171,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 			return nil, event.ErrRunNotFound // a deleted run may have belonged to a thread that the caller may not read
 		case err != nil:
 			return nil, err
-		case run.Tail == 0: // it has no question yet
+		case run.Tail == 0: // it has no user message yet
 			return nil, &event.OffsetOutOfRange{Offset: 1}
 		case id == q.head && q.at > run.Tail:
 			return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: run.Tail}
@@ -187,17 +189,18 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 	return read, q.selectMessages(ctx, runs, read, nil)
 }
 
-// selectMessages completes read. Other readers of the thread wait for it, so it does not search for the answers itself.
-func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, answers []export.Answer) error {
+// selectMessages completes read. It holds the thread's shared transcript, for which other readers wait. So it does not search
+// for the model's replies itself.
+func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, replies []export.Answer) error {
 	branch, release, err := hostread.Branch(ctx, runs, q.head, q.at, read.kind)
 	if err != nil {
 		return err
 	}
 	defer release()
 	short := q.summary.Of(branch, read.packing.Weighed)
-	read.Rehydration = read.packing.ForPromptWith(short.Transcript, read.later, answers)
+	read.Rehydration = read.packing.ForPromptWith(short.Transcript, read.later, replies)
 	read.runs, read.bytes = slices.Clone(branch.Runs), short.Transcript.Size()
-	read.older, read.lastAnswer = short.Older, short.LastAnswer
+	read.older, read.lastReply = short.Older, short.LastAnswer
 	return nil
 }
 

@@ -29,7 +29,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		return err
 	}
 	if after != (event.ThreadCursor{}) {
-		// The cursor can come from a node that is ahead. This node must not answer that nothing follows it.
+		// The cursor can come from a node that is ahead. This node must not report that nothing follows it.
 		if err := api.State.Freshen(c.Request.Context()); err != nil {
 			return err
 		}

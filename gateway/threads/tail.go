@@ -16,6 +16,8 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
+// This file serves GET /v1/threads/{threadId}/events: the events of all runs of a thread, as one live stream.
+
 // beyondThread is the error for a cursor after the end of a thread, or in a part that a restore has lost.
 type beyondThread struct {
 	After  event.ThreadCursor
@@ -55,10 +57,10 @@ type feed struct {
 	// retention purges before the reader gets to them are skipped.
 	whole bool
 
-	told  event.ThreadCursor // the reader's cursor. It is before after if runs were passed over
-	cycle uint64             // of the thread in which after is a cursor
-	queue []event.RunID      // the queue that the reader knows
-	last  event.RunID        // of the last event that a finite feed has sent
+	readerCursor event.ThreadCursor // the last cursor that the reader has got. It lags behind the field after if runs were skipped
+	cycle        uint64             // the thread's cycle to which the field after belongs
+	queue        []event.RunID      // the queue that the reader knows
+	last         event.RunID        // of the last event that a finite feed has sent
 }
 
 // runHeads is the part of a node's own state that says whether a run exists.
@@ -95,7 +97,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 	if r.q.Err != nil {
 		return r.q.Err
 	}
-	t.whole, t.told = t.after == event.ThreadCursor{}, t.after
+	t.whole, t.readerCursor = t.after == event.ThreadCursor{}, t.after
 	return api.Live.Serve(c, true, api.Threads.WatchThread(r.id), "thread", func(ctx context.Context, f *flow.Feed) error {
 		t.Feed, f.Finite, f.Filter = f, !follow, mark.Filter()
 		return t.run(ctx)
@@ -139,7 +141,7 @@ func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err er
 			err = &beyondThread{t.after, end, t.cursors}
 		}
 		if err == nil {
-			// If the next events were purged or the archive cannot give them, the error must come before the answer
+			// If the next events were purged or the archive cannot give them, the error must come before the response
 			// begins.
 			first, err = t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
 		}
@@ -158,7 +160,7 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 		if t.after != (event.ThreadCursor{}) {
 			t.cursors.laps += lap
 		}
-		t.cycle, t.after, t.told = page.Cycle, event.ThreadCursor{}, event.ThreadCursor{}
+		t.cycle, t.after, t.readerCursor = page.Cycle, event.ThreadCursor{}, event.ThreadCursor{}
 		return flow.Again, nil
 	}
 	if purged := (*event.ThreadPurged)(nil); errors.As(err, &purged) {
@@ -168,7 +170,7 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 		t.after = purged.Next
 		return flow.Again, nil
 	}
-	if movedOn(err) && !t.Finite {
+	if mayBeDeleted(err) && !t.Finite {
 		return flow.Wait, nil // the state was replaced, and the new one is still behind
 	}
 	if err != nil {
@@ -203,7 +205,7 @@ func (t *feed) checkRuns(ctx context.Context, records []event.ThreadRecord) (err
 // clients expect one in each message. So it comes only after an event.
 func (t *feed) sendQueue() error {
 	queue := t.threads.ThreadQueue(t.thread)
-	if slices.Equal(queue, t.queue) || t.told.Offset == 0 || t.Finite {
+	if slices.Equal(queue, t.queue) || t.readerCursor.Offset == 0 || t.Finite {
 		return nil
 	}
 	t.queue = queue
@@ -214,13 +216,13 @@ func (t *feed) sendQueue() error {
 		}
 		raw = response.AppendString(raw, string(id))
 	}
-	return t.Send(sse.AppendJSON(sse.AppendID(nil, t.cursors.append(nil, t.told)), append(raw, "]}}"...)))
+	return t.Send(sse.AppendJSON(sse.AppendID(nil, t.cursors.append(nil, t.readerCursor)), append(raw, "]}}"...)))
 }
 
 // sendPage writes a page and moves the cursor behind it.
 func (t *feed) sendPage(page *event.ThreadRecordPage) (flow.Next, error) {
 	if n := len(page.Records); n > 0 {
-		t.told = page.Records[n-1].Cursor
+		t.readerCursor = page.Records[n-1].Cursor
 		if err := t.sendRecords(page); err != nil {
 			return flow.End, err
 		}

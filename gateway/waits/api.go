@@ -58,8 +58,8 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/runs/:runId/inbox", access.Run(event.MayWrite), api.readInbox)
 	route(http.MethodPost, "/v1/runs/:runId/calls", access.Run(event.MayWrite), api.call)
 	route(http.MethodGet, "/v1/runs/:runId/first-input", access.Run(event.MayRead), api.getFirstInput)
-	route(http.MethodPost, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setPlace)
-	route(http.MethodDelete, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setPlace)
+	route(http.MethodPost, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setSlot)
+	route(http.MethodDelete, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setSlot)
 }
 
 // host is the writer of a run that sends a request.
@@ -82,19 +82,19 @@ func hostOf(c *gin.Context) (h host, err error) {
 	return h, err
 }
 
-// fresh waits until this node has all that was acknowledged, and returns the host's run.
-func (api *API) fresh(ctx context.Context, h host) (event.Run, error) {
+// freshHeldRun waits until this node has all that was acknowledged, and returns the host's run.
+func (api *API) freshHeldRun(ctx context.Context, h host) (event.Run, error) {
 	if err := api.State.Freshen(ctx); err != nil {
 		return event.Run{}, err
 	}
 	if api.Waits.Roster().Level < event.LevelClaims {
 		return event.Run{}, raftlog.ErrUpgrading
 	}
-	return api.held(ctx, h)
+	return api.heldRun(ctx, h)
 }
 
-// held returns the host's run, or the refusal that an append would get.
-func (api *API) held(ctx context.Context, h host) (event.Run, error) {
+// heldRun returns the host's run, or the refusal that an append would get.
+func (api *API) heldRun(ctx context.Context, h host) (event.Run, error) {
 	run, err := api.Runs.RunHead(ctx, h.run)
 	switch {
 	case err != nil:
@@ -106,8 +106,8 @@ func (api *API) held(ctx context.Context, h host) (event.Run, error) {
 	return run, err
 }
 
-// answer sends what build returns. It counts as a computed answer, because it can be large.
-func (api *API) answer(c *gin.Context, build func(context.Context) ([]byte, error)) error {
+// respond sends what build returns. The response counts against the memory budget, because it can be large.
+func (api *API) respond(c *gin.Context, build func(context.Context) ([]byte, error)) error {
 	var b []byte
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
 		b, err = build(ctx)

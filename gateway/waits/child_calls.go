@@ -19,21 +19,24 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// A run calls another agent by creating a child run, and waits for the child's result. The id of the child follows from the
+// key of the call, so a replay finds the same child. This file creates the children, and reports their states.
+
 // creationsAtOnce is how many children one request proposes at the same time, so that they share log entries.
 const creationsAtOnce = 64
 
-// maxValuesBytes is the size of results after which an answer shows further calls as not ended.
+// maxValuesBytes is the size of results after which a response shows further calls as not ended.
 const maxValuesBytes = 4 << 20
 
-// calling is one call in a request.
-type calling struct {
+// callRequest is one call in a request.
+type callRequest struct {
 	key     string
 	start   runs.Start
 	child   event.CreateRun
 	refused error // why there is no child
 }
 
-// call is POST /v1/runs/{runId}/calls. It creates the children that do not exist, and answers with the state of all.
+// call is POST /v1/runs/{runId}/calls. It creates the children that do not exist, and responds with the state of all.
 func (api *API) call(c *gin.Context) error {
 	h, err := hostOf(c)
 	if err != nil {
@@ -45,7 +48,7 @@ func (api *API) call(c *gin.Context) error {
 		return err
 	}
 	defer b.Free()
-	caller, err := api.fresh(ctx, h)
+	caller, err := api.freshHeldRun(ctx, h)
 	if err == nil {
 		err = mayCall(ctx, &caller)
 	}
@@ -59,7 +62,7 @@ func (api *API) call(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answer(c, func(ctx context.Context) ([]byte, error) {
+	return api.respond(c, func(ctx context.Context) ([]byte, error) {
 		calls, err := api.states(ctx, wanted)
 		if err != nil {
 			return nil, err
@@ -70,13 +73,13 @@ func (api *API) call(c *gin.Context) error {
 	})
 }
 
-// mayCall refuses a host that may write only its own run. Children and their results belong to the thread.
+// mayCall rejects a host that may write only its own run. Children and their results belong to the thread.
 func mayCall(ctx context.Context, caller *event.Run) error {
 	return access.Of(ctx).Thread(event.MayWrite, caller.ThreadID)
 }
 
-// states returns the answer to each call of a request. Nobody waits for a deferred child, so its state is left out.
-func (api *API) states(ctx context.Context, wanted []calling) ([]event.Call, error) {
+// states returns the state of each call of a request. Nobody waits for a deferred child, so its state is left out.
+func (api *API) states(ctx context.Context, wanted []callRequest) ([]event.Call, error) {
 	calls, size := make([]event.Call, len(wanted)), 0
 	for i := range wanted {
 		c, w := &calls[i], &wanted[i]
@@ -94,14 +97,14 @@ func (api *API) states(ctx context.Context, wanted []calling) ([]event.Call, err
 	return calls, nil
 }
 
-// refusalCause returns the cause of a call that runlog has refused. Hosts pass its member refusal on to the readers of each run
+// refusalCause returns the cause of a call that runlog has rejected. Hosts pass its field refusal on to the readers of each run
 // that fails because of it.
 func refusalCause(message string) []byte {
 	return fmt.Appendf(nil, `{"name":"Error","message":%s,"refusal":%[1]s}`, response.AppendString(nil, message))
 }
 
 // parseCalls reads the request. A fault in one call is that call's result, because the others belong to other steps.
-func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]calling, error) {
+func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]callRequest, error) {
 	o, err := request.ParseBody(c, body)
 	if err != nil {
 		return nil, err
@@ -110,7 +113,7 @@ func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]calling, erro
 	if o.OnlyKnown(); len(list) == 0 || len(list) > event.MaxCallsAtOnce {
 		o.Fail("calls", "must have 1 to "+strconv.Itoa(event.MaxCallsAtOnce)+" calls")
 	}
-	var calls []calling
+	var calls []callRequest
 	for i := 0; i < len(list) && o.Err == nil; i++ {
 		one, err := request.ParseObject([]byte(list[i].Raw))
 		if key := list[i].Get("key"); err != nil || key.Type != gjson.String || event.CheckID("key", key.Str) != nil {
@@ -122,8 +125,8 @@ func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]calling, erro
 	return calls, o.Err
 }
 
-func parseCall(o *request.Object, caller *event.Run) calling {
-	c := calling{key: o.Required("key"), child: childOf(caller)}
+func parseCall(o *request.Object, caller *event.Run) callRequest {
+	c := callRequest{key: o.Required("key"), child: childOf(caller)}
 	c.start.Input = o.Raw("input", gjson.Result.IsObject, "an object")
 	c.child.Agent, c.child.Limit, c.child.TimeoutMs, c.child.DeferOn = event.AgentName(o.ID("agent")), runs.LimitOf(o), runs.TimeoutOf(o), deferOf(o)
 	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
@@ -137,7 +140,7 @@ func parseCall(o *request.Object, caller *event.Run) calling {
 			o.Fail("metadata", "cannot be used with defer, because a retry copies a deferred child without it; use input")
 		}
 	}
-	c.place(event.CallOf(c.key).Thread(caller.ThreadID))
+	c.setThread(event.CallOf(c.key).Thread(caller.ThreadID))
 	if o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"}); o.Err != nil {
 		c.refused = o.Err
 	}
@@ -149,8 +152,8 @@ func childOf(caller *event.Run) event.CreateRun {
 	return event.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
 }
 
-// place gives the child its thread, and all that follows from it.
-func (c *calling) place(thread event.ThreadID) {
+// setThread gives the child its thread, and all that follows from it: its id, its key and its RUN_STARTED.
+func (c *callRequest) setThread(thread event.ThreadID) {
 	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, event.HashKey("call", string(thread))
 	if len(thread) <= event.MaxIDBytes {
 		c.child.Started, c.refused = c.start.Event(&c.child)
@@ -161,7 +164,7 @@ func (c *calling) place(thread event.ThreadID) {
 }
 
 // create creates the children that do not exist, and waits until this node has them.
-func (api *API) create(ctx context.Context, caller *event.Run, calls []calling) error {
+func (api *API) create(ctx context.Context, caller *event.Run, calls []callRequest) error {
 	var creations errgroup.Group
 	creations.SetLimit(creationsAtOnce)
 	indexes, retried := make([]uint64, len(calls)), api.retriedCaller(ctx, caller)
@@ -190,7 +193,7 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []calling) 
 }
 
 // createChild proposes a child, and returns the index of that command. A refusal that concerns only this call becomes its result.
-func (api *API) createChild(ctx context.Context, c *calling) (index uint64, err error) {
+func (api *API) createChild(ctx context.Context, c *callRequest) (index uint64, err error) {
 	res, err := api.Log.Submit(ctx, c.child)
 	if res.Refusal == nil || errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded) {
 		return res.Index, err
@@ -226,7 +229,7 @@ func (api *API) describe(ctx context.Context, caller event.ThreadID, keys []stri
 	return calls, nil
 }
 
-// addState completes a call that has its thread. size counts the bytes of the outcomes in one answer.
+// addState completes a call that has its thread. size counts the bytes of the outcomes in one response.
 func (api *API) addState(ctx context.Context, c *event.Call, size *int) error {
 	id, ended, err := api.Waits.Called(ctx, c.ThreadID)
 	switch c.RunID = id; {
@@ -283,7 +286,7 @@ func timedOut(c *event.Call, message, code string) {
 	c.Cause = fmt.Appendf(nil, `{"name":"TimeoutError","message":%q,"code":%q}`, message, code)
 }
 
-// callEnd returns when a run has ended its call. For a child that has asked, this is when the cluster closed its questions.
+// callEnd returns when a run has ended its call. For an interrupted child, this is when the cluster closed its interrupts.
 func callEnd(run *event.Run) event.Time {
 	if run.Status == event.StatusWaiting {
 		return run.UpdatedAt

@@ -12,7 +12,10 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 )
 
-// deferOf reads the member defer of a call. The set is empty if the child is not deferred.
+// A deferred child waits for the end of its caller, for example to clean up. This file creates such children, also for a run
+// that continues the steps of earlier runs.
+
+// deferOf reads the field defer of a call. The set is empty if the child is not deferred.
 func deferOf(o *request.Object) (on event.StatusSet) {
 	const statuses = "an array with one or more of completed, waiting, cancelled, failed and lost"
 	o.Nested("defer", func(d *request.Object) {
@@ -35,9 +38,9 @@ func deferOf(o *request.Object) (on event.StatusSet) {
 
 // createDeferred is [API.createChild] for a deferred child.
 //
-// A run that answers a question again repeats the keys of the run that had failed with that answer. The child of that run no
-// longer waits, so the new run needs its own. A retry has got a copy from the cluster.
-func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *calling) (index uint64, err error) {
+// If a resuming run fails, the interrupt can be resumed again. The new run repeats the keys of the failed one. But the child of
+// the failed run no longer waits, so the new run needs its own. A retry has got a copy from the cluster.
+func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callRequest) (index uint64, err error) {
 	first := cmp.Or(caller.FirstRunID, caller.RunID)
 	by, err := api.Runs.RunHead(ctx, c.child.Run)
 	if errors.Is(err, event.ErrRunNotFound) {
@@ -51,17 +54,17 @@ func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callin
 	if err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
 		return 0, err
 	}
-	c.place(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
+	c.setThread(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
 	return api.createChild(ctx, c)
 }
 
 // RenewDeferred gives a run the deferred children of the earlier steps that it continues. Its host takes their stored results, so
-// it does not ask for these children. A repetition changes nothing.
+// it does not ask for these children. A second call changes nothing.
 func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []event.EarlierStep) error {
 	if caller.Ended || caller.Epoch == 0 {
 		return nil
 	}
-	var calls []calling
+	var calls []callRequest
 	for _, step := range steps {
 		for _, r := range step.Records {
 			if gjson.GetBytes(r.Event, "value").Raw != "null" { // the result of each defer
@@ -82,19 +85,19 @@ func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []ev
 }
 
 // deferredBy returns the call that a step has made, if its child was deferred and has waited until the end of its caller.
-func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (*calling, error) {
+func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (*callRequest, error) {
 	thread := event.CallOf(key).Thread(caller.ThreadID)
 	old, err := api.Runs.RunHead(ctx, event.RunID(thread))
 	if err != nil || old.CallerStatus == "" {
 		return nil, err
 	}
-	c := &calling{key: key, child: childOf(caller)}
+	c := &callRequest{key: key, child: childOf(caller)}
 	if c.start, err = runs.ReadStart(ctx, api.Runs, old.RunID); err != nil {
 		return nil, err
 	}
 	if c.child.Agent, c.child.TimeoutMs, c.child.DeferOn = old.Agent, old.TimeoutMs, old.DeferOn; old.Limit != nil {
 		c.child.Limit = *old.Limit
 	}
-	c.place(thread)
+	c.setThread(thread)
 	return c, nil
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 )
 
-// getFirstInput is GET /v1/runs/{runId}/first-input. The input is null if its run is deleted.
+// getFirstInput is GET /v1/runs/{runId}/first-input. A run that resumes an interrupt has only the decisions as its input. This
+// route returns the input of the run that began the work. The input is null if that run is deleted.
 func (api *API) getFirstInput(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {
@@ -27,7 +28,7 @@ func (api *API) getFirstInput(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answer(c, func(ctx context.Context) ([]byte, error) {
+	return api.respond(c, func(ctx context.Context) ([]byte, error) {
 		start, err := api.readableStart(ctx, first)
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
 			start, err = runs.Start{Input: []byte("null")}, nil

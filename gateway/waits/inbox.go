@@ -12,11 +12,13 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// maxInboxEvents is the number of events after which an answer takes no further run. So its events fit into one append.
+// The inbox of an open run has the queued runs of its thread, whose messages it can take. This file serves it to the host.
+
+// maxInboxEvents is the number of events after which a response takes no further run. So its events fit into one append.
 const maxInboxEvents = event.MaxBatchEvents - 200
 
-// inboxAnswer is the answer of POST /v1/runs/{runId}/inbox. The events are strings, so that a host keeps their bytes.
-type inboxAnswer struct {
+// inboxResponse is the response of POST /v1/runs/{runId}/inbox. The events are strings, so that a host keeps their bytes.
+type inboxResponse struct {
 	Inputs []json.RawMessage `json:"inputs"`
 	Events []string          `json:"events"`
 }
@@ -27,15 +29,15 @@ func (api *API) readInbox(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := api.fresh(c.Request.Context(), h); err != nil {
+	if _, err := api.freshHeldRun(c.Request.Context(), h); err != nil {
 		return err
 	}
 	queued, err := api.inbox(c.Request.Context(), h.run)
 	if err != nil {
 		return err
 	}
-	return api.answer(c, func(ctx context.Context) ([]byte, error) {
-		a := inboxAnswer{[]json.RawMessage{}, []string{}}
+	return api.respond(c, func(ctx context.Context) ([]byte, error) {
+		a := inboxResponse{[]json.RawMessage{}, []string{}}
 		if len(queued) > 0 {
 			if err := api.fill(ctx, &a, h.run, queued); err != nil {
 				return nil, err
@@ -54,7 +56,7 @@ func (api *API) inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, er
 }
 
 // fill adds as many of the queued runs as one append can take.
-func (api *API) fill(ctx context.Context, a *inboxAnswer, id event.RunID, queued []event.InboxRun) error {
+func (api *API) fill(ctx context.Context, a *inboxResponse, id event.RunID, queued []event.InboxRun) error {
 	branch, err := api.Runs.FoldBranch(ctx, id, projection.KindTranscript, nil)
 	if err != nil {
 		return err

@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 )
 
-// retriedCaller is a retry that makes the calls of the failed runs before it again.
+// retriedCaller is the retry of a failed run that had called children. The retry makes the same calls again, and then retries
+// the children that had failed.
 type retriedCaller struct {
 	api    *API
 	run    *event.Run

@@ -63,10 +63,10 @@ func keysOf(o *request.Object) (keys []string) {
 	return keys
 }
 
-// poll answers when the run has a message, or when one of the calls has ended.
+// poll responds when the run has a message, or when one of the calls has ended.
 func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait time.Duration) error {
 	ctx := c.Request.Context()
-	run, err := api.fresh(ctx, h)
+	run, err := api.freshHeldRun(ctx, h)
 	if err == nil && len(keys) > 0 {
 		err = mayCall(ctx, &run)
 	}
@@ -78,7 +78,7 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 	var inbox []event.InboxRun
 	var ended []string
 	err = api.Live.Poll(c, watch, wait, func() (bool, error) {
-		_, err := api.held(ctx, h)
+		_, err := api.heldRun(ctx, h)
 		if err == nil && message {
 			inbox, err = api.inbox(ctx, h.run)
 		}
@@ -90,7 +90,7 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 	if err != nil {
 		return err
 	}
-	return api.answer(c, func(ctx context.Context) ([]byte, error) {
+	return api.respond(c, func(ctx context.Context) ([]byte, error) {
 		calls, err := api.describe(ctx, run.ThreadID, ended)
 		if err != nil {
 			return nil, err
@@ -102,8 +102,9 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 	})
 }
 
-// setPlace is DELETE and POST /v1/runs/{runId}/place.
-func (api *API) setPlace(c *gin.Context) error {
+// setSlot is DELETE and POST /v1/runs/{runId}/place. A held run gives up its place, which is its concurrency slot, or takes
+// it again.
+func (api *API) setSlot(c *gin.Context) error {
 	h, err := hostOf(c)
 	if err != nil {
 		return err

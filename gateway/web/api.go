@@ -31,11 +31,11 @@ type API struct {
 func (API) Routes(route request.Router) {
 	route(http.MethodGet, "/", access.Nothing, getLinks)
 	route(http.MethodGet, "/openapi.json", access.Nothing, getOpenAPI)
-	route(http.MethodGet, "/js/client.tgz", access.Nothing, getScriptPackage)
+	route(http.MethodGet, "/js/client.tgz", access.Nothing, getNPMPackage)
 	route(http.MethodGet, "/python/", access.Nothing, getWheelIndex)
 	route(http.MethodGet, "/python/:file", access.Nothing, getWheel)
-	route(http.MethodGet, "/ui", access.Nothing, getSite)
-	route(http.MethodGet, "/ui/*path", access.Nothing, getSite)
+	route(http.MethodGet, "/ui", access.Nothing, getWebUI)
+	route(http.MethodGet, "/ui/*path", access.Nothing, getWebUI)
 	route(http.MethodGet, "/docs", access.Nothing, func(c *gin.Context) error {
 		return redirect(c, http.StatusFound, "docs/README.md")
 	})

@@ -150,7 +150,7 @@ func (r manualReader) load(address string) *url.URL {
 	return answer.Request.URL
 }
 
-// The reference of the API has each problem, and the routes with their members.
+// The reference of the API has each problem, and the routes with their fields.
 func TestGeneratedReference(t *testing.T) {
 	t.Parallel()
 	var page string

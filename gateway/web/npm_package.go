@@ -17,18 +17,18 @@ import (
 	"github.com/runlog/runlog/js"
 )
 
-// getScriptPackage is GET /js/client.tgz: the JavaScript package of this node's version, in the format that npm
+// getNPMPackage is GET /js/client.tgz: the JavaScript package of this node's version, in the format that npm
 // installs.
-func getScriptPackage(c *gin.Context) error { return scriptPackage().serve(c) }
+func getNPMPackage(c *gin.Context) error { return npmPackage().serve(c) }
 
-var scriptPackage = sync.OnceValue(func() packageFile {
+var npmPackage = sync.OnceValue(func() packageFile {
 	v := version.NPM(Version())
-	return packageFile{"runlog-client-" + v + ".tgz", "application/gzip", sync.OnceValues(func() ([]byte, error) { return packScripts(v) })}
+	return packageFile{"runlog-client-" + v + ".tgz", "application/gzip", sync.OnceValues(func() ([]byte, error) { return packNPM(v) })}
 })
 
-// packScripts returns the package as a tar archive. All nodes of one version return the same bytes, because npm
-// remembers their hash. So all files have the same date.
-func packScripts(version string) ([]byte, error) {
+// packNPM returns the package as a tar archive. All nodes of one version return the same bytes, because npm
+// stores their hash. So all files have the same date.
+func packNPM(version string) ([]byte, error) {
 	var b bytes.Buffer
 	zipped, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // only a wrong level is an error
 	archive := tar.NewWriter(zipped)
@@ -44,7 +44,7 @@ func packScripts(version string) ([]byte, error) {
 			old := gjson.GetBytes(content, "version")
 			content = slices.Replace(content, old.Index, old.Index+len(old.Raw), []byte(strconv.Quote(version))...)
 		}
-		if err := archive.WriteHeader(&tar.Header{Name: "package/" + path, Mode: 0o644, Size: int64(len(content)), ModTime: scriptDate}); err != nil {
+		if err := archive.WriteHeader(&tar.Header{Name: "package/" + path, Mode: 0o644, Size: int64(len(content)), ModTime: npmFileDate}); err != nil {
 			return err
 		}
 		_, err = archive.Write(content)
@@ -60,5 +60,5 @@ func packScripts(version string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// scriptDate is the date of all files in packages that npm makes.
-var scriptDate = time.Date(1985, time.October, 26, 8, 15, 0, 0, time.UTC)
+// npmFileDate is the date of all files in packages that npm makes.
+var npmFileDate = time.Date(1985, time.October, 26, 8, 15, 0, 0, time.UTC)

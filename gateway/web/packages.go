@@ -46,7 +46,7 @@ func (p packageFile) serve(c *gin.Context) error {
 
 // WritePackages writes the packages for JavaScript and Python into a folder, with the names that npm and pip give them.
 func WritePackages(dir string) error {
-	for _, p := range []packageFile{scriptPackage(), currentWheel()} {
+	for _, p := range []packageFile{npmPackage(), currentWheel()} {
 		b, err := p.content()
 		if err != nil {
 			return err

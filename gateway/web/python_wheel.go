@@ -18,6 +18,8 @@ import (
 	"github.com/runlog/runlog/python"
 )
 
+// This file builds the Python package as a wheel from the sources in the binary, and serves it to pip.
+
 // These values repeat python/pyproject.toml. A test of the Python package compares them with what its build makes.
 const (
 	wheelMetadata = `Metadata-Version: 2.4
@@ -74,7 +76,7 @@ func getWheel(c *gin.Context) error {
 }
 
 // packWheel returns the package in the binary distribution format of Python. All nodes of one version return the same
-// bytes, because lock files remember their hash.
+// bytes, because lock files store their hash.
 func packWheel(version string) ([]byte, error) {
 	var b bytes.Buffer
 	w := wheelWriter{archive: zip.NewWriter(&b)}
@@ -108,7 +110,7 @@ type wheelWriter struct {
 func (w *wheelWriter) add(name string, content []byte) error {
 	sum := sha256.Sum256(content)
 	w.record = fmt.Appendf(w.record, "%s,sha256=%s,%d\n", name, base64.RawURLEncoding.EncodeToString(sum[:]), len(content))
-	header := &zip.FileHeader{Name: name, Method: zip.Deflate, Modified: scriptDate}
+	header := &zip.FileHeader{Name: name, Method: zip.Deflate, Modified: npmFileDate}
 	header.SetMode(0o644)
 	file, err := w.archive.CreateHeader(header)
 	if err != nil {

@@ -21,17 +21,17 @@ import (
 	"github.com/runlog/runlog/ui"
 )
 
-// siteRules limit what the page can load and who can show it in a frame. Text of agents is shown in the page, so even
+// webUIPolicy limits what the web UI can load, and who can show it in a frame. The web UI shows text of agents, so even
 // markup that got through its filters must not run or load anything.
-const siteRules = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
+const webUIPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// siteAssets is the path of the page's files. The path of a file contains the hash of all files, so browsers can keep a
-// file for ever, and a page never mixes files of two versions.
+// siteAssets is the path of the web UI's files. The path of a file contains the hash of all files, so browsers can keep a
+// file for ever, and a browser never mixes files of two versions.
 const siteAssets = "/ui/assets/"
 
-// getSite is GET /ui and everything below it. All addresses of the page get the same HTML.
-func getSite(c *gin.Context) error {
+// getWebUI is GET /ui and everything below it. All addresses of the web UI get the same HTML.
+func getWebUI(c *gin.Context) error {
 	site, err := loadSite()
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func getSite(c *gin.Context) error {
 	h := c.Writer.Header()
 	h.Set("Content-Type", file.contentType)
 	h.Set("Cache-Control", cache)
-	h.Set("Content-Security-Policy", siteRules)
+	h.Set("Content-Security-Policy", webUIPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer") // addresses contain ids
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
@@ -62,7 +62,7 @@ func getSite(c *gin.Context) error {
 	return nil
 }
 
-// site is the page as it is served.
+// site is the web UI as it is served.
 type site struct {
 	build string // hash of all files
 	shell *siteFile

@@ -15,19 +15,19 @@ func HowToCreate(err error, advice string) error {
 	if !ok || refusal.Code() != event.CodeRunNotFound && refusal.Code() != event.CodeStreamNotFound {
 		return err
 	}
-	return &advised{err, refusal, advice}
+	return &notFoundWithAdvice{err, refusal, advice}
 }
 
-// advised is the error of an append to a run or stream that does not exist.
-type advised struct {
+// notFoundWithAdvice is the error of an append to a run or stream that does not exist.
+type notFoundWithAdvice struct {
 	cause   error
 	refusal event.Refusal
 	advice  string
 }
 
-func (e *advised) Error() string { return e.refusal.Error() + "; to create it, " + e.advice }
+func (e *notFoundWithAdvice) Error() string { return e.refusal.Error() + "; to create it, " + e.advice }
 
-func (e *advised) Unwrap() error { return e.cause }
+func (e *notFoundWithAdvice) Unwrap() error { return e.cause }
 
 // Problem implements coded.
-func (e *advised) Problem() (code string, fields any) { return e.refusal.Code(), e.refusal }
+func (e *notFoundWithAdvice) Problem() (code string, fields any) { return e.refusal.Code(), e.refusal }

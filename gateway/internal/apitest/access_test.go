@@ -73,7 +73,7 @@ func securedWith(t *testing.T, adjust func(*raftlog.Config), f func(*secure)) {
 	})
 }
 
-type answer struct {
+type secureResponse struct {
 	status int
 	header http.Header
 	body   string
@@ -104,7 +104,7 @@ func (s *secure) request(credential, method, path, body string, headers ...strin
 	return r
 }
 
-func (s *secure) send(r *http.Request) answer {
+func (s *secure) send(r *http.Request) secureResponse {
 	s.Helper()
 	resp, err := s.http.Do(r)
 	if err != nil {
@@ -115,16 +115,16 @@ func (s *secure) send(r *http.Request) answer {
 	if err != nil {
 		s.Fatal(err)
 	}
-	return answer{resp.StatusCode, resp.Header, string(b)}
+	return secureResponse{resp.StatusCode, resp.Header, string(b)}
 }
 
-func (s *secure) do(credential, method, path, body string, headers ...string) answer {
+func (s *secure) do(credential, method, path, body string, headers ...string) secureResponse {
 	s.Helper()
 	return s.send(s.request(credential, method, path, body, headers...))
 }
 
 // must sends a request with the root key.
-func (s *secure) must(method, path, body string, headers ...string) answer {
+func (s *secure) must(method, path, body string, headers ...string) secureResponse {
 	s.Helper()
 	a := s.do(s.root.Text(), method, path, body, headers...)
 	if a.status > 299 {
@@ -444,8 +444,8 @@ func TestHeadOfAnotherThread(t *testing.T) {
 	})
 }
 
-// Whatever a caller asks, no answer has anything of what the caller may not read.
-func TestAnswersShowOnlyWhatTheCallerMayRead(t *testing.T) {
+// Whatever a caller asks, no response has anything of what the caller may not read.
+func TestResponsesShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	secured(t, func(s *secure) {
 		for _, tenant := range []string{"acme", "globex"} {
 			s.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":"%[1]s:x","threadId":"%[1]s:hidden-thread","holder":"hidden-holder","leaseMs":600000,"metadata":{"a":"hidden-data"}}`, tenant))
@@ -493,7 +493,7 @@ func TestAnswersShowOnlyWhatTheCallerMayRead(t *testing.T) {
 func TestGeneratedIDsOfTenants(t *testing.T) {
 	secured(t, func(s *secure) {
 		type created struct{ RunID event.RunID }
-		create := func(credential, body string) (answer, created) {
+		create := func(credential, body string) (secureResponse, created) {
 			s.Helper()
 			a := s.do(credential, "POST", "/v1/runs", body, "Idempotency-Key", "same")
 			var run created
@@ -537,7 +537,7 @@ func TestSecretsStaySecret(t *testing.T) {
 		if a := s.do("", "GET", "/v1/runs", "", "Cookie", "Authorization=Bearer "+k+"; ticket="+ticket); a.status != 401 {
 			s.Errorf("a cookie: %d", a.status)
 		}
-		for _, a := range []answer{
+		for _, a := range []secureResponse{
 			s.do(k, "GET", "/v1/runs?ticket="+ticket, ""), s.do("?"+ticket, "GET", "/v1/runs?ticket="+ticket, ""), s.do(k, "GET", "/v1/runs", "", "Authorization", "Bearer "+ticket),
 		} {
 			if a.status != 400 || strings.Contains(a.body, ticket) || strings.Contains(a.body, k) {
@@ -548,7 +548,7 @@ func TestSecretsStaySecret(t *testing.T) {
 			s.Errorf("a key in the URL: %d %s", a.status, a.body)
 		}
 		s.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-		for _, a := range []answer{s.do("?"+ticket, "GET", "/docs", ""), s.do(k, "PUT", "/v1/stream/acme:s?ticket="+ticket, "")} {
+		for _, a := range []secureResponse{s.do("?"+ticket, "GET", "/docs", ""), s.do(k, "PUT", "/v1/stream/acme:s?ticket="+ticket, "")} {
 			if to := a.header.Get("Location"); to == "" || strings.Contains(to, ticket) {
 				s.Errorf("%d leads to %q", a.status, to)
 			}
@@ -768,7 +768,7 @@ func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 			s.Fatal(a)
 		}
 		s.cluster.Isolate(follower)
-		answers := make(chan answer, 2)
+		answers := make(chan secureResponse, 2)
 		early, late := write(), write()
 		go func() { answers <- s.send(early) }() // the node still trusts its keys
 		time.Sleep(2 * time.Second)
@@ -779,7 +779,7 @@ func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.cluster.Heal(follower)
 		for range 2 {
-			// The answer is 503 if the node learns that the keys have changed long before the change arrives.
+			// The response is 503 if the node learns that the keys have changed long before the change arrives.
 			if a := <-answers; a.status != 401 && a.status != 503 {
 				s.Errorf("%d %s", a.status, a.body)
 			}

@@ -9,7 +9,7 @@ import (
 )
 
 // setAgent changes the settings of an agent, whose name is percent-encoded.
-func (h *harness) setAgent(name, settings string) reply {
+func (h *harness) setAgent(name, settings string) httpResponse {
 	h.t.Helper()
 	return h.must(200, "PATCH", "/v1/agents/"+name, settings)
 }
@@ -49,10 +49,10 @@ func TestPausedRunsGetNoHost(t *testing.T) {
 	for _, path := range []string{"/v1/agents/mail", "/v1/agents"} {
 		h := start(t)
 		const mail = `,"agent":"mail","takeoverMs":1000`
-		h.ask("working", "t1", mail)
+		h.enqueue("working", "t1", mail)
 		h.claim(mail)
 		h.must(200, "PATCH", path, `{"paused":true}`)
-		h.has(h.ask("new", "t2", mail), "wait.for", `"pause"`)
+		h.has(h.enqueue("new", "t2", mail), "wait.for", `"pause"`)
 		h.has(h.get("/v1/runs?wait=pause"), "runs.#.runId", `["new"]`)
 		h.has(h.get("/v1/runs?wait=host"), "runs", "[]")
 		h.has(h.problem(409, "not_ready", "POST", "/v1/runs/new/lease", `{"holder":"h","agent":"mail"}`), "wait.for", `"pause"`)
@@ -71,18 +71,18 @@ func TestPauseOfAllLeavesSinglePauses(t *testing.T) {
 	h.setAgent("a", `{"paused":true}`)
 	h.must(200, "PATCH", "/v1/agents", `{"paused":true}`)
 	h.setAgent("b", `{"paused":false}`)
-	h.has(h.ask("b", "tb", `,"agent":"b"`), "wait.for", `"pause"`)
+	h.has(h.enqueue("b", "tb", `,"agent":"b"`), "wait.for", `"pause"`)
 	h.must(200, "PATCH", "/v1/agents", `{"paused":null}`)
 	h.has(h.get("/v1/runs/b"), "wait.for", `"host"`)
-	h.has(h.ask("a", "ta", `,"agent":"a"`), "wait.for", `"pause"`)
+	h.has(h.enqueue("a", "ta", `,"agent":"a"`), "wait.for", `"pause"`)
 }
 
 func TestKeepWaiting(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.setAgent("jobs", `{"keepWaiting":true}`)
-	for id, members := range map[string]string{"own": `,"keepWaiting":true`, "set": `,"agent":"jobs"`, "chat": `,"keepWaiting":false`} {
-		h.ask(id, id, `,"takeoverMs":0`+members)
+	for id, fields := range map[string]string{"own": `,"keepWaiting":true`, "set": `,"agent":"jobs"`, "chat": `,"keepWaiting":false`} {
+		h.enqueue(id, id, `,"takeoverMs":0`+fields)
 		h.raceExpiry(event.RunID(id))
 	}
 	h.has(h.get("/v1/runs?status=lost"), "runs.#.runId", `["chat"]`)
@@ -99,29 +99,29 @@ func TestKeepWaiting(t *testing.T) {
 func TestKeepWaitingOutlivesAHostThatDidNotClaim(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("job", "t", `,"keepWaiting":true`)
+	h.enqueue("job", "t", `,"keepWaiting":true`)
 	h.must(200, "POST", "/v1/runs/job/lease", `{"holder":"first"}`)
 	h.end("job", custom(1))
 	h.raceExpiry("job")
 	h.has(h.claim(""), "runs.#.runId", `["job"]`)
 }
 
-func TestChildrenAnswersAndRetriesInheritTheJob(t *testing.T) {
+func TestChildrenResumesAndRetriesInheritTheJob(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	job := func(r reply, at string) {
+	job := func(r httpResponse, at string) {
 		t.Helper()
 		h.has(r, at+"keepWaiting", "true", at+"priority", `"low"`)
 	}
-	job(h.ask("a", "t", `,"keepWaiting":true,"priority":"low"`), "")
+	job(h.enqueue("a", "t", `,"keepWaiting":true,"priority":"low"`), "")
 	job(h.claim(""), "runs.0.")
 	h.must(200, "POST", "/v1/runs/a/calls", `{"calls":[{"key":"k","agent":"other"},{"key":"d","agent":"other","defer":{}}]}`, "Run-Epoch", "1")
 	h.has(h.get("/v1/runs?callerRunId=a"), "runs.#.priority", `["low","low"]`, "runs.#.keepWaiting", "[true,true]")
 
-	h.ask("b", "u", `,"keepWaiting":true,"priority":"low"`)
+	h.enqueue("b", "u", `,"keepWaiting":true,"priority":"low"`)
 	h.claim("")
-	h.end("b", asksQuestion)
-	answer := h.must(201, "POST", "/v1/runs", answerIn("u", `"status":"resolved"`))
+	h.end("b", raisesInterrupt)
+	answer := h.must(201, "POST", "/v1/runs", resumeIn("u", `"status":"resolved"`))
 	job(answer, "")
 	id := answer.json(t, "runId").(string)
 	h.claim("")
@@ -129,7 +129,7 @@ func TestChildrenAnswersAndRetriesInheritTheJob(t *testing.T) {
 	job(h.must(201, "POST", "/v1/runs/"+id+"/retry", ""), "")
 }
 
-func TestWrongMembersOfJobs(t *testing.T) {
+func TestWrongFieldsOfJobs(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for body, name := range map[string]string{
@@ -164,13 +164,13 @@ func TestPriorityNeedsThePermissionOfALimit(t *testing.T) {
 	key := h.newKey("["+pageGrant(thread, "")+"]", bearer(root.Text()))
 	h.problem(403, "forbidden", "POST", "/v1/runs", high, as(key, pageGrant(thread, `{"priority":"high"}`))...)
 
-	// An answer keeps the priority of the run that asked.
+	// A resuming run keeps the priority of the interrupted run.
 	backend := bearer(root.Text())
-	h.ask("a:asks", "a:u", `,"agent":"asker","priority":"high"`, backend...)
+	h.enqueue("a:asks", "a:u", `,"agent":"asker","priority":"high"`, backend...)
 	h.claim(`,"agent":"asker"`, backend...)
-	h.write("a:asks", asksQuestion, backend)
+	h.write("a:asks", raisesInterrupt, backend)
 	answerer := as(root, pageGrant(`"thread":"a:u"`, `{"priority":"low"}`))
-	h.has(h.must(201, "POST", "/v1/runs", answerIn("a:u", `"status":"resolved"`), answerer...), "priority", `"high"`)
+	h.has(h.must(201, "POST", "/v1/runs", resumeIn("a:u", `"status":"resolved"`), answerer...), "priority", `"high"`)
 
 	for grant, status := range map[string]int{`{"may":["observe"]}`: 403, `{"may":["create","write"],"prefix":""}`: 403, `{"may":["operate"]}`: 200} {
 		for _, path := range []string{"", "/", "/a"} {

@@ -14,7 +14,7 @@ func turnLine(run, events string) string {
 	return appendLine(`"`+run+`"`, run, strings.Split(events, "\n")...)
 }
 
-// expect requires that the next answer is for the [turnLine] of a run, and contains a text.
+// expect requires that the next response is for the [turnLine] of a run, and contains a text.
 func (s *appendStream) expect(run, text string) {
 	s.t.Helper()
 	if got := s.next(); !strings.HasPrefix(got, `{"id":"`+run+`"`) || !strings.Contains(got, text) {
@@ -29,10 +29,10 @@ func TestAppendStreamReviewSeesEarlierLines(t *testing.T) {
 		h.must(200, "POST", "/v1/runs/earlier/events", turnIn("t", "", turnEnds))
 		s := h.appendStream()
 		s.send(
-			turnLine("question", askRefund("t", "")),
+			turnLine("question", refundInterrupt("t", "")),
 			turnLine("answer", turnIn("t", approved)),
-			turnLine("answer", callAnswers+"\n"+turnEnds),
-			turnLine("next-question", askRefund("t", "")),
+			turnLine("answer", callResult+"\n"+turnEnds),
+			turnLine("next-question", refundInterrupt("t", "")),
 			turnLine("replacement", turnIn("t", "", largeRefund, turnEnds)),
 			turnLine("next-answer", turnIn("t", approved)),
 		)
@@ -51,7 +51,7 @@ func TestAppendStreamReviewsAgain(t *testing.T) {
 	var h *harness
 	turn := sync.OnceFunc(func() { h.must(200, "POST", "/v1/runs/between/events", turnIn("t", "", turnEnds)) })
 	h = start(t, func(c *gateway.Config) { c.Reader = overtakenReader{c.Reader, turn} })
-	h.must(200, "POST", "/v1/runs/question/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/question/events", refundInterrupt("t", ""))
 	s := h.appendStream()
 	s.send(turnLine("answer", turnIn("t", approved)), turnLine("answer", turnEnds))
 	s.expect("answer", `"tail":1`)
@@ -65,7 +65,7 @@ func TestAppendStreamReviewDelaysNoOtherThread(t *testing.T) {
 	open := sync.OnceFunc(func() { close(gate) })
 	defer open()
 	h := start(t, func(c *gateway.Config) { c.Reader = overtakenReader{c.Reader, func() { <-gate }} })
-	h.must(200, "POST", "/v1/runs/question/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/question/events", refundInterrupt("t", ""))
 	s := h.appendStream()
 	s.send(turnLine("answer", turnIn("t", approved)), turnLine("other", started()))
 	s.expect("other", `"tail":1`)

@@ -66,7 +66,7 @@ func (s *appendStream) send(lines ...string) {
 	}
 }
 
-// next returns the next line of the answer that is no heartbeat, without its line break.
+// next returns the next line of the response that is no heartbeat, without its line break.
 func (s *appendStream) next() string {
 	s.t.Helper()
 	for {
@@ -85,18 +85,18 @@ func (s *appendStream) line() string {
 	return strings.TrimSuffix(line, "\n")
 }
 
-// answer returns the next line without its token.
-func (s *appendStream) answer() string {
+// nextResponse returns the next line without its token.
+func (s *appendStream) nextResponse() string {
 	s.t.Helper()
 	line := s.next()
-	answer, token, found := strings.Cut(line, `,"token":"t`)
+	onResults, token, found := strings.Cut(line, `,"token":"t`)
 	if !found || !strings.HasSuffix(token, `"}`) {
 		s.t.Errorf("%s has no token", line)
 	}
-	return answer + "}"
+	return onResults + "}"
 }
 
-// end ends the request and requires that the answer ends too.
+// end ends the request and requires that the response ends too.
 func (s *appendStream) end() {
 	s.t.Helper()
 	s.body.Close()
@@ -113,18 +113,18 @@ func TestAppendStream(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	s := h.appendStream()
-	s.send("") // is answered at once, so that clients can see whether a proxy holds data back
+	s.send("") // gets its response at once, so that clients can see whether a proxy holds data back
 	if got := s.line(); got != "" {
 		t.Fatalf("an empty line was answered with %s", got)
 	}
 	s.send(appendLine("1", "r1", started()), appendLine(`"b"`, "ü/%2F", started(), custom(1)))
 	for _, want := range []string{`{"id":1,"firstOffset":0,"tail":1,"duplicate":false}`, `{"id":"b","firstOffset":0,"tail":2,"duplicate":false}`} {
-		if got := s.answer(); got != want {
+		if got := s.nextResponse(); got != want {
 			t.Errorf("answer %s, want %s", got, want)
 		}
 	}
 	s.send(fmt.Sprintf(`{"runId":"r1","events":[%s],"expectedOffset":1,"producerId":"p","producerEpoch":0,"producerSeq":0}`, custom(7)))
-	if got := s.answer(); got != `{"line":4,"firstOffset":1,"tail":2,"duplicate":false}` {
+	if got := s.nextResponse(); got != `{"line":4,"firstOffset":1,"tail":2,"duplicate":false}` {
 		t.Errorf("answer %s", got)
 	}
 	s.end()
@@ -145,7 +145,7 @@ func TestAppendStreamProblems(t *testing.T) {
 	for i, c := range []struct {
 		run     string
 		events  string
-		members string
+		fields  string
 		headers []string
 	}{
 		{"none", "[" + custom(1) + "]", "", nil},
@@ -162,13 +162,13 @@ func TestAppendStreamProblems(t *testing.T) {
 		{"r", "[" + strings.Repeat(custom(1)+",", event.MaxBatchEvents) + custom(1) + "]", "", nil},
 	} {
 		single := singles.do("POST", "/v1/runs/"+c.run+"/events", c.events, c.headers...)
-		members := ""
-		if c.members != "" {
-			members = "," + c.members
+		fields := ""
+		if c.fields != "" {
+			fields = "," + c.fields
 		}
-		s.send(fmt.Sprintf(`{"id":%d,"runId":%q,"events":%s%s}`, i, c.run, c.events, members))
+		s.send(fmt.Sprintf(`{"id":%d,"runId":%q,"events":%s%s}`, i, c.run, c.events, fields))
 		if got, want := s.next(), fmt.Sprintf(`{"id":%d,"problem":%s}`, i, single.body); got != want || single.status < 400 {
-			t.Errorf("%s %s:\n got %s\nwant %s", c.run, c.members, got, want)
+			t.Errorf("%s %s:\n got %s\nwant %s", c.run, c.fields, got, want)
 		}
 	}
 	s.send(appendLine("99", "r", custom(9)))
@@ -193,7 +193,7 @@ func TestAppendStreamHeaders(t *testing.T) {
 	}
 }
 
-// A line that cannot be understood is answered with its number, and changes nothing.
+// A line that cannot be understood gets a response with its number, and changes nothing.
 func TestAppendStreamBadLines(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -258,7 +258,7 @@ func TestAppendStreamPieces(t *testing.T) {
 		s.body.Close()
 	}()
 	for i := range 201 {
-		if got, want := s.answer(), fmt.Sprintf(`{"id":%d,"firstOffset":%d,"tail":%d,"duplicate":false}`, i, i+1, i+2); got != want {
+		if got, want := s.nextResponse(), fmt.Sprintf(`{"id":%d,"firstOffset":%d,"tail":%d,"duplicate":false}`, i, i+1, i+2); got != want {
 			t.Fatalf("got %s, want %s", got, want)
 		}
 	}
@@ -291,13 +291,13 @@ func TestAppendStreamLineTooLarge(t *testing.T) {
 	s.end()
 }
 
-// slowLog answers appends to a run only when the test allows it.
+// slowLog responds to appends to a run only when the test allows it.
 type slowLog struct {
 	oneByOne
 	allow map[event.RunID]chan struct{}
 }
 
-func (l *slowLog) AppendAll(ctx context.Context, appends []*event.Append, answer func([]raftlog.Answer)) {
+func (l *slowLog) AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer)) {
 	runs := map[event.RunID][]int{}
 	for i, a := range appends {
 		runs[a.Run] = append(runs[a.Run], i)
@@ -309,7 +309,7 @@ func (l *slowLog) AppendAll(ctx context.Context, appends []*event.Append, answer
 			for _, i := range places {
 				l.oneByOne.AppendAll(ctx, appends[i:i+1], func(a []raftlog.Answer) {
 					a[0].At = i
-					answer(a)
+					onResults(a)
 				})
 			}
 		})
@@ -346,7 +346,7 @@ func TestAppendStreamOrder(t *testing.T) {
 	s.end()
 }
 
-// gatedLog answers nothing until a number of appends wait. It records how many waited at most.
+// gatedLog responds to nothing until a number of appends wait. It records how many waited at most.
 type gatedLog struct {
 	oneByOne
 	gate    int64
@@ -356,7 +356,7 @@ type gatedLog struct {
 	most    atomic.Int64
 }
 
-func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, answer func([]raftlog.Answer)) {
+func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer)) {
 	n := l.waiting.Add(int64(len(appends)))
 	for old := l.most.Load(); old < n && !l.most.CompareAndSwap(old, n); old = l.most.Load() {
 	}
@@ -365,10 +365,10 @@ func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, answe
 	}
 	<-l.open
 	l.waiting.Add(-int64(len(appends)))
-	l.oneByOne.AppendAll(ctx, appends, answer)
+	l.oneByOne.AppendAll(ctx, appends, onResults)
 }
 
-// A node reads only as many lines as its limits allow. When there are answers, the rest follows.
+// A node reads only as many lines as its limits allow. When there are responses, the rest follows.
 func TestAppendStreamBackPressure(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -418,8 +418,8 @@ func TestAppendStreamsShareTheirReadAhead(t *testing.T) {
 				})
 				clients.Go(func() {
 					for range lines {
-						if answer := s.next(); !strings.Contains(answer, `"status":404`) {
-							t.Errorf("a line did not reach the log: %s", answer)
+						if onResults := s.next(); !strings.Contains(onResults, `"status":404`) {
+							t.Errorf("a line did not reach the log: %s", onResults)
 						}
 					}
 					s.end()
@@ -435,7 +435,7 @@ func TestAppendStreamsShareTheirReadAhead(t *testing.T) {
 	})
 }
 
-// A node that shuts down answers what it has taken, says that it ends, and takes nothing more.
+// A node that shuts down responds to what it has taken, says that it ends, and takes nothing more.
 func TestAppendStreamDrain(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -480,7 +480,7 @@ func TestAppendStreamHTTP2(t *testing.T) {
 	s.end()
 }
 
-// A whole request in one piece, as curl sends a file, gets all answers.
+// A whole request in one piece, as curl sends a file, gets all responses.
 func TestAppendStreamWholeBody(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -64,7 +64,7 @@ func TestAppendBadInput(t *testing.T) {
 		headers []string
 		status  int
 		code    string
-		in      string // the problem's members in, name and index, or parts of its detail
+		in      string // the problem's fields in, name and index, or parts of its detail
 	}
 	cases := []bad{
 		{"empty", "", "", nil, 422, "invalid_event", `"index":0`},
@@ -165,8 +165,8 @@ func TestAppendTooLarge(t *testing.T) {
 	}
 }
 
-// A client that sends the whole body before it reads the answer gets that answer, and keeps its connection.
-func TestTooLargeAnswered(t *testing.T) {
+// A client that sends the whole body before it reads the response gets that response, and keeps its connection.
+func TestTooLargeBodyGetsAResponse(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())
@@ -241,7 +241,7 @@ func TestAppendRefusals(t *testing.T) {
 	}
 }
 
-// If the log cannot decide about an append, the answer names the cause.
+// If the log cannot decide about an append, the response names the cause.
 func TestAppendConditions(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -271,7 +271,7 @@ func TestAppendConditions(t *testing.T) {
 	}
 }
 
-// If the first attempt may have succeeded, the answer to a refused retry is always outcome_unknown, no matter
+// If the first attempt may have succeeded, the response to a refused retry is always outcome_unknown, no matter
 // why the retry was refused.
 func TestRefusedRepeatIsUnknown(t *testing.T) {
 	t.Parallel()

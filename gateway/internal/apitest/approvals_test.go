@@ -16,25 +16,25 @@ import (
 )
 
 const (
-	approved    = `"status":"resolved","payload":{"approved":true}`
-	turnFails   = `{"type":"RUN_ERROR","message":"m"}`
-	turnEnds    = `{"type":"RUN_FINISHED"}`
-	callAnswers = `{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m","content":"x"}`
+	approved   = `"status":"resolved","payload":{"approved":true}`
+	turnFails  = `{"type":"RUN_ERROR","message":"m"}`
+	turnEnds   = `{"type":"RUN_FINISHED"}`
+	callResult = `{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m","content":"x"}`
 )
 
 func callOf(id, name, arguments string) string {
 	return fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":%q,"delta":%q}`, id, name, arguments)
 }
 
-func askAbout(interrupt, call string) string {
+func interruptAbout(interrupt, call string) string {
 	return fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"r","toolCallId":%q}]}}`, interrupt, call)
 }
 
-// turnIn returns the events of a run. resume is its answer to q, or empty.
+// turnIn returns the events of a run. resume is its decision on q, or empty.
 func turnIn(thread, resume string, events ...string) string {
 	started := fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q}`, thread)
 	if resume != "" {
-		started = `{"type":"RUN_STARTED",` + answerIn(thread, resume)[1:]
+		started = `{"type":"RUN_STARTED",` + resumeIn(thread, resume)[1:]
 	}
 	return strings.Join(append([]string{started}, events...), "\n")
 }
@@ -54,40 +54,40 @@ func TestApprovalCoversOnlyItsCall(t *testing.T) {
 			events   []string
 			replaces bool
 		}{
-			"other-arguments":    {"", []string{largeRefund, askAbout("p", "c")}, true},
+			"other-arguments":    {"", []string{largeRefund, interruptAbout("p", "c")}, true},
 			"other-name":         {"", []string{callOf("c", "charge", `{"euros":5}`), turnEnds}, true},
 			"half-arguments":     {"", []string{callOf("c", "refund", `{"euros":5`), turnFails}, true},
 			"close-number":       {"", []string{callOf("c", "refund", `{"euros":5.00000000000000000001}`), turnEnds}, true},
 			"still-open":         {"", []string{largeRefund}, true},
-			"with-result":        {"", []string{largeRefund, callAnswers, turnEnds}, true},
-			"after-a-result":     {"", []string{callAnswers, largeRefund, turnEnds}, true},
+			"with-result":        {"", []string{largeRefund, callResult, turnEnds}, true},
+			"after-a-result":     {"", []string{callResult, largeRefund, turnEnds}, true},
 			"snapshot":           {"", []string{snapshot, turnEnds}, true},
 			"after-cancellation": {`"status":"cancelled"`, []string{largeRefund, turnFails}, true},
 			"same-call":          {"", []string{callOf("c", "refund", `{ "euros": 5 }`), turnEnds}, false},
 			"same-number":        {"", []string{callOf("c", "refund", `{"euros":5.00}`), turnEnds}, false},
-			"other-id":           {"", []string{callOf("d", "refund", `{"euros":900}`), askAbout("p", "d")}, false},
+			"other-id":           {"", []string{callOf("d", "refund", `{"euros":900}`), interruptAbout("p", "d")}, false},
 			"edited":             {approved, []string{largeRefund, turnFails}, false},
-			"after-the-approval": {approved, []string{callAnswers, largeRefund, turnFails}, false},
+			"after-the-approval": {approved, []string{callResult, largeRefund, turnFails}, false},
 		} {
-			h.must(200, "POST", "/v1/runs/"+thread+"-1/events", askRefund(thread, ""))
+			h.must(200, "POST", "/v1/runs/"+thread+"-1/events", refundInterrupt(thread, ""))
 			h.must(200, "POST", "/v1/runs/"+thread+"-2/events", turnIn(thread, later.resume, later.events...))
 			h.must(200, "POST", "/v1/runs/"+thread+"-3/events", turnIn(thread, "", turnEnds))
 			if !later.replaces {
-				h.must(201, "POST", "/v1/runs", answerIn(thread, approved))
+				h.must(201, "POST", "/v1/runs", resumeIn(thread, approved))
 				continue
 			}
-			rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn(thread, approved))
+			rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", resumeIn(thread, approved))
 			h.has(rejected, "interruptStatus", `"replaced"`, "byRunId", `"`+thread+`-2"`, "toolCallId", `"c"`)
 			h.must(200, "POST", "/v1/runs/"+thread+"-4/events", turnIn(thread, `"status":"resolved","payload":{"approved":false}`, turnFails))
-			h.must(201, "POST", "/v1/runs", answerIn(thread, `"status":"cancelled"`))
+			h.must(201, "POST", "/v1/runs", resumeIn(thread, `"status":"cancelled"`))
 		}
 	}
 }
 
-func TestEveryRouteReviewsAnswers(t *testing.T) {
+func TestEveryRouteReviewsDecisions(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", "", largeRefund, turnEnds))
 	h.must(201, "POST", "/v1/runs", `{"runId":"empty","threadId":"t","started":false}`)
 	started := turnIn("t", approved)
@@ -104,21 +104,21 @@ func TestEveryRouteReviewsAnswers(t *testing.T) {
 	}
 }
 
-func TestAnswerNamesTheRunThatAsked(t *testing.T) {
+func TestDecisionNamesTheInterruptedRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/a:first/events", askRefund("a:t", ""))
-	h.must(200, "POST", "/v1/runs/a:second/events", turnIn("a:t", "", largeRefund, askAbout("q", "c")))
+	h.must(200, "POST", "/v1/runs/a:first/events", refundInterrupt("a:t", ""))
+	h.must(200, "POST", "/v1/runs/a:second/events", turnIn("a:t", "", largeRefund, interruptAbout("q", "c")))
 	for _, resume := range []string{approved + askedBy(`"a:first"`), approved + askedBy("7"), `"status":"cancelled"` + askedBy(`"first"`)} {
-		rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn("a:t", resume))
+		rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", resumeIn("a:t", resume))
 		h.has(rejected, "interruptStatus", `"replaced"`, "byRunId", `"a:second"`, "toolCallId", "")
 	}
 	for i, asker := range []string{`"second"`, "null"} {
 		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), turnIn("a:t", approved+askedBy(asker), turnFails))
 	}
-	answer := `{"runId":"a:answer",` + answerIn("a:t", approved+askedBy(`"a:second"`))[1:]
+	answer := `{"runId":"a:answer",` + resumeIn("a:t", approved+askedBy(`"a:second"`))[1:]
 	h.must(201, "POST", "/v1/runs", answer)
-	h.must(200, "POST", "/v1/runs/a:answer/events", askAbout("q", "c"))
+	h.must(200, "POST", "/v1/runs/a:answer/events", interruptAbout("q", "c"))
 	h.must(200, "POST", "/v1/runs", answer) // the request is repeated
 }
 
@@ -131,16 +131,16 @@ func TestOpenTurnCannotReplaceWhatIsApproved(t *testing.T) {
 	}{
 		"same-call-id":      {"c", approved, largeRefund, 422},
 		"id-of-transcript":  {"c--r1", approved, largeRefund, 422},
-		"same-interrupt-id": {"c", approved, askAbout("q", "d"), 422},
-		"named-asker":       {"", approved + askedBy(`"named-asker-1"`), askAbout("q", ""), 422},
-		"unnamed-asker":     {"", approved, askAbout("q", ""), 200},
-		"same-interrupt":    {"c", approved, askAbout("q", "c"), 200},
+		"same-interrupt-id": {"c", approved, interruptAbout("q", "d"), 422},
+		"named-asker":       {"", approved + askedBy(`"named-asker-1"`), interruptAbout("q", ""), 422},
+		"unnamed-asker":     {"", approved, interruptAbout("q", ""), 200},
+		"same-interrupt":    {"c", approved, interruptAbout("q", "c"), 200},
 		"other-call-id":     {"c", approved, callOf("d", "refund", "{}"), 200},
 		"denied":            {"c", `"status":"resolved","payload":false`, largeRefund, 200},
 	} {
-		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", turnIn(thread, "", callOf("c", "refund", "{}"), askAbout("q", c.call)))
+		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", turnIn(thread, "", callOf("c", "refund", "{}"), interruptAbout("q", c.call)))
 		h.must(200, "POST", "/v1/runs/"+thread+"-2/events", turnIn(thread, ""))
-		h.must(201, "POST", "/v1/runs", `{"onBusy":"enqueue",`+answerIn(thread, c.resume)[1:])
+		h.must(201, "POST", "/v1/runs", `{"onBusy":"enqueue",`+resumeIn(thread, c.resume)[1:])
 		h.must(c.status, "POST", "/v1/runs/"+thread+"-2/events", c.next)
 	}
 }
@@ -158,7 +158,7 @@ func refundSnapshot(message string, euros int) string {
 func TestSnapshotCannotChangeWhatIsApproved(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", callOf("c", "refund", `{"euros":10}`), askAbout("q", "c")))
+	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", callOf("c", "refund", `{"euros":10}`), interruptAbout("q", "c")))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
 	h.must(200, "POST", "/v1/runs/answer/events", turnIn("t", approved))
 	for _, message := range []string{"c", "other"} {
@@ -177,23 +177,23 @@ func TestSnapshotCannotChangeWhatIsApproved(t *testing.T) {
 func TestApprovalOutlastsARepeatedInterrupt(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
 	h.must(200, "POST", "/v1/runs/third/events", turnIn("t", ""))
-	h.must(201, "POST", "/v1/runs", answerIn("t", approved))
-	h.must(200, "POST", "/v1/runs/second/events", askAbout("q", "c"))
-	h.must(422, "POST", "/v1/runs/newer/events", turnIn("t", "", askAbout("q", "d")))
+	h.must(201, "POST", "/v1/runs", resumeIn("t", approved))
+	h.must(200, "POST", "/v1/runs/second/events", interruptAbout("q", "c"))
+	h.must(422, "POST", "/v1/runs/newer/events", turnIn("t", "", interruptAbout("q", "d")))
 	h.must(422, "POST", "/v1/runs/third/events", largeRefund)
 }
 
 func TestInterruptOfOverlappingRunsNamesItsOwnCall(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", largeRefund, callAnswers, turnEnds))
+	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", largeRefund, callResult, turnEnds))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
-	h.must(200, "POST", "/v1/runs/third/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/third/events", refundInterrupt("t", ""))
 	h.has(h.get("/v1/threads/t"), "interrupts.0.interrupt.toolCallId", `"c--r3"`)
-	h.must(200, "POST", "/v1/runs/second/events", callOf("d", "refund", "{}")+"\n"+askAbout("q", "d"))
+	h.must(200, "POST", "/v1/runs/second/events", callOf("d", "refund", "{}")+"\n"+interruptAbout("q", "d"))
 	h.has(h.get("/v1/threads/t"), "interrupts.0.interrupt.toolCallId", `"d"`)
 }
 
@@ -218,8 +218,8 @@ func TestTurnBetweenReviewAndProposal(t *testing.T) {
 			h.must(200, "POST", "/v1/runs/second/events", turnIn("t", "", callOf(call, "refund", "{}"), turnEnds))
 		})
 		h = start(t, func(c *gateway.Config) { c.Reader = overtakenReader{c.Reader, turn} })
-		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
-		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+		h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
+		h.must(status, "POST", "/v1/runs", resumeIn("t", approved))
 	}
 }
 
@@ -233,8 +233,8 @@ func TestMessagesBetweenReviewAndProposal(t *testing.T) {
 		var h *harness
 		turn := sync.OnceFunc(func() { h.must(200, "POST", "/v1/runs/second/events", events) })
 		h = start(t, func(c *gateway.Config) { c.Reader = overtakenReader{c.Reader, turn} })
-		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
-		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+		h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
+		h.must(status, "POST", "/v1/runs", resumeIn("t", approved))
 	}
 }
 
@@ -243,9 +243,9 @@ func TestReviewsEndInAThreadThatAlwaysChanges(t *testing.T) {
 	var h *harness
 	snapshot := func() { h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 5)) }
 	h = start(t, func(c *gateway.Config) { c.Reader = overtakenReader{c.Reader, snapshot} })
-	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
-	h.has(h.must(503, "POST", "/v1/runs", answerIn("t", approved)), "code", `"unavailable"`)
+	h.has(h.must(503, "POST", "/v1/runs", resumeIn("t", approved)), "code", `"unavailable"`)
 }
 
 // lateApprovalReader calls a function after each search for approvals.
@@ -279,9 +279,9 @@ func TestApprovalOvertakesASnapshot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var h *harness
-			approve := sync.OnceFunc(func() { h.must(201, "POST", "/v1/runs", answerIn("t", approved)) })
+			approve := sync.OnceFunc(func() { h.must(201, "POST", "/v1/runs", resumeIn("t", approved)) })
 			h = start(t, func(c *gateway.Config) { c.Reader = lateApprovalReader{c.Reader, approve} })
-			h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+			h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 			h.put(201, "/streams/runs/second", list(wire(1, turnIn("t", ""))))
 			write(h)
 		})
@@ -292,10 +292,10 @@ func TestQueuedMessageCannotReplaceACall(t *testing.T) {
 	t.Parallel()
 	for euros, status := range map[int]int{900: 409, 5: 201} {
 		h := start(t)
-		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 		h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
 		h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":{`+refundMessages("other", euros)+`}}`)
-		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+		h.must(status, "POST", "/v1/runs", resumeIn("t", approved))
 	}
 }
 
@@ -303,9 +303,9 @@ func TestTakenMessageCannotReplaceACall(t *testing.T) {
 	t.Parallel()
 	for euros, status := range map[int]int{900: 422, 5: 200} {
 		h := start(t)
-		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 		h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
-		h.must(201, "POST", "/v1/runs", answerIn("t", approved))
+		h.must(201, "POST", "/v1/runs", resumeIn("t", approved))
 		messages := "{" + refundMessages("other", euros) + "}"
 		h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":`+messages+"}")
 		taken := `{"type":"CUSTOM","name":"runlog.taken","value":` + messages + "}"
@@ -314,13 +314,13 @@ func TestTakenMessageCannotReplaceACall(t *testing.T) {
 	}
 }
 
-func TestSnapshotCannotReplaceACallThatIsAskedAgain(t *testing.T) {
+func TestSnapshotCannotReplaceACallWithASecondInterrupt(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/first/events", refundInterrupt("t", ""))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
-	h.must(201, "POST", "/v1/runs", answerIn("t", approved))
-	h.must(200, "POST", "/v1/runs/third/events", askRefund("t", ""))
+	h.must(201, "POST", "/v1/runs", resumeIn("t", approved))
+	h.must(200, "POST", "/v1/runs/third/events", refundInterrupt("t", ""))
 	h.must(422, "POST", "/v1/runs/second/events", refundSnapshot("c", 900))
 	h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 5))
 }
@@ -328,8 +328,8 @@ func TestSnapshotCannotReplaceACallThatIsAskedAgain(t *testing.T) {
 func TestHostGetsTheCallThatWasShown(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/before/events", turnIn("t", "", largeRefund, callAnswers, turnEnds))
-	h.must(200, "POST", "/v1/runs/asker/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/before/events", turnIn("t", "", largeRefund, callResult, turnEnds))
+	h.must(200, "POST", "/v1/runs/asker/events", refundInterrupt("t", ""))
 	h.must(200, "POST", "/v1/runs/edit/events", turnIn("t", approved, largeRefund, turnFails))
 	const shown = `{"name":"refund","arguments":"{\"euros\":5}"}`
 	h.has(h.get("/v1/interrupts"), "interrupts.0.toolCall", shown)
@@ -347,21 +347,21 @@ func TestIdleRunDoesNotBlockAnApproval(t *testing.T) {
 	h := start(t)
 	for _, thread := range []string{"idle", "busy"} {
 		h.must(200, "POST", "/v1/runs/"+thread+"/events", turnIn(thread, "", largeRefund))
-		h.must(200, "POST", "/v1/runs/"+thread+"-asker/events", askRefund(thread, ""))
+		h.must(200, "POST", "/v1/runs/"+thread+"-asker/events", refundInterrupt(thread, ""))
 		began := gjson.GetBytes(h.get("/v1/runs/"+thread+"-asker").body, "startedAt").Int()
 		await.Until(t, "a patch is newer than the run that asked", func() bool {
 			patched := h.must(200, "PATCH", "/v1/runs/"+thread, fmt.Sprintf(`{"metadata":{"at":"%d"}}`, time.Now().UnixNano()))
 			return gjson.GetBytes(patched.body, "updatedAt").Int() > began
 		})
 	}
-	h.must(200, "POST", "/v1/runs/busy/events", callAnswers)
-	h.has(h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn("busy", approved)), "byRunId", `"busy"`)
+	h.must(200, "POST", "/v1/runs/busy/events", callResult)
+	h.has(h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", resumeIn("busy", approved)), "byRunId", `"busy"`)
 	h.must(200, "POST", "/v1/runs/busy/events", turnFails)
-	h.must(201, "POST", "/v1/runs", answerIn("busy", approved))
+	h.must(201, "POST", "/v1/runs", resumeIn("busy", approved))
 
-	h.must(201, "POST", "/v1/runs", answerIn("idle", approved))
+	h.must(201, "POST", "/v1/runs", resumeIn("idle", approved))
 	h.must(422, "POST", "/v1/runs/idle/events", largeRefund)
-	h.must(200, "POST", "/v1/runs/idle/events", callAnswers)
+	h.must(200, "POST", "/v1/runs/idle/events", callResult)
 	h.has(h.get("/v1/threads/idle"), "interrupts.0.toolCall.arguments", `"{\"euros\":5}"`)
 	for _, path := range []string{"/v1/runs/idle-asker", "/v1/runs/idle"} {
 		h.has(h.problem(409, "run_active", "DELETE", path, ""), "activeRunId", `"idle"`)

@@ -62,7 +62,7 @@ func TestAttachmentLimits(t *testing.T) {
 }
 
 // A request that waits for an event counts as a tail.
-func TestLongPollsTakeAPlace(t *testing.T) {
+func TestLongPollsTakeASlot(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(c *gateway.Config) { c.MaxTails = 1 })
 	h.run("r")

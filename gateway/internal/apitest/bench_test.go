@@ -36,7 +36,7 @@ type rewind struct{ *bytes.Reader }
 
 func (rewind) Close() error { return nil }
 
-// BenchmarkAppendHandler measures one POST from routing to the written answer, without net/http.
+// BenchmarkAppendHandler measures one POST from routing to the written response, without net/http.
 func BenchmarkAppendHandler(b *testing.B) {
 	for _, batch := range []int{1, 10} {
 		for _, producer := range []bool{false, true} {
@@ -109,7 +109,7 @@ func benchmarkAppend(b *testing.B, cfg gateway.Config, batch int, producer bool,
 	}
 }
 
-// BenchmarkThreadMessages reads a thread with 5,000 runs, as a chat page does while its newest run continues.
+// BenchmarkThreadMessages reads a thread with 5,000 runs, as a chat frontend does while its newest run continues.
 func BenchmarkThreadMessages(b *testing.B) {
 	h := start(b)
 	n := h.node

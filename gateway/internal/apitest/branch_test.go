@@ -28,7 +28,7 @@ func TestBranches(t *testing.T) {
 	}
 	check := func(path, messages, runs, missing string) {
 		t.Helper()
-		got := decodeReply[branchAnswer](t, h.must(200, "GET", path, ""))
+		got := decodeResponse[branchAnswer](t, h.must(200, "GET", path, ""))
 		var ids []string
 		for _, m := range got.Messages {
 			ids = append(ids, m.ID)
@@ -78,7 +78,7 @@ func TestATicketBeginsAndReadsABranch(t *testing.T) {
 		t.Errorf("the run is not its own parent: %s", r)
 	}
 	path := "/v1/runs/" + id + "/transcript?scope=branch"
-	if got := decodeReply[branchAnswer](t, h.must(200, "GET", path, "", user...)); len(got.RunIDs) != 1 {
+	if got := decodeResponse[branchAnswer](t, h.must(200, "GET", path, "", user...)); len(got.RunIDs) != 1 {
 		t.Errorf("the new branch: %+v", got)
 	}
 	onlyRun := with(`[{"may":["read"],"run":"` + id + `"}]`)

@@ -67,7 +67,7 @@ func TestChangesLongPoll(t *testing.T) {
 	if r := h.must(200, "GET", "/v1/changes?from=0&waitMs=1", ""); r.json(t, "tail") != 0.0 {
 		t.Error(r)
 	}
-	got := make(chan reply, 1)
+	got := make(chan httpResponse, 1)
 	go func() { got <- h.get("/v1/changes?from=0&waitMs=60000") }()
 	h.awaitWatchers(changesWatch, 1)
 	h.append("a", startIn("t"))
@@ -108,9 +108,9 @@ func TestSubscriptionToChanges(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, event.LevelCurrent)
 	h := serve(t, n, func(c *gateway.Config) { c.Subscriptions = subscribing{n} })
-	put := func(status int, id, members string) {
+	put := func(status int, id, fields string) {
 		t.Helper()
-		h.must(status, "PUT", "/v1/stream/__ds/subscriptions/"+id, `{"type":"pull-wake","wake_stream":"wakes",`+members+`}`)
+		h.must(status, "PUT", "/v1/stream/__ds/subscriptions/"+id, `{"type":"pull-wake","wake_stream":"wakes",`+fields+`}`)
 	}
 	put(400, "new", `"streams":["_runs"]`)
 	put(400, "new", `"pattern":"_runs"`)

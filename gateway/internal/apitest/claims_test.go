@@ -34,15 +34,15 @@ func (n *testNode) WatchCancels(holder event.HolderID) gateway.Watch {
 	return n.Machine.WatchCancels(holder)
 }
 
-// ask creates a run with a message whose id is that of the run. more has further members.
-func (h *harness) ask(run, thread, more string, headers ...string) reply {
+// enqueue creates a run with a message whose id is that of the run. more has further fields.
+func (h *harness) enqueue(run, thread, more string, headers ...string) httpResponse {
 	h.t.Helper()
 	body := fmt.Sprintf(`{"runId":%q,"threadId":%q,"input":{"messages":[{"id":%[1]q,"role":"user","content":"hi"}]}%[3]s}`, run, thread, more)
 	return h.must(201, "POST", "/v1/runs", body, headers...)
 }
 
 // claim asks for up to ten runs.
-func (h *harness) claim(more string, headers ...string) reply {
+func (h *harness) claim(more string, headers ...string) httpResponse {
 	h.t.Helper()
 	return h.must(200, "POST", "/v1/claims", `{"holder":"h","max":10`+more+`}`, headers...)
 }
@@ -53,8 +53,8 @@ func (h *harness) end(run, terminal string) {
 	h.must(200, "POST", "/v1/runs/"+run+"/events", terminal, "Run-Epoch", "1")
 }
 
-// has compares the JSON at paths of an answer: path, value, path, value and so on.
-func (h *harness) has(r reply, pairs ...string) {
+// has compares the JSON at paths of a response: path, value, path, value and so on.
+func (h *harness) has(r httpResponse, pairs ...string) {
 	h.t.Helper()
 	for i := 0; i < len(pairs); i += 2 {
 		if got := gjson.GetBytes(r.body, pairs[i]).Raw; got != pairs[i+1] {
@@ -64,11 +64,11 @@ func (h *harness) has(r reply, pairs ...string) {
 }
 
 const (
-	enqueue      = `,"onBusy":"enqueue"`
-	asksQuestion = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
+	enqueue         = `,"onBusy":"enqueue"`
+	raisesInterrupt = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
 )
 
-// A node that stops ends the claims that wait. Their hosts are still there, and must get an answer that they repeat.
+// A node that stops ends the claims that wait. Their hosts are still there, and must get a response that they repeat.
 func TestStoppedClaimGetsAProblem(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
@@ -80,7 +80,7 @@ func TestStoppedClaimGetsAProblem(t *testing.T) {
 func TestLeavingNeedsAnInstanceAndNoRuns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.problem(400, "bad_request", "POST", "/v1/claims?leaves=true", `{"holder":"h","max":0}`)
 	h.problem(400, "bad_request", "POST", "/v1/claims?leaves=true&instance=i", `{"holder":"h"}`)
 	h.has(h.must(200, "POST", "/v1/claims?leaves=true&instance=i", `{"holder":"h","max":0}`), "runs", "[]")
@@ -89,11 +89,11 @@ func TestLeavingNeedsAnInstanceAndNoRuns(t *testing.T) {
 func TestQueueOfAThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.has(h.ask("a", "t", enqueue), "wait.for", `"host"`)
+	h.has(h.enqueue("a", "t", enqueue), "wait.for", `"host"`)
 	feed := h.sse("/v1/threads/t/events")
 	first := feed.event()
 	for i, id := range []string{"b", "c"} {
-		h.has(h.ask(id, "t", enqueue), "wait.for", `"thread"`)
+		h.has(h.enqueue(id, "t", enqueue), "wait.for", `"thread"`)
 		if got := feed.event(); got.id != first.id || gjson.Get(got.data, "value.runIds.#").Int() != int64(i+1) {
 			t.Errorf("after %s was queued, the reader gets %+v", id, got)
 		}
@@ -106,7 +106,7 @@ func TestQueueOfAThread(t *testing.T) {
 	h.has(h.claim(""), "runs.#.runId", `["a"]`)
 
 	h.has(h.must(202, "POST", "/v1/runs/b/cancel", ""), "status", `"cancelled"`, "skipped", "true")
-	h.end("a", asksQuestion)
+	h.end("a", raisesInterrupt)
 	h.has(h.claim(""), "runs.#.runId", `["c"]`, "runs.0.messages.#.id", `["a","c"]`, "runs.0.runIds", `["a","c"]`, "runs.0.input.messages.0.id", `"c"`)
 	h.end("c", `{"type":"RUN_ERROR","message":"m"}`)
 	h.has(h.get("/v1/threads/t"), "queued", "[]", "messages.#.id", `["a","c"]`, "interrupts.0.status", `"cancelled"`, "interrupts.0.byRunId", `"c"`)
@@ -120,14 +120,14 @@ func TestQueueOfAThread(t *testing.T) {
 	}
 }
 
-func TestQueuedRunKeepsOlderQuestions(t *testing.T) {
+func TestQueuedRunKeepsOlderInterrupts(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("asker", "t", "")
+	h.enqueue("asker", "t", "")
 	h.claim("")
-	h.end("asker", asksQuestion)
-	h.ask("a", "t", enqueue)
-	h.ask("b", "t", enqueue)
+	h.end("asker", raisesInterrupt)
+	h.enqueue("a", "t", enqueue)
+	h.enqueue("b", "t", enqueue)
 	h.must(202, "POST", "/v1/runs/a/cancel", "")
 	h.has(h.get("/v1/threads/t"), "activeRun.runId", `"b"`, "interrupts.0.status", `"pending"`, "messages.#.id", `["asker","a","b"]`)
 }
@@ -136,12 +136,12 @@ func TestSkippedRunBeginsNoBranch(t *testing.T) {
 	t.Parallel()
 	for _, branch := range []string{`,"parentRunId":"a"`, `,"newBranch":true`, `,"parentRunId":"unknown"`} {
 		h := start(t)
-		h.ask("a", "t", "")
-		h.ask("b", "t", "")
+		h.enqueue("a", "t", "")
+		h.enqueue("b", "t", "")
 		h.claim("")
 		h.end("a", finished())
-		h.ask("edit", "t", enqueue+branch)
-		h.ask("c", "t", enqueue)
+		h.enqueue("edit", "t", enqueue+branch)
+		h.enqueue("c", "t", enqueue)
 		h.must(202, "POST", "/v1/runs/edit/cancel", "")
 		h.end("b", finished())
 		h.has(h.claim(""), "runs.0.messages.#.id", `["a","b","c"]`)
@@ -152,10 +152,10 @@ func TestSkippedRunBeginsNoBranch(t *testing.T) {
 func TestWaitFollowsOwnWritesToOtherRuns(t *testing.T) {
 	t.Parallel()
 	h, limit := start(t), `,"limit":{"key":"k","max":1}`
-	h.ask("a", "t", "")
-	h.ask("queued", "t", enqueue)
-	h.ask("b", "u", limit)
-	h.ask("limited", "v", limit)
+	h.enqueue("a", "t", "")
+	h.enqueue("queued", "t", enqueue)
+	h.enqueue("b", "u", limit)
+	h.enqueue("limited", "v", limit)
 	h.has(h.claim(""), "runs.#.runId", `["a","b"]`)
 	for _, pair := range [][2]string{{"a", "queued"}, {"b", "limited"}} {
 		h.node.lag(func() { h.end(pair[0], finished()) })
@@ -166,22 +166,22 @@ func TestWaitFollowsOwnWritesToOtherRuns(t *testing.T) {
 func TestInterruptCancelsTheThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	for i := range event.MaxQueuedRuns {
-		h.ask(fmt.Sprint("queued", i), "t", enqueue)
+		h.enqueue(fmt.Sprint("queued", i), "t", enqueue)
 	}
 	h.problem(429, "queue_full", "POST", "/v1/runs", `{"threadId":"t"`+enqueue+`}`)
 	h.has(h.must(200, "POST", "/v1/cancels", `{"holder":"h"}`), "runs", "[]")
-	h.has(h.ask("b", "t", `,"onBusy":"interrupt"`), "wait.for", `"thread"`)
+	h.has(h.enqueue("b", "t", `,"onBusy":"interrupt"`), "wait.for", `"thread"`)
 	h.has(h.must(200, "POST", "/v1/cancels", `{"holder":"h","waitMs":60000}`), "runs", `[{"runId":"a","epoch":1}]`)
 	h.has(h.must(200, "POST", "/v1/cancels", `{"holder":"h","known":["a"]}`), "runs", "[]")
 	h.end("a", finished())
 	h.has(h.claim(""), "runs.#.runId", `["b"]`, "runs.0.messages.#.id", `["a","b"]`)
-	h.has(h.ask("c", "t", `,"onBusy":"interrupt"`), "wait.for", `"thread"`)
+	h.has(h.enqueue("c", "t", `,"onBusy":"interrupt"`), "wait.for", `"thread"`)
 	h.must(204, "DELETE", "/v1/runs/b/lease", "", "Run-Epoch", "1")
-	h.ask("alone", "u", "")
-	h.has(h.ask("d", "u", `,"onBusy":"interrupt"`), "wait.for", `"host"`)
+	h.enqueue("alone", "u", "")
+	h.has(h.enqueue("d", "u", `,"onBusy":"interrupt"`), "wait.for", `"host"`)
 }
 
 func TestAgentsAndLimits(t *testing.T) {
@@ -189,7 +189,7 @@ func TestAgentsAndLimits(t *testing.T) {
 	h := start(t)
 	const limited = `,"agent":"n","limit":{"key":"k","max":1}`
 	for _, id := range []string{"a:1", "a:2", "b:1"} {
-		h.ask(id, id, limited)
+		h.enqueue(id, id, limited)
 	}
 	h.has(h.claim(""), "runs", "[]")
 	h.has(h.problem(409, "not_ready", "POST", "/v1/runs/a:1/lease", `{"holder":"x"}`), "agent", `"n"`)
@@ -201,7 +201,7 @@ func TestAgentsAndLimits(t *testing.T) {
 	h.has(h.get("/v1/runs?wait=limit&agent=n"), "runs.#.runId", `["a:2"]`, "runs.0.wait.for", `"limit"`)
 	h.has(h.problem(409, "not_ready", "POST", "/v1/runs/a:2/lease", `{"holder":"x","agent":"n"}`), "wait.for", `"limit"`)
 
-	h.end("a:1", asksQuestion)
+	h.end("a:1", raisesInterrupt)
 	h.has(h.get("/v1/changes"), "changes.@reverse.0.change", `"ready"`, "changes.@reverse.0.runId", `"a:2"`)
 	h.must(200, "POST", "/v1/runs/a:2/lease", `{"holder":"x","agent":"n"}`)
 	answer := h.must(201, "POST", "/v1/runs", `{"threadId":"a:1","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`)
@@ -216,14 +216,14 @@ func TestClaimsGetOnlyRunsThatAskForAHost(t *testing.T) {
 	h.must(200, "POST", "/v1/runs/own/lease", `{"holder":"x"}`)
 	h.must(200, "POST", "/v1/runs/own/events", started(), "Run-Epoch", "1")
 	h.run("unleased", custom(1))
-	h.ask("asked", "t", "")
+	h.enqueue("asked", "t", "")
 	h.must(200, "POST", "/v1/runs/asked/lease", `{"holder":"x"}`)
-	h.has(h.ask("later", "u", `,"startAt":1800000000000`), "wait", `{"for":"time","until":1800000000000}`)
+	h.has(h.enqueue("later", "u", `,"startAt":1800000000000`), "wait", `{"for":"time","until":1800000000000}`)
 	h.must(200, "DELETE", "/v1/leases", `{"holder":"x"}`)
 	h.has(h.claim(""), "runs.#.runId", `["asked"]`, "runs.0.epoch", "2")
 }
 
-func TestWrongMembersOfWaitingRuns(t *testing.T) {
+func TestWrongFieldsOfWaitingRuns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for _, c := range []struct{ path, body, name string }{
@@ -263,7 +263,7 @@ func TestClaimsStayWithinTheirGrants(t *testing.T) {
 	h := start(t, secured(root))
 	as := func(grants string) []string { return []string{"Authorization", "Bearer " + ticketOf(t, root, grants)} }
 	for _, run := range [][2]string{{"a:1", "a:t"}, {"b:1", "b:t"}, {"b:2", "b:u"}, {"b:3", "b:eu/t"}, {"b:eu/4", "b:eu/t"}} {
-		h.ask(run[0], run[1], "", "Authorization", "Bearer "+root.Text())
+		h.enqueue(run[0], run[1], "", "Authorization", "Bearer "+root.Text())
 	}
 	h.problem(403, "forbidden", "POST", "/v1/claims", `{"holder":"h","prefix":"b:"}`, as(`[{"may":["write"],"prefix":"a:"}]`)...)
 	h.problem(403, "forbidden", "POST", "/v1/claims", `{"holder":"h"}`, as(`[{"may":["read","create"],"prefix":"a:"}]`)...)
@@ -299,7 +299,7 @@ func (c *conformance) claims() {
 func TestClaimSaysWhenThereAreNoStepsToRead(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.has(h.claim(""), "runs.0.records", "[]", "runs.0.earlier", "[]")
 	h.must(200, "POST", "/v1/runs/a/events", custom(1), "Run-Epoch", "1")
 	h.must(204, "DELETE", "/v1/runs/a/lease", "", "Run-Epoch", "1")

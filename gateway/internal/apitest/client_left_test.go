@@ -31,8 +31,8 @@ func (l *leaderless) Propose(ctx context.Context, _ event.Command) (event.Result
 	return event.Result{}, context.Cause(ctx)
 }
 
-// raw opens a connection, and returns a function that sends a request and reads the answer's header and body.
-func (h *harness) raw() (conn net.Conn, ask func(request string) string) {
+// raw opens a connection, and returns a function that sends a request and reads the response's header and body.
+func (h *harness) raw() (conn net.Conn, roundTrip func(request string) string) {
 	h.t.Helper()
 	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())
 	if err != nil {
@@ -129,16 +129,16 @@ func TestClientLeavesItsTail(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.run("r")
-	conn, ask := h.raw()
+	conn, roundTrip := h.raw()
 	for i := range 3 {
-		if got, want := ask(appendRequest(custom(1))), fmt.Sprintf(`200 {"firstOffset":%d,"tail":%d,"duplicate":false}`, i+1, i+2); got != want {
+		if got, want := roundTrip(appendRequest(custom(1))), fmt.Sprintf(`200 {"firstOffset":%d,"tail":%d,"duplicate":false}`, i+1, i+2); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	if got, want := ask(appendRequest(custom(1))+appendRequest(custom(1))), `200 {"firstOffset":4,"tail":5,"duplicate":false}`; got != want {
+	if got, want := roundTrip(appendRequest(custom(1))+appendRequest(custom(1))), `200 {"firstOffset":4,"tail":5,"duplicate":false}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got, want := ask("GET /v1/runs/r/events HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n\r\n"), `200 {"firstOffset":5,"tail":6,"duplicate":false}`; got != want {
+	if got, want := roundTrip("GET /v1/runs/r/events HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n\r\n"), `200 {"firstOffset":5,"tail":6,"duplicate":false}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	h.awaitWatchers("r", 1)

@@ -72,7 +72,7 @@ func TestWritesThatOnlyCreate(t *testing.T) {
 	numbered := func(seq string) []string {
 		return ifNew("Producer-Id", "p", "Producer-Epoch", "0", "Producer-Seq", seq)
 	}
-	for range 2 { // a repeated request gets its first answer
+	for range 2 { // a repeated request gets its first response
 		h.has(h.must(201, "POST", "/v1/runs", `{"runId":"a","holder":"h"}`, ifNew("Idempotency-Key", "k")...), "epoch", "1")
 		h.has(h.must(200, "POST", "/v1/runs/b/events", started(), numbered("0")...), "tail", "1")
 	}

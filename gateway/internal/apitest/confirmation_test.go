@@ -38,6 +38,6 @@ func TestConfirmationOfATakeover(t *testing.T) {
 		c.Must(200, node, "PUT", "/v1/runs/b/lease", `{}`, "Run-Epoch", "1")
 		claim(claim("none", `{"runs":[],"expired":["a"]}`), `{"runs":[2]}`)
 		await.Pass(20 * time.Second)
-		claim("none", `{"runs":[2]}`) // the repetition of a claim that has got its runs takes nothing over
+		claim("none", `{"runs":[2]}`) // the retry of a claim that has got its runs takes nothing over
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/gateway"
 )
 
-// While a node has no leader, live readers wait and other clients are asked to try again. The node answers
+// While a node has no leader, live readers wait and other clients are asked to try again. The node serves
 // "not found" only after a proof.
 func TestReadsWithoutALeader(t *testing.T) {
 	inBubble(t, func(c *gateway.Config) { c.ReadWait = 10 * time.Millisecond }, func(t *testing.T, h *harness) {

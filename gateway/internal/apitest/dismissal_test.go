@@ -19,7 +19,7 @@ func makeStale(h *harness) {
 }
 
 // These are the requests of an older Go client whose other nodes are silent.
-func TestDismissedPollThatComesBackIsAnsweredAtOnce(t *testing.T) {
+func TestDismissedPollThatComesBackReturnsAtOnce(t *testing.T) {
 	inBubble(t, func(*gateway.Config) {}, func(t *testing.T, h *harness) {
 		h.append("r", started())
 		makeStale(h)
@@ -34,8 +34,8 @@ func TestDismissedPollThatComesBackIsAnsweredAtOnce(t *testing.T) {
 	})
 }
 
-// A dismissed reader that began at the tail learns its place. Otherwise it would miss the changes that its node lacks.
-func TestDismissedReaderOfChangesKeepsItsPlace(t *testing.T) {
+// A dismissed reader that began at the tail learns its position. Otherwise it would miss the changes that its node lacks.
+func TestDismissedReaderOfChangesKeepsItsPosition(t *testing.T) {
 	inBubble(t, func(*gateway.Config) {}, func(t *testing.T, h *harness) {
 		h.append("before", started())
 		s := h.sse("/v1/changes?from=tail")

@@ -15,13 +15,13 @@ import (
 // play writes runs into a thread. Each line is one run: its id, then words.
 //
 //	<a            its parent is a
-//	ok=1, ok=no   it answers the question ok with a payload, or cancels it
+//	ok=1, ok=no   it resumes the interrupt ok with a payload, or cancels it
 //	call:c:{}     it makes the call c, with these arguments
 //	+s =s !s ~s   the step s begins, returns, fails, is interrupted. @c is short for tool:c
 //	^s xs         the step copies an earlier value, is cancelled
 //	told:c        the call gets a result that says that it was interrupted
 //	deny:c        the call gets a result that says that it was denied
-//	ask:ok:c,…    it ends with the question ok about the call c. Other ends are fail, cancel and done
+//	ask:ok:c,…    it ends with the interrupt ok about the call c. Other ends are fail, cancel and done
 //
 // The ids of runs get the thread's id as a prefix.
 func (h *harness) play(thread, script string, as ...string) {
@@ -117,7 +117,7 @@ func eventsOfWord(word string) []string {
 func (h *harness) earlierSteps(run string, as ...string) []event.EarlierStep {
 	h.t.Helper()
 	r := h.must(200, "GET", "/v1/runs/"+run+"/records?earlier=true", "", as...)
-	steps := decodeReply[struct{ Earlier []event.EarlierStep }](h.t, r).Earlier
+	steps := decodeResponse[struct{ Earlier []event.EarlierStep }](h.t, r).Earlier
 	if steps == nil {
 		h.t.Fatalf("no array: %s", r)
 	}
@@ -160,69 +160,69 @@ func describeSteps(thread string, steps []event.EarlierStep) string {
 }
 
 const (
-	askedToPay = "a call:c ask:ok:c\n"
-	hostLost   = `result:{"status":"interrupted","reason":"host_lost"}`
+	awaitingPayApproval = "a call:c ask:ok:c\n"
+	hostLost            = `result:{"status":"interrupted","reason":"host_lost"}`
 )
 
 // earlierCases are threads, and the steps that their run r continues.
 var earlierCases = []struct{ name, script, want string }{
 	{"no question", "a call:c +@c fail\n r", ""},
-	{"first answer", askedToPay + "r ok=1", ""},
-	{"nothing had begun", askedToPay + "b ok=1 fail\n r ok=1", ""},
-	{"closed question", askedToPay + "b ok=1 +@c fail\n d ok=1 +@c =@c done\n r", ""},
+	{"first answer", awaitingPayApproval + "r ok=1", ""},
+	{"nothing had begun", awaitingPayApproval + "b ok=1 fail\n r ok=1", ""},
+	{"closed question", awaitingPayApproval + "b ok=1 +@c fail\n d ok=1 +@c =@c done\n r", ""},
 
-	{"finished", askedToPay + "b ok=1 +@c =@c fail\n r ok=1", "b c answered +@c =@c"},
-	{"finished beside the branch", askedToPay + "b <a ok=1 +@c =@c fail\n r <a ok=no", "b c result:paid +@c =@c"},
-	{"finished, and no answer", askedToPay + "b ok=1 +@c =@c cancel\n r <a", "b c result:paid +@c =@c"},
-	{"finished, on a new branch", askedToPay + "b ok=1 +@c =@c fail\n r <r ok=1", "b c result:paid +@c =@c"},
-	{"question of another branch", "z done\n" + askedToPay + "b ok=1 +@c =@c fail\n r <z", ""},
+	{"finished", awaitingPayApproval + "b ok=1 +@c =@c fail\n r ok=1", "b c answered +@c =@c"},
+	{"finished beside the branch", awaitingPayApproval + "b <a ok=1 +@c =@c fail\n r <a ok=no", "b c result:paid +@c =@c"},
+	{"finished, and no answer", awaitingPayApproval + "b ok=1 +@c =@c cancel\n r <a", "b c result:paid +@c =@c"},
+	{"finished, on a new branch", awaitingPayApproval + "b ok=1 +@c =@c fail\n r <r ok=1", "b c result:paid +@c =@c"},
+	{"question of another branch", "z done\n" + awaitingPayApproval + "b ok=1 +@c =@c fail\n r <z", ""},
 
-	{"cut off", askedToPay + "b ok=1 +@c +@c/s =@c/s +@c/t fail\n r ok=1", "b c +@c +@c/s =@c/s +@c/t"},
-	{"cut off, then no", askedToPay + "b ok=1 +@c fail\n r ok=no", "b c " + hostLost + " +@c ~@c"},
-	{"cut off, then no answer", askedToPay + "b ok=1 +@c told:c cancel\n r", "b c answered +@c ~@c"},
-	{"equal payloads", askedToPay + `b ok={"a":1,"b":"x"} +@c fail` + "\n" + `r ok={"b":"\u0078","a":1.0}`, "b c +@c"},
-	{"large numbers differ", askedToPay + "b ok=12345678901234567890 +@c told:c fail\n r ok=12345678901234567891", "b c answered +@c ~@c"},
+	{"cut off", awaitingPayApproval + "b ok=1 +@c +@c/s =@c/s +@c/t fail\n r ok=1", "b c +@c +@c/s =@c/s +@c/t"},
+	{"cut off, then no", awaitingPayApproval + "b ok=1 +@c fail\n r ok=no", "b c " + hostLost + " +@c ~@c"},
+	{"cut off, then no answer", awaitingPayApproval + "b ok=1 +@c told:c cancel\n r", "b c answered +@c ~@c"},
+	{"equal payloads", awaitingPayApproval + `b ok={"a":1,"b":"x"} +@c fail` + "\n" + `r ok={"b":"\u0078","a":1.0}`, "b c +@c"},
+	{"large numbers differ", awaitingPayApproval + "b ok=12345678901234567890 +@c told:c fail\n r ok=12345678901234567891", "b c answered +@c ~@c"},
 	{"each call has its answer", "a call:c call:d ask:p:c,q:d\n b p=1 q=1 +@c +@d told:d fail\n r p=1 q=no", "b c +@c; b d answered +@d ~@d"},
 	{"no question names the call", "a call:c ask:p,q\n b p=1 q=1 +@c fail\n r q=1 p=1", "b c +@c"},
 	{"one of all answers differs", "a call:c ask:p,q\n b p=1 q=1 +@c told:c fail\n r p=1 q=2", "b c answered +@c ~@c"},
-	{"a call of the run itself", askedToPay + "b ok=1 call:d +@d +@d/s fail\n r ok=1", ""},
+	{"a call of the run itself", awaitingPayApproval + "b ok=1 call:d +@d +@d/s fail\n r ok=1", ""},
 
-	{"failure", askedToPay + "b ok=1 +@c +@c/s !@c/s !@c fail\n r ok=1", "b c answered +@c +@c/s"},
-	{"failure, then no", askedToPay + "b ok=1 +@c !@c fail\n r <a ok=no", "b c result:declined +@c !@c"},
-	{"failure that was acted on", askedToPay + "b ok=1 +@c +@c/s !@c/s !@c +m fail\n r ok=1", "b c answered +@c +@c/s !@c/s !@c; b +m"},
-	{"failure inside a success", askedToPay + "b ok=1 +@c +@c/s !@c/s =@c fail\n r ok=1", "b c answered +@c +@c/s !@c/s =@c"},
-	{"failure with its cancels", askedToPay + "b ok=1 +@c +@c/s +@c/t !@c/s x@c/t !@c fail\n r ok=1", "b c answered +@c +@c/s +@c/t"},
-	{"cancelled tool", askedToPay + "b ok=1 +@c +@c/s x@c/s x@c fail\n r ok=1", "b c +@c +@c/s"},
-	{"loser of a race", askedToPay + "b ok=1 +@c +@c/s +@c/t =@c/s x@c/t fail\n r ok=1", "b c +@c +@c/s +@c/t =@c/s x@c/t"},
-	{"second try in one run", askedToPay + "b ok=1 +@c !@c +@c#2 =@c#2 fail\n r ok=1", "b c answered +@c#2 =@c#2"},
+	{"failure", awaitingPayApproval + "b ok=1 +@c +@c/s !@c/s !@c fail\n r ok=1", "b c answered +@c +@c/s"},
+	{"failure, then no", awaitingPayApproval + "b ok=1 +@c !@c fail\n r <a ok=no", "b c result:declined +@c !@c"},
+	{"failure that was acted on", awaitingPayApproval + "b ok=1 +@c +@c/s !@c/s !@c +m fail\n r ok=1", "b c answered +@c +@c/s !@c/s !@c; b +m"},
+	{"failure inside a success", awaitingPayApproval + "b ok=1 +@c +@c/s !@c/s =@c fail\n r ok=1", "b c answered +@c +@c/s !@c/s =@c"},
+	{"failure with its cancels", awaitingPayApproval + "b ok=1 +@c +@c/s +@c/t !@c/s x@c/t !@c fail\n r ok=1", "b c answered +@c +@c/s +@c/t"},
+	{"cancelled tool", awaitingPayApproval + "b ok=1 +@c +@c/s x@c/s x@c fail\n r ok=1", "b c +@c +@c/s"},
+	{"loser of a race", awaitingPayApproval + "b ok=1 +@c +@c/s +@c/t =@c/s x@c/t fail\n r ok=1", "b c +@c +@c/s +@c/t =@c/s x@c/t"},
+	{"second try in one run", awaitingPayApproval + "b ok=1 +@c !@c +@c#2 =@c#2 fail\n r ok=1", "b c answered +@c#2 =@c#2"},
 
-	{"three attempts", askedToPay + "b ok=1 +@c +@c/s fail\n d ok=1 +o/@c +o/@c/s =o/@c/s fail\n r ok=1", "b c +@c +@c/s +@c +@c/s =@c/s"},
-	{"a copy adds nothing", askedToPay + "b <a ok=1 +@c =@c fail\n d <a ok=1 +@c ^@c fail\n r <a ok=1", "b c result:paid +@c =@c"},
-	{"failure, cut off, no", askedToPay + "b ok=1 +@c !@c fail\n d ok=1 +@c fail\n r ok=no", "b c answered +@c +@c ~@c"},
-	{"failure, success", askedToPay + "b ok=1 +@c !@c +m fail\n d ok=1 +@c =@c fail\n r ok=no", "b c answered +@c +@c =@c"},
-	{"no, yes, no", askedToPay + "b ok=no deny:c fail\n d ok=1 +@c fail\n r ok=no", "d c " + hostLost + " +@c ~@c"},
-	{"no, yes and finished, no", askedToPay + "b ok=no deny:c fail\n d ok=1 +@c =@c fail\n r ok=no", "d c answered +@c =@c"},
-	{"yes, no, yes", askedToPay + "b ok=1 +@c fail\n d ok=no told:c fail\n r ok=1", "b c answered +@c"},
-	{"a run without an answer finished it", askedToPay + "b ok=1 +@c fail\n d +@c =@c done\n r ok=1", "b c answered +@c +@c =@c"},
-	{"only a run without an answer", askedToPay + "d <a +@c =@c done\n r <a ok=1", "d c result:paid +@c =@c"},
-	{"a run without an answer was cut off", askedToPay + "d +@c fail\n r ok=1", "d c " + hostLost + " +@c ~@c"},
-	{"a tool that asks", askedToPay + "b ok=1 +@c fail\n d ok=1 +@c ask:sure:c\n r sure=1", ""},
+	{"three attempts", awaitingPayApproval + "b ok=1 +@c +@c/s fail\n d ok=1 +o/@c +o/@c/s =o/@c/s fail\n r ok=1", "b c +@c +@c/s +@c +@c/s =@c/s"},
+	{"a copy adds nothing", awaitingPayApproval + "b <a ok=1 +@c =@c fail\n d <a ok=1 +@c ^@c fail\n r <a ok=1", "b c result:paid +@c =@c"},
+	{"failure, cut off, no", awaitingPayApproval + "b ok=1 +@c !@c fail\n d ok=1 +@c fail\n r ok=no", "b c answered +@c +@c ~@c"},
+	{"failure, success", awaitingPayApproval + "b ok=1 +@c !@c +m fail\n d ok=1 +@c =@c fail\n r ok=no", "b c answered +@c +@c =@c"},
+	{"no, yes, no", awaitingPayApproval + "b ok=no deny:c fail\n d ok=1 +@c fail\n r ok=no", "d c " + hostLost + " +@c ~@c"},
+	{"no, yes and finished, no", awaitingPayApproval + "b ok=no deny:c fail\n d ok=1 +@c =@c fail\n r ok=no", "d c answered +@c =@c"},
+	{"yes, no, yes", awaitingPayApproval + "b ok=1 +@c fail\n d ok=no told:c fail\n r ok=1", "b c answered +@c"},
+	{"a run without an answer finished it", awaitingPayApproval + "b ok=1 +@c fail\n d +@c =@c done\n r ok=1", "b c answered +@c +@c =@c"},
+	{"only a run without an answer", awaitingPayApproval + "d <a +@c =@c done\n r <a ok=1", "d c result:paid +@c =@c"},
+	{"a run without an answer was cut off", awaitingPayApproval + "d +@c fail\n r ok=1", "d c " + hostLost + " +@c ~@c"},
+	{"a tool that asks", awaitingPayApproval + "b ok=1 +@c fail\n d ok=1 +@c ask:sure:c\n r sure=1", ""},
 	{"one question is closed", "a call:c call:d ask:p:c,q:d\n b p=1 q=1 +@c +@d fail\n e p=1 +@c =@c ask:q:d\n r q=1", "b d +@d"},
 
-	{"renamed call", "z call:c +@c =@c done\n" + askedToPay + "b ok=1 +@c fail\n d ok=1 +@c--r2 fail\n r ok=1", "b c--r2|c +@c +@c"},
-	{"the failed run used the id again", askedToPay + "b ok=1 +@c =@c call:c +@c#2 fail\n r ok=1", "b c answered +@c =@c"},
-	{"a newer call has the id", askedToPay + "b ok=1 +@c =@c fail\n d call:c ask:again:c\n r again=1", ""},
-	{"both ids are used again", askedToPay + "b ok=1 +@c =@c +s fail\n d call:c ask:ok:c\n r ok=1", ""},
-	{"all ids in a second round", askedToPay + "b ok=1 +@c =@c call:c ask:ok:c\n d ok=1 +@c fail\n r ok=1", "d c--2|c +@c"},
-	{"asked again", askedToPay + "b ok=1 +@c fail\n d ask:ok:c\n r ok=1", "b c +@c"},
+	{"renamed call", "z call:c +@c =@c done\n" + awaitingPayApproval + "b ok=1 +@c fail\n d ok=1 +@c--r2 fail\n r ok=1", "b c--r2|c +@c +@c"},
+	{"the failed run used the id again", awaitingPayApproval + "b ok=1 +@c =@c call:c +@c#2 fail\n r ok=1", "b c answered +@c =@c"},
+	{"a newer call has the id", awaitingPayApproval + "b ok=1 +@c =@c fail\n d call:c ask:again:c\n r again=1", ""},
+	{"both ids are used again", awaitingPayApproval + "b ok=1 +@c =@c +s fail\n d call:c ask:ok:c\n r ok=1", ""},
+	{"all ids in a second round", awaitingPayApproval + "b ok=1 +@c =@c call:c ask:ok:c\n d ok=1 +@c fail\n r ok=1", "d c--2|c +@c"},
+	{"asked again", awaitingPayApproval + "b ok=1 +@c fail\n d ask:ok:c\n r ok=1", "b c +@c"},
 	{"asked again with another id", "a call:c:{} ask:ok:c\n b ok=1 +@c fail\n d call:c:{} ask:again:c\n r again=1", "b c +@c"},
 	{"asked again about other arguments", "a call:c:1 ask:ok:c\n b ok=1 +@c fail\n d call:c:2 ask:ok:c\n r ok=1", ""},
-	{"asked again beside the branch", askedToPay + "b ok=1 +@c fail\n d <a ask:ok\n r <a ok=1", "b c +@c"},
+	{"asked again beside the branch", awaitingPayApproval + "b ok=1 +@c fail\n d <a ask:ok\n r <a ok=1", "b c +@c"},
 
-	{"hidden output", askedToPay + "b ok=1 +execute:c =execute:c fail\n r ok=1", "b c +execute:c =execute:c"},
-	{"hidden output, then no", askedToPay + "b ok=1 +execute:c =execute:c fail\n r ok=no", "b c " + hostLost + " +execute:c =execute:c"},
-	{"hidden output, cut off, no", askedToPay + "b ok=1 +execute:c fail\n r ok=no", "b c " + hostLost + " +execute:c ~execute:c"},
-	{"a step that looks like a tool", askedToPay + "b ok=1 +execute:plan =execute:plan fail\n r ok=1", "b +execute:plan =execute:plan"},
+	{"hidden output", awaitingPayApproval + "b ok=1 +execute:c =execute:c fail\n r ok=1", "b c +execute:c =execute:c"},
+	{"hidden output, then no", awaitingPayApproval + "b ok=1 +execute:c =execute:c fail\n r ok=no", "b c " + hostLost + " +execute:c =execute:c"},
+	{"hidden output, cut off, no", awaitingPayApproval + "b ok=1 +execute:c fail\n r ok=no", "b c " + hostLost + " +execute:c ~execute:c"},
+	{"a step that looks like a tool", awaitingPayApproval + "b ok=1 +execute:plan =execute:plan fail\n r ok=1", "b +execute:plan =execute:plan"},
 
 	{"other steps", "a ask:ok\n b ok=1 +s +s/t =s/t =s +u !u =graph fail\n r ok=1", "b +s =s; b +s/t =s/t; b +u"},
 	{"other steps, another answer", "a ask:ok\n b ok=1 +s =s fail\n r ok=2", ""},
@@ -257,11 +257,11 @@ func TestEarlierStepsAreTheSameForEveryHost(t *testing.T) {
 	}
 }
 
-// A run can be created before the run that fails. Its answers come with its RUN_STARTED.
+// A run can be created before the run that fails. Its decisions come with its RUN_STARTED.
 func TestEarlierStepsBeforeRunStarted(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.play("t", askedToPay)
+	h.play("t", awaitingPayApproval)
 	h.must(201, "POST", "/v1/runs", `{"runId":"tr","threadId":"t","started":false}`)
 	h.play("t", "b <a ok=1 +@c fail")
 	if got := describeSteps("t", h.earlierSteps("tr")); got != "b c "+hostLost+" +@c ~@c" {
@@ -305,7 +305,7 @@ func TestEarlierStepsNeedWrite(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
-	h.play("t", askedToPay+"b ok=1 +@c =@c fail\n r ok=1", bearer(root.Text())...)
+	h.play("t", awaitingPayApproval+"b ok=1 +@c =@c fail\n r ok=1", bearer(root.Text())...)
 	for grants, status := range map[string]int{
 		`[{"may":["write"],"thread":"t"}]`:                                    200,
 		`[{"may":["write"],"run":"tr"},{"may":["write"],"run":"tb"}]`:         200,
@@ -317,7 +317,7 @@ func TestEarlierStepsNeedWrite(t *testing.T) {
 	h.earlierSteps("tb", bearer(ticketOf(t, root, `[{"may":["write"],"run":"tb"}]`))...) // it continues nothing
 }
 
-// Hosts that follow the node's answer pay at most once and with one key, whatever the user answers and wherever runs fail.
+// Hosts that follow the node's response pay at most once and with one key, whatever the user decides and wherever runs fail.
 func TestEarlierStepsPayOnce(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -325,7 +325,7 @@ func TestEarlierStepsPayOnce(t *testing.T) {
 	for _, seed := range tier.Seeds(60, 60) {
 		random, thread := rand.New(rand.NewPCG(seed, 0)), fmt.Sprintf("s%d-", seed)
 		pick := func(words ...string) string { return words[random.IntN(len(words))] }
-		script := pick("", "z call:c +@c =@c done\n") + askedToPay
+		script := pick("", "z call:c +@c =@c done\n") + awaitingPayApproval
 		h.play(thread, script)
 		var first event.RunID // the run that has begun the tool
 		var firstAnswer string

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	answersQ  = `"input":{"resume":[{"interruptId":"q","status":"resolved"}]}`
+	resumesQ  = `"input":{"resume":[{"interruptId":"q","status":"resolved"}]}`
 	cancelled = `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`
 	callX     = `{"calls":[{"key":"x"}]}`
 )
@@ -41,7 +41,7 @@ func (n *testNode) elapse(d time.Duration) {
 	}
 }
 
-// shows compares members of a run, as [harness.has] does.
+// shows compares fields of a run, as [harness.has] does.
 func (h *harness) shows(run string, pairs ...string) {
 	h.t.Helper()
 	h.has(h.get("/v1/runs/"+run), pairs...)
@@ -54,21 +54,21 @@ func (h *harness) claimOne(agent string) string {
 		agent = fmt.Sprintf(`,"agent":%q`, agent)
 	}
 	got := h.claim(agent)
-	runs := decodeReply[event.ClaimResult](h.t, got).Runs
+	runs := decodeResponse[event.ClaimResult](h.t, got).Runs
 	if len(runs) != 1 {
 		h.t.Fatalf("the claim has got %s", got)
 	}
 	return url.PathEscape(string(runs[0].RunID))
 }
 
-// answer answers the question q of a thread with a new run.
-func (h *harness) answer(status int, run string, thread event.ThreadID) reply {
+// resumeInterrupt resumes the interrupt q of a thread with a new run.
+func (h *harness) resumeInterrupt(status int, run string, thread event.ThreadID) httpResponse {
 	h.t.Helper()
-	return h.must(status, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,%s}`, run, thread, answersQ))
+	return h.must(status, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,%s}`, run, thread, resumesQ))
 }
 
-// questionIs checks the status of the only question of a thread.
-func (h *harness) questionIs(thread event.ThreadID, status string) {
+// interruptIs checks the status of the only interrupt of a thread.
+func (h *harness) interruptIs(thread event.ThreadID, status string) {
 	h.t.Helper()
 	h.has(h.get("/v1/threads/"+url.PathEscape(string(thread))), "interrupts.#.status", `["`+status+`"]`)
 }
@@ -78,7 +78,7 @@ var threadOfX = event.CallOf("x").Thread("t")
 func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.has(h.ask("a", "t", `,"timeoutMs":3600000`), "timeoutMs", "3600000", "timeoutAt", "")
+	h.has(h.enqueue("a", "t", `,"timeoutMs":3600000`), "timeoutMs", "3600000", "timeoutAt", "")
 	h.node.elapse(2 * time.Hour)
 	h.claimOne("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x","agent":"n"}]}`)
@@ -117,7 +117,7 @@ func TestTimedOutRunFailsWhateverItsHostDoes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := start(t)
-			h.ask("a", "t", `,"timeoutMs":60000`)
+			h.enqueue("a", "t", `,"timeoutMs":60000`)
 			h.claimOne("")
 			h.end("a", `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"pay"}`)
 			h.node.elapse(time.Minute)
@@ -132,8 +132,8 @@ func TestTimedOutRunFailsWhateverItsHostDoes(t *testing.T) {
 func TestTimeoutOfAWriterWithoutAClaim(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("held", "t", `,"holder":"h","timeoutMs":60000`)
-	h.ask("bare", "u", `,"timeoutMs":60000`)
+	h.enqueue("held", "t", `,"holder":"h","timeoutMs":60000`)
+	h.enqueue("bare", "u", `,"timeoutMs":60000`)
 	h.append("bare", custom(1))
 	h.node.elapse(time.Minute)
 	h.has(h.get("/v1/runs"), "runs.#.stoppedBy", `["timeout","timeout"]`)
@@ -142,50 +142,50 @@ func TestTimeoutOfAWriterWithoutAClaim(t *testing.T) {
 	}
 }
 
-func TestCancelReachesAQuestionFromBeforeTheUpgrade(t *testing.T) {
+func TestCancelReachesAnInterruptFromBeforeTheUpgrade(t *testing.T) {
 	t.Parallel()
 	h := serve(t, newNode(t, event.LevelRetries))
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claimOne("")
 	h.host(200, 1, "a/calls", callX)
-	h.end(h.claimOne(""), asksQuestion)
+	h.end(h.claimOne(""), raisesInterrupt)
 	h.node.commit(event.RaiseLevel{Level: event.LevelEndings})
 	h.must(202, "POST", "/v1/runs/a/cancel", "")
-	h.questionIs(threadOfX, "cancelled")
+	h.interruptIs(threadOfX, "cancelled")
 }
 
 // calledWith returns a node on which the run a waits for its call x, and a host has the child.
 func calledWith(t *testing.T, options string) (h *harness, child string) {
 	t.Helper()
 	h = start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claimOne("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x","agent":"n"`+options+`}]}`)
 	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
 	return h, h.claimOne("n")
 }
 
-func TestCallTimesOutWhileItsChildAsks(t *testing.T) {
+func TestCallTimesOutWhileItsChildIsInterrupted(t *testing.T) {
 	t.Parallel()
 	h, child := calledWith(t, `,"timeoutMs":3600000`)
-	h.end(child, asksQuestion)
+	h.end(child, raisesInterrupt)
 	h.node.elapse(59 * time.Minute)
 	h.shows("a", "wait.for", `"calls"`)
 	h.node.elapse(time.Minute)
 	h.claimOne("")
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.code", `"step_timeout"`)
-	h.answer(409, "late", threadOfX)
+	h.resumeInterrupt(409, "late", threadOfX)
 
 	h.host(200, 2, "a/events", agentFailed)
 	retry := h.retry("a")
 	h.claimOne("")
 	h.has(h.host(200, 1, retry+"/calls", callX), "calls.0.ended", "false")
-	h.end(h.claimOne("n"), asksQuestion)
+	h.end(h.claimOne("n"), raisesInterrupt)
 	h.node.elapse(59 * time.Minute)
-	h.answer(201, "answer", threadOfX)
+	h.resumeInterrupt(201, "answer", threadOfX)
 	h.node.elapse(time.Minute)
 	h.has(h.host(200, 1, retry+"/calls", callX), "calls.0.code", `"step_timeout"`, "calls.0.runId", `"answer"`)
-	h.questionIs(threadOfX, "cancelled")
+	h.interruptIs(threadOfX, "cancelled")
 
 	h.end(retry, agentFailed)
 	retry = h.retry(retry)
@@ -198,7 +198,7 @@ func TestCallTimesOutWhileItsChildAsks(t *testing.T) {
 func TestRetryDoesNotWaitForAChildThatIgnoresItsTimeout(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", `,"timeoutMs":60000`)
+	h.enqueue("a", "t", `,"timeoutMs":60000`)
 	h.claimOne("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x","agent":"n"}]}`)
 	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
@@ -211,7 +211,7 @@ func TestRetryDoesNotWaitForAChildThatIgnoresItsTimeout(t *testing.T) {
 	h.claimOne("n")
 }
 
-func TestExpiredQuestionEndsItsCall(t *testing.T) {
+func TestExpiredInterruptEndsItsCall(t *testing.T) {
 	t.Parallel()
 	h, child := calledWith(t, "")
 	expiresAt := time.UnixMilli(int64(h.node.run("a").StartedAt)).Add(time.Hour).UTC().Format(time.RFC3339Nano)
@@ -232,7 +232,7 @@ func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
 	const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
 	h.end(child, asks)
 	for _, answer := range [][2]string{{"failed", agentFailed}, {"again", asks}} {
-		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(event.CallOf("x").Thread("t"))+`",`+answersQ+"}")
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(event.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
 		h.must(200, "POST", "/v1/runs/"+answer[0]+"/events", answer[1])
 	}
 	h.claimOne("")
@@ -245,7 +245,7 @@ func TestRetryAfterATimeoutNeedsForceIfAChildCleansUp(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	key := event.StepKey("a", "call#1")
-	h.ask("a", "t", `,"timeoutMs":60000`)
+	h.enqueue("a", "t", `,"timeoutMs":60000`)
 	h.claimOne("")
 	h.end("a", records(`{"begin":"call#1"}`))
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"`+key+`","agent":"n"}]}`)
@@ -282,38 +282,41 @@ func TestOnlyTheCallerGetsTheCauseOfAFailure(t *testing.T) {
 	}
 }
 
-func TestChildThatIsAnsweredAgainDecidesTheCall(t *testing.T) {
+func TestChildThatIsResumedAgainDecidesTheCall(t *testing.T) {
 	t.Parallel()
-	h := askedByChild(t)
-	h.answer(201, "first", threadOfX)
+	h := withInterruptedChild(t)
+	h.resumeInterrupt(201, "first", threadOfX)
 	h.end(h.claimOne(""), agentFailed)
 	h.claimOne("")
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.runId", `"first"`, "calls.0.ended", "true")
-	h.answer(201, "second", threadOfX)
+	h.resumeInterrupt(201, "second", threadOfX)
 	h.end(h.claimOne(""), `{"type":"RUN_FINISHED","result":7}`)
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.value", "7")
 }
 
-func TestCancelClosesTheQuestionsOfChildren(t *testing.T) {
+func TestCancelClosesTheInterruptsOfChildren(t *testing.T) {
 	t.Parallel()
 	cancel := func(h *harness) {
 		h.node.elapse(0)
 		h.must(202, "POST", "/v1/runs/a/cancel", "")
 	}
 	for name, play := range map[string]func(h *harness, child string){
-		"pending":           func(h *harness, child string) { h.end(child, asksQuestion); cancel(h) },
-		"asked after it":    func(h *harness, child string) { cancel(h); h.end(child, asksQuestion) },
-		"by a next message": func(h *harness, child string) { h.end(child, asksQuestion); h.ask("b", "t", `,"onBusy":"interrupt"`) },
+		"pending":        func(h *harness, child string) { h.end(child, raisesInterrupt); cancel(h) },
+		"asked after it": func(h *harness, child string) { cancel(h); h.end(child, raisesInterrupt) },
+		"by a next message": func(h *harness, child string) {
+			h.end(child, raisesInterrupt)
+			h.enqueue("b", "t", `,"onBusy":"interrupt"`)
+		},
 		"opened again": func(h *harness, child string) {
-			h.end(child, asksQuestion)
-			h.answer(201, "answer", threadOfX)
+			h.end(child, raisesInterrupt)
+			h.resumeInterrupt(201, "answer", threadOfX)
 			h.claimOne("n")
 			cancel(h)
 			h.end("answer", cancelled)
 		},
 		"opened again when the caller is deleted": func(h *harness, child string) {
-			h.end(child, asksQuestion)
-			h.answer(201, "answer", threadOfX)
+			h.end(child, raisesInterrupt)
+			h.resumeInterrupt(201, "answer", threadOfX)
 			h.claimOne("n")
 			cancel(h)
 			h.must(204, "DELETE", "/v1/runs/a", "")
@@ -323,8 +326,8 @@ func TestCancelClosesTheQuestionsOfChildren(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h, child := calledWith(t, "")
 			play(h, child)
-			h.questionIs(threadOfX, "cancelled")
-			h.answer(409, "late", threadOfX)
+			h.interruptIs(threadOfX, "cancelled")
+			h.resumeInterrupt(409, "late", threadOfX)
 			h.shows(child, "status", `"waiting"`, "stoppedBy", `"caller"`)
 		})
 	}
@@ -335,7 +338,7 @@ func TestCancelReachesBelowEndedChildren(t *testing.T) {
 	for _, deleted := range []bool{false, true} {
 		h, child := calledWith(t, "")
 		h.host(200, 1, child+"/calls", `{"calls":[{"key":"open","agent":"g"},{"key":"asks","agent":"q"},{"key":"fails","agent":"f"}]}`)
-		h.end(h.claimOne("q"), asksQuestion)
+		h.end(h.claimOne("q"), raisesInterrupt)
 		h.end(h.claimOne("f"), agentFailed)
 		if h.end(child, finished()); deleted {
 			h.must(204, "DELETE", "/v1/runs/"+child, "")
@@ -343,7 +346,7 @@ func TestCancelReachesBelowEndedChildren(t *testing.T) {
 		h.node.elapse(0)
 		h.must(202, "POST", "/v1/runs/a/cancel", "")
 		h.shows(childOf(threadOfX, "open"), "status", `"cancelled"`)
-		h.questionIs(event.CallOf("asks").Thread(threadOfX), "cancelled")
+		h.interruptIs(event.CallOf("asks").Thread(threadOfX), "cancelled")
 		if !deleted {
 			h.shows(h.retry(childOf(threadOfX, "fails")), "status", `"cancelled"`)
 		}
@@ -353,17 +356,17 @@ func TestCancelReachesBelowEndedChildren(t *testing.T) {
 func TestCancelReachesOnlyTheChildrenThatARunContinues(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for _, run := range []struct{ id, end string }{{"before", finished()}, {"asks", asksQuestion}, {"failed", agentFailed}} {
+	for _, run := range []struct{ id, end string }{{"before", finished()}, {"asks", raisesInterrupt}, {"failed", agentFailed}} {
 		if run.id == "failed" {
-			h.answer(201, run.id, "t")
+			h.resumeInterrupt(201, run.id, "t")
 		} else {
-			h.ask(run.id, "t", "")
+			h.enqueue(run.id, "t", "")
 		}
 		h.claimOne("")
 		h.host(200, 1, run.id+"/calls", `{"calls":[{"key":"`+run.id+`","agent":"n"}]}`)
 		h.end(run.id, run.end)
 	}
-	h.answer(201, "again", "t")
+	h.resumeInterrupt(201, "again", "t")
 	h.must(202, "POST", "/v1/runs/again/cancel", "")
 	h.shows(childOf("t", "before"), "status", `"running"`)
 	h.shows(childOf("t", "asks"), "status", `"cancelled"`)
@@ -378,7 +381,7 @@ func TestDeferredChildrenFollowEachEnd(t *testing.T) {
 	t.Parallel()
 	for status, end := range map[string]func(*harness){
 		"completed": func(h *harness) { h.end("a", finished()) },
-		"waiting":   func(h *harness) { h.end("a", asksQuestion) },
+		"waiting":   func(h *harness) { h.end("a", raisesInterrupt) },
 		"failed":    func(h *harness) { h.end("a", agentFailed) },
 		"lost":      func(h *harness) { h.node.expire("a") },
 		"cancelled": func(h *harness) {
@@ -388,7 +391,7 @@ func TestDeferredChildrenFollowEachEnd(t *testing.T) {
 	} {
 		t.Run(status, func(t *testing.T) {
 			h := start(t)
-			h.ask("a", "t", `,"takeoverMs":1000`)
+			h.enqueue("a", "t", `,"takeoverMs":1000`)
 			h.claimOne("")
 			for range 2 {
 				h.has(h.host(200, 1, "a/calls", defers), "calls.#.error", "[]")
@@ -418,30 +421,30 @@ func TestCancelSparesTheCleanupOfAChild(t *testing.T) {
 	h.end(child, cancelled)
 	refund := h.claimOne("refund")
 	h.has(h.host(200, 1, refund+"/calls", callX), "calls.0.ended", "false")
-	h.end(refund, asksQuestion)
-	h.answer(201, "answer", event.CallOf("refund").Thread(threadOfX))
+	h.end(refund, raisesInterrupt)
+	h.resumeInterrupt(201, "answer", event.CallOf("refund").Thread(threadOfX))
 	h.has(h.claim(`,"agent":"refund"`), "runs.#.callerStatus", `["cancelled"]`)
 }
 
 func TestWrongDeferIsTheErrorOfItsCall(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claimOne("")
 	large := `"input":{"x":"` + strings.Repeat("x", event.MaxDeferredBytes) + `"},"defer":{}`
-	for _, members := range []string{`"defer":{"on":[]}`, `"defer":{"on":["running"]}`, `"defer":{"on":"failed"}`, `"defer":{"when":1}`, `"defer":true`, large} {
-		h.has(h.host(200, 1, "a/calls", `{"calls":[{"key":"x",`+members+`}]}`), "calls.0.ended", "true")
+	for _, fields := range []string{`"defer":{"on":[]}`, `"defer":{"on":["running"]}`, `"defer":{"on":"failed"}`, `"defer":{"when":1}`, `"defer":true`, large} {
+		h.has(h.host(200, 1, "a/calls", `{"calls":[{"key":"x",`+fields+`}]}`), "calls.0.ended", "true")
 	}
 	h.has(h.get("/v1/runs?callerRunId=a"), "runs", "[]")
 }
 
-// failedAnswer returns a node on which the run b has answered the question q, has deferred children, and has failed.
-func failedAnswer(t *testing.T, calls string) *harness {
+// withFailedResume returns a node on which the run b has resumed the interrupt q, has deferred children, and has failed.
+func withFailedResume(t *testing.T, calls string) *harness {
 	t.Helper()
 	h := start(t)
-	h.ask("a", "t", "")
-	h.end(h.claimOne(""), asksQuestion)
-	h.answer(201, "b", "t")
+	h.enqueue("a", "t", "")
+	h.end(h.claimOne(""), raisesInterrupt)
+	h.resumeInterrupt(201, "b", "t")
 	h.claimOne("")
 	h.host(200, 1, "b/calls", calls)
 	h.end("b", agentFailed)
@@ -450,8 +453,8 @@ func failedAnswer(t *testing.T, calls string) *harness {
 
 func TestRetryDefersAgain(t *testing.T) {
 	t.Parallel()
-	h := failedAnswer(t, defers)
-	h.questionIs("t", "resolved")
+	h := withFailedResume(t, defers)
+	h.interruptIs("t", "resolved")
 	retry := h.retry("b") // no host has got the cleanup
 	h.has(h.claim(`,"agent":"clean"`), "runs", "[]")
 	h.claimOne("")
@@ -462,31 +465,31 @@ func TestRetryDefersAgain(t *testing.T) {
 	h.has(h.claim(`,"agent":"clean"`), "runs.#.input.n", "[12345678901234567890]")
 	h.node.elapse(0)
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/"+retry+"/retry", ""), "reason", `"cleaned_up"`)
-	forced := decodeReply[event.Run](t, h.must(201, "POST", "/v1/runs/"+retry+"/retry", `{"force":true}`))
+	forced := decodeResponse[event.Run](t, h.must(201, "POST", "/v1/runs/"+retry+"/retry", `{"force":true}`))
 	h.must(202, "POST", "/v1/runs/"+string(forced.RunID)+"/cancel", "")
 	h.shows(h.claimOne("clean"), "callerRunId", `"`+string(forced.RunID)+`"`, "timeoutMs", "60000")
 	h.claimOne("refund")
-	h.questionIs("t", "resolved")
+	h.interruptIs("t", "resolved")
 }
 
-func TestNextMessageLearnsOfAToolWhoseAnswerHasStayed(t *testing.T) {
+func TestNextMessageLearnsOfAToolWhoseDecisionHasStayed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.play("t", "a call:c:{} ask:q:c")
-	h.answer(201, "b", "t")
+	h.resumeInterrupt(201, "b", "t")
 	h.claimOne("")
 	h.host(200, 1, "b/calls", defers)
 	h.end("b", records(`{"begin":"tool:c#1"}`)+cancelled)
-	h.answer(409, "again", "t")
-	h.ask("next", "t", "")
+	h.resumeInterrupt(409, "again", "t")
+	h.enqueue("next", "t", "")
 	h.has(h.get("/v1/runs/next/records?earlier=true"), "earlier.#.name", `["tool:c#1"]`)
 }
 
-func TestSecondAnswerDefersItsOwnChild(t *testing.T) {
+func TestSecondResumeDefersItsOwnChild(t *testing.T) {
 	t.Parallel()
 	const refund = `{"calls":[{"key":"refund","agent":"refund","defer":{"on":["cancelled"]}}]}`
-	h := failedAnswer(t, refund)
-	h.answer(201, "c", "t")
+	h := withFailedResume(t, refund)
+	h.resumeInterrupt(201, "c", "t")
 	h.claimOne("")
 	for range 2 {
 		h.host(200, 1, "c/calls", refund)
@@ -495,18 +498,18 @@ func TestSecondAnswerDefersItsOwnChild(t *testing.T) {
 	h.shows(h.claimOne("refund"), "callerRunId", `"c"`)
 }
 
-func TestSecondAnswerGetsTheChildrenOfFinishedSteps(t *testing.T) {
+func TestSecondResumeGetsTheChildrenOfFinishedSteps(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"refund#1", "tool:c#1/refund#1"} {
 		h := start(t)
 		h.play("t", "a call:c:{} ask:q:c")
-		h.answer(201, "b", "t")
+		h.resumeInterrupt(201, "b", "t")
 		h.claimOne("")
 		refund := `{"calls":[{"key":"` + event.StepKey("b", name) + `","agent":"refund","input":{"order":7},"defer":{"on":["cancelled"]}}]}`
 		h.host(200, 1, "b/calls", refund)
 		h.end("b", records(`{"begin":"tool:c#1"}`, `{"begin":"`+name+`"}`, `{"step":"`+name+`","value":null}`, `{"step":"tool:c#1","value":null}`)+agentFailed)
 		for _, run := range []string{"c", "d"} {
-			h.answer(201, run, "t")
+			h.resumeInterrupt(201, run, "t")
 			h.claimOne("")
 			for range 2 {
 				h.get("/v1/runs/" + run + "/records?earlier=true")

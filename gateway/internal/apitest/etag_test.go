@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// An answer that the client has already is not sent again, no matter which encoding the client got.
-func TestHeldAnswersAreNotSentAgain(t *testing.T) {
+// A response that the client has already is not sent again, no matter which encoding the client got.
+func TestCachedResponsesAreNotSentAgain(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.run("r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`+strings.Repeat("a", 4096)+`"}`)

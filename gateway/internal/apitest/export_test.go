@@ -25,7 +25,7 @@ func TestExport(t *testing.T) {
 	h.problem(404, "run_not_found", "GET", "/v1/runs/none/markdown", "")
 }
 
-func TestEnvelopeUpToAQuestion(t *testing.T) {
+func TestEnvelopeUpToAUserMessage(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for _, n := range []string{"1", "2", "3"} {

@@ -20,7 +20,7 @@ func TestFiltersAreApplied(t *testing.T) {
 	h := start(t)
 	h.must(201, "POST", "/v1/runs", `{"runId":"bob:1","threadId":"bob:t","agent":"bob","metadata":{"user":"bob"},"input":{"messages":[{"id":"m","role":"user","content":"hello"}]}}`)
 	h.claim(`,"agent":"bob"`)
-	h.end("bob:1", `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"bob:tool","delta":"{}"}`+asksQuestion)
+	h.end("bob:1", `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"bob:tool","delta":"{}"}`+raisesInterrupt)
 	h.must(200, "PATCH", "/v1/threads/bob:t", `{"metadata":{"user":"bob"}}`)
 	h.must(201, "PUT", "/v1/schedules/bob:s", `{"cron":"@daily"}`)
 	h.must(201, "PUT", "/v1/stream/bob:s", "")
@@ -67,7 +67,7 @@ func TestFiltersAreApplied(t *testing.T) {
 func TestListsWithOnlyFailedChildren(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", `,"agent":"chat"`)
+	h.enqueue("a", "t", `,"agent":"chat"`)
 	h.host(200, 1, h.claimOne("chat")+"/calls", `{"calls":[{"key":"x","agent":"good"},{"key":"y","agent":"bad"}]}`)
 	h.node.skip(1e9)
 	h.end(h.claimOne("bad"), agentFailed)
@@ -81,19 +81,19 @@ func TestThreadsWithoutChildren(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	const likeAChild = "ana/0123456789abcdef"
-	h.ask(likeAChild, likeAChild, `,"agent":"other"`)
+	h.enqueue(likeAChild, likeAChild, `,"agent":"other"`)
 	h.node.skip(1e9)
-	h.ask("a", "t", `,"agent":"chat"`)
+	h.enqueue("a", "t", `,"agent":"chat"`)
 	h.host(200, 1, h.claimOne("chat")+"/calls", `{"calls":[{"key":"x","agent":"good"},{"key":"y","agent":"bad"},{"key":"z","defer":{}}]}`)
 	h.node.skip(1e9)
 	h.host(200, 1, h.claimOne("good")+"/calls", `{"calls":[{"key":"grandchild"}]}`)
 	h.end(h.claimOne("bad"), agentFailed)
-	h.ask("visitor", string(event.CallOf("x").Thread("t")), "")
+	h.enqueue("visitor", string(event.CallOf("x").Thread("t")), "")
 	for range 2 {
 		h.has(h.get("/v1/threads"), "threads.#", "6")
 		page := h.get("/v1/threads?children=none&limit=1")
 		h.has(page, "threads.#.threadId", `["t"]`)
-		next := decodeReply[struct{ NextCursor string }](t, page).NextCursor
+		next := decodeResponse[struct{ NextCursor string }](t, page).NextCursor
 		h.has(h.get("/v1/threads?children=none&cursor="+next), "threads.#.threadId", `["`+likeAChild+`"]`, "nextCursor", "")
 		h.has(h.get("/v1/threads?children=none&prefix=t/"), "threads", "[]")
 		h.flush()
@@ -106,7 +106,7 @@ func appliedFilters(method, path string) []string {
 }
 
 // Each route refuses the filters that its description lacks, in each spelling, and no parameter that it has.
-func TestOtherFiltersAreRefused(t *testing.T) {
+func TestOtherFiltersAreRejected(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	h := start(t)
@@ -154,7 +154,7 @@ func TestInterruptsOfAThread(t *testing.T) {
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
 	for i, thread := range []string{"a:t", "a:u", "a:t"} {
-		events := strings.Replace(askRefund(thread, ""), `"id":"q"`, fmt.Sprintf(`"id":"q%d"`, i), 1)
+		events := strings.Replace(refundInterrupt(thread, ""), `"id":"q"`, fmt.Sprintf(`"id":"q%d"`, i), 1)
 		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), events, bearer(root.Text())...)
 	}
 	page := bearer(ticketOf(t, root, `[{"may":["read"],"thread":"a:t"}]`))

@@ -46,12 +46,12 @@ func TestGrantFixesRuns(t *testing.T) {
 		h.problem(409, "thread_busy", "POST", "/v1/runs", thread+`,"onBusy":"reject"}`, page...)
 		h.has(h.must(201, "POST", "/v1/runs", thread+`,"metadata":{"n":12345678901234567890}}`, page...), "wait.for", `"thread"`, "metadata", `{"n":12345678901234567890,"plan":"free"}`)
 		h.has(h.must(201, "POST", "/v1/runs", thread+","+freeSupport[1:], page...), "metadata", `{"plan":"free"}`)
-		for members, refused := range map[string]string{
+		for fields, refused := range map[string]string{
 			`"agent":"payments"`: "agent", `"onBusy":"allow"`: "onBusy", `"onBusy":"interrupt"`: "onBusy", `"limit":{"key":"user-7","max":2}`: "limit",
 			`"metadata":{"plan":"pro"}`: "metadata.plan", `"metadata":{"plan":null}`: "metadata.plan", `"metadata":{"plan":"free","pl\u0061n":"pro"}`: "metadata.plan",
 			`"metadata":{"PLAN":"pro"}`: "metadata.plan", fmt.Sprint(`"startAt":`, farAhead): "startAt", `"started":false`: "started", `"holder":"h"`: "holder",
 		} {
-			h.has(h.problem(403, "forbidden", "POST", "/v1/runs", thread+","+members+"}", page...), "member", `"`+refused+`"`)
+			h.has(h.problem(403, "forbidden", "POST", "/v1/runs", thread+","+fields+"}", page...), "member", `"`+refused+`"`)
 		}
 		h.problem(403, "forbidden", "PUT", "/v1/stream/runs/acme:u/put", started(), append(page, "Content-Type", "application/json")...)
 	}
@@ -80,24 +80,24 @@ func TestFixedRunsOfAChain(t *testing.T) {
 	h.problem(403, "forbidden", "POST", "/v1/runs", thread+`,"agent":"a"}`, unnamed...)
 }
 
-func TestAnswersAndRetriesKeepTheirValues(t *testing.T) {
+func TestResumesAndRetriesKeepTheirValues(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
 	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, "["+pageGrant(`"thread":"acme:t"`, freeSupport)+"]"))
 	free := bearer(ticketOf(t, root, "["+pageGrant(`"thread":"acme:t"`, "")+"]"))
-	h.ask("acme:a", "acme:t", `,"agent":"billing","limit":{"key":"bank","max":5},"metadata":{"plan":"pro","secret":1}`, backend...)
+	h.enqueue("acme:a", "acme:t", `,"agent":"billing","limit":{"key":"bank","max":5},"metadata":{"plan":"pro","secret":1}`, backend...)
 	h.claim(`,"agent":"billing"`, backend...)
-	h.write("acme:a", asksQuestion, backend)
+	h.write("acme:a", raisesInterrupt, backend)
 
-	answer := strings.TrimSuffix(answerIn("acme:t", `"status":"resolved"`), "}")
+	answer := strings.TrimSuffix(resumeIn("acme:t", `"status":"resolved"`), "}")
 	h.problem(403, "forbidden", "POST", "/v1/runs", answer+`,"agent":"payments"}`, page...)
 	h.has(h.problem(403, "forbidden", "POST", "/v1/runs", answer+`,"agent":"payments"}`, free...), "member", `"agent"`)
-	for _, members := range []string{`,"agent":"support"`, `,"agent":"billing"`, ""} {
-		r := h.must(201, "POST", "/v1/runs", answer+members+"}", page...)
+	for _, fields := range []string{`,"agent":"support"`, `,"agent":"billing"`, ""} {
+		r := h.must(201, "POST", "/v1/runs", answer+fields+"}", page...)
 		h.has(r, "agent", `"billing"`, "limit.key", `"bank"`, "metadata", `{"plan":"pro"}`)
 		id := r.json(t, "runId").(string)
-		if members != "" {
+		if fields != "" {
 			h.must(202, "POST", "/v1/runs/"+id+"/cancel", "", page...)
 			continue
 		}
@@ -115,7 +115,7 @@ func TestFixedRunsOfAWriter(t *testing.T) {
 	host := bearer(ticketOf(t, root, `[{"may":["create","write"],"prefix":"acme:","runs":`+freeSupport+`}]`))
 	asHost := append([]string{"Run-Epoch", "1"}, host...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:new/events", started(), host...)
-	h.ask("acme:a", "acme:t", "", host...)
+	h.enqueue("acme:a", "acme:t", "", host...)
 	h.claim(`,"agent":"support"`, host...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"payments"}]}`, asHost...)
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k"}]}`, asHost...)
@@ -124,7 +124,7 @@ func TestFixedRunsOfAWriter(t *testing.T) {
 	h.must(200, "PATCH", "/v1/runs/acme:a", `{"metadata":{"title":"x"}}`, host...)
 }
 
-// A page that works on an open node gets the same runs as on a secure one.
+// A frontend that works on an open node gets the same runs as on a secure one.
 func TestOpenTicketCarriesItsRuns(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -12,7 +12,7 @@ import (
 func TestTenMinutesOfRefusalsFailARun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	giveBack := func(epoch int, instance string) {
 		h.node.commit(event.AcquireLease{Run: "a", Holder: "h", LeaseMs: 1000})
 		h.host(204, epoch, "a/give-back", `{"instance":"`+instance+`","message":"no \"step\"`+strings.Repeat("é", 600)+`"}`)
@@ -49,7 +49,7 @@ func (c *conformance) testsAndDeploys() {
 	c.h = start(c.h.t, withSkips)
 	c.check(200, "POST", "/v1/test/skip", `{"ms":0}`)
 	c.check(200, "POST", "/v1/test/clock", `{"round":0,"waiting":[{"runId":"a","epoch":1}]}`)
-	c.h.ask("a", "t", "")
+	c.h.enqueue("a", "t", "")
 	c.check(200, "POST", "/v1/claims?instance=i", `{"holder":"h"}`)
 	c.check(400, "POST", "/v1/runs/a/give-back", `{"message":"m"}`, "Run-Epoch", "1")
 	c.check(204, "POST", "/v1/runs/a/give-back", `{"instance":"i","message":"m"}`, "Run-Epoch", "1")

@@ -133,17 +133,17 @@ func resourceOf[T inspect.Resource](g *gateway.Gateway) T {
 	panic("the gateway does not serve it")
 }
 
-// reply is a complete answer.
-type reply struct {
+// httpResponse is a complete response.
+type httpResponse struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-func (r reply) String() string { return fmt.Sprintf("%d %s", r.status, r.body) }
+func (r httpResponse) String() string { return fmt.Sprintf("%d %s", r.status, r.body) }
 
-// json returns a member of the answer's object.
-func (r reply) json(t testing.TB, name string) any {
+// json returns a field of the response's object.
+func (r httpResponse) json(t testing.TB, name string) any {
 	t.Helper()
 	var m map[string]any
 	if err := json.Unmarshal(r.body, &m); err != nil {
@@ -153,7 +153,7 @@ func (r reply) json(t testing.TB, name string) any {
 }
 
 // do sends a request. The headers are pairs of name and value.
-func (h *harness) do(method, path, body string, headers ...string) reply {
+func (h *harness) do(method, path, body string, headers ...string) httpResponse {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
@@ -174,16 +174,16 @@ func (h *harness) do(method, path, body string, headers ...string) reply {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	return reply{resp.StatusCode, resp.Header, b}
+	return httpResponse{resp.StatusCode, resp.Header, b}
 }
 
-func (h *harness) get(path string, headers ...string) reply {
+func (h *harness) get(path string, headers ...string) httpResponse {
 	h.t.Helper()
 	return h.do("GET", path, "", headers...)
 }
 
 // must sends a request and requires a status.
-func (h *harness) must(status int, method, path, body string, headers ...string) reply {
+func (h *harness) must(status int, method, path, body string, headers ...string) httpResponse {
 	h.t.Helper()
 	r := h.do(method, path, body, headers...)
 	if r.status != status {
@@ -193,7 +193,7 @@ func (h *harness) must(status int, method, path, body string, headers ...string)
 }
 
 // problem sends a request and requires a problem.
-func (h *harness) problem(status int, code, method, path, body string, headers ...string) reply {
+func (h *harness) problem(status int, code, method, path, body string, headers ...string) httpResponse {
 	h.t.Helper()
 	r := h.must(status, method, path, body, headers...)
 	if got := r.json(h.t, "code"); got != code {
@@ -223,7 +223,7 @@ func (h *harness) append(id string, events ...string) {
 	h.must(200, "POST", "/v1/runs/"+id+"/events", strings.Join(events, "\n"))
 }
 
-// stream is an answer that is read while it arrives.
+// stream is a response that is read while it arrives.
 type stream struct {
 	t    testing.TB
 	resp *http.Response

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/gateway"
 )
 
-// A client that accepts compressed answers gets each event of a stream at once and in order, however it asks for the
+// A client that accepts compressed responses gets each event of a stream at once and in order, however it asks for the
 // stream.
 func TestStreamsPassTheCompressor(t *testing.T) {
 	t.Parallel()

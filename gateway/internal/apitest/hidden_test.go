@@ -8,7 +8,7 @@ import (
 )
 
 // For a caller that may use one thread, all other runs are the same: those of other threads and tenants, deleted ones, and
-// those that never existed. The answers have the same status, headers and text, and the node asks the leader equally often.
+// those that never existed. The responses have the same status, headers and text, and the node asks the leader equally often.
 func TestForbiddenIsUnknown(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
@@ -21,7 +21,7 @@ func TestForbiddenIsUnknown(t *testing.T) {
 	h.must(204, "DELETE", "/v1/runs/acme:deleted", "", operator...)
 
 	as := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","write","create","delete"],"thread":"acme:42"}]`)}
-	ask := func(method, path, body string, headers ...string) (r reply, questions int64) {
+	ask := func(method, path, body string, headers ...string) (r httpResponse, questions int64) {
 		before := h.node.readIndexes.Load()
 		r = h.do(method, path, body, append(headers, as...)...)
 		return r, h.node.readIndexes.Load() - before

@@ -40,7 +40,7 @@ func TestKeysOfAnOpenNodeBelongToTheTenant(t *testing.T) {
 	}
 }
 
-func TestKeysOfAPageBelongToItsThread(t *testing.T) {
+func TestKeysOfAFrontendBelongToItsThread(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -56,7 +56,7 @@ func TestKeysOfAPageBelongToItsThread(t *testing.T) {
 	}
 }
 
-func TestRepetitionAcrossTheUpgrade(t *testing.T) {
+func TestRepeatedRequestAcrossTheUpgrade(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	page := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
@@ -77,7 +77,7 @@ func TestRepetitionAcrossTheUpgrade(t *testing.T) {
 			n.commit(event.CancelRun{Run: deleted})
 			n.commit(event.DeleteRun{Run: deleted})
 
-			// This attempt reaches the log only after the upgrade and after its repetition.
+			// This attempt reaches the log only after the upgrade and after its retry.
 			var late event.Command
 			n.disturb = func(cmd event.Command) (bool, error) { late = cmd; return false, raftlog.ErrOutcomeUnknown }
 			h.problem(504, "outcome_unknown", "POST", "/v1/runs", `{"threadId":"acme:late"}`, append([]string{"Idempotency-Key", "late"}, c.as...)...)

@@ -13,14 +13,14 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 )
 
-// askRefund returns the events of a run that calls a tool, and asks the question q about it.
-func askRefund(thread, terms string) string {
+// refundInterrupt returns the events of a run that calls a tool, and raises the interrupt q about it.
+func refundInterrupt(thread, terms string) string {
 	return fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q}
 {"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"refund","delta":"{\"euros\":5}"}
 {"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","toolCallId":"c"%s}]}}`, thread, terms)
 }
 
-func answerIn(thread, resume string) string {
+func resumeIn(thread, resume string) string {
 	return fmt.Sprintf(`{"threadId":%q,"input":{"resume":[{"interruptId":"q",%s}]}}`, thread, resume)
 }
 
@@ -29,9 +29,9 @@ func TestListOfInterrupts(t *testing.T) {
 	h := start(t)
 	for i, terms := range []string{"", `,"expiresAt":"2999-01-01T00:00:00Z"`, `,"expiresAt":"1970-01-01T00:00:00Z"`, "", ""} {
 		thread := fmt.Sprintf("%c:%d", "aaaab"[i], i)
-		h.must(200, "POST", "/v1/runs/"+thread+"/events", askRefund(thread, terms))
+		h.must(200, "POST", "/v1/runs/"+thread+"/events", refundInterrupt(thread, terms))
 	}
-	h.must(201, "POST", "/v1/runs", answerIn("a:3", `"status":"resolved","payload":true`))
+	h.must(201, "POST", "/v1/runs", resumeIn("a:3", `"status":"resolved","payload":true`))
 	page := h.get("/v1/interrupts?limit=2")
 	h.has(page, "interrupts.#.threadId", `["b:4","a:1"]`, "interrupts.0.interruptId", `"q"`, "interrupts.0.toolCall", `{"name":"refund","arguments":"{\"euros\":5}"}`)
 	h.has(h.get("/v1/interrupts?limit=1&cursor="+gjson.GetBytes(page.body, "nextCursor").Str), "interrupts.#.runId", `["a:0"]`, "nextCursor", "")
@@ -42,12 +42,12 @@ func TestListOfInterrupts(t *testing.T) {
 	h.problem(400, "bad_request", "GET", "/v1/interrupts?cursor=x", "")
 
 	h.has(h.get("/v1/threads/a:2"), "interrupts.0.status", `"expired"`, "runs.0.pendingInterrupts", "0")
-	h.has(h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn("a:2", `"status":"resolved"`)), "interruptStatus", `"expired"`)
-	h.must(201, "POST", "/v1/runs", answerIn("a:2", `"status":"cancelled"`))
-	h.must(201, "POST", "/v1/runs", answerIn("a:1", `"status":"resolved"`))
+	h.has(h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", resumeIn("a:2", `"status":"resolved"`)), "interruptStatus", `"expired"`)
+	h.must(201, "POST", "/v1/runs", resumeIn("a:2", `"status":"cancelled"`))
+	h.must(201, "POST", "/v1/runs", resumeIn("a:1", `"status":"resolved"`))
 }
 
-func TestQuestionExpectsAnApproval(t *testing.T) {
+func TestInterruptExpectsAnApproval(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	table, err := os.ReadFile("../../../conformance/answers.json")
@@ -69,8 +69,8 @@ func TestQuestionExpectsAnApproval(t *testing.T) {
 	for resume, fits := range accepted {
 		n++
 		thread := fmt.Sprint("t", n)
-		h.must(200, "POST", "/v1/runs/"+thread+"/events", askRefund(thread, `,"metadata":{"runlog.expects":"approval"}`))
-		answer := answerIn(thread, resume)
+		h.must(200, "POST", "/v1/runs/"+thread+"/events", refundInterrupt(thread, `,"metadata":{"runlog.expects":"approval"}`))
+		answer := resumeIn(thread, resume)
 		if fits {
 			h.must(201, "POST", "/v1/runs", answer)
 			continue
@@ -104,16 +104,16 @@ func TestOnlyWritersApprove(t *testing.T) {
 	}
 	customer, clerk := as("customer", event.MayRead), as("clerk", event.MayWrite)
 	const needs, yes = `,"metadata":{"runlog.needs":"write"}`, `"status":"resolved","payload":{"approved":true}`
-	h.must(200, "POST", "/v1/runs/a:1/events", askRefund("a:t", needs), clerk...)
-	h.must(200, "POST", "/v1/runs/a:2/events", askRefund("a:u", needs), clerk...)
-	h.must(200, "POST", "/v1/runs/b:1/events", askRefund("b:t", ""), "Authorization", "Bearer "+root.Text())
+	h.must(200, "POST", "/v1/runs/a:1/events", refundInterrupt("a:t", needs), clerk...)
+	h.must(200, "POST", "/v1/runs/a:2/events", refundInterrupt("a:u", needs), clerk...)
+	h.must(200, "POST", "/v1/runs/b:1/events", refundInterrupt("b:t", ""), "Authorization", "Bearer "+root.Text())
 	h.has(h.get("/v1/interrupts", customer...), "interrupts.#.threadId", `["a:u","a:t"]`)
 	h.has(h.get("/v1/runs/a:1", customer...), "createdBy.sub", `"clerk"`)
 
-	h.has(h.problem(403, "forbidden", "POST", "/v1/runs", answerIn("a:t", yes), customer...), "needs", `{"may":["write"],"thread":"a:t"}`)
-	h.problem(403, "forbidden", "POST", "/v1/runs", answerIn("a:t", `"status":"cancelled","payload":{"approved":true}`), customer...)
+	h.has(h.problem(403, "forbidden", "POST", "/v1/runs", resumeIn("a:t", yes), customer...), "needs", `{"may":["write"],"thread":"a:t"}`)
+	h.problem(403, "forbidden", "POST", "/v1/runs", resumeIn("a:t", `"status":"cancelled","payload":{"approved":true}`), customer...)
 	for _, hidden := range []string{
-		answerIn("a:t", `"status":"cancelled",`+yes),
+		resumeIn("a:t", `"status":"cancelled",`+yes),
 		`{"threadId":"a:t","input":{"resume":[],"resume":[{"interruptId":"q",` + yes + `}]}}`,
 		`{"threadId":"a:t","grammar":"lenient","input":{"resume":[{"interruptId":"q","status":"ok","payload":{"approved":true}}]}}`,
 	} {
@@ -121,11 +121,11 @@ func TestOnlyWritersApprove(t *testing.T) {
 	}
 	put := append([]string{"Content-Type", "application/json"}, customer...)
 	h.problem(403, "forbidden", "PUT", "/v1/stream/runs/a:3", `[{"type":"RUN_STARTED","threadId":"a:t","input":{"resume":[{"interruptId":"q",`+yes+`}]}}]`, put...)
-	h.problem(403, "forbidden", "PUT", "/v1/stream/runs/a:3", `[{"type":"RUN_STARTED","threadId":"a:t"},`+asksQuestion+`]`, put...)
+	h.problem(403, "forbidden", "PUT", "/v1/stream/runs/a:3", `[{"type":"RUN_STARTED","threadId":"a:t"},`+raisesInterrupt+`]`, put...)
 	h.problem(400, "bad_request", "PUT", "/v1/stream/runs/a:3", `[{"type":"CUSTOM","name":"n","value":1,"input":{"resume":[{"interruptId":"q",`+yes+`}]}}]`, put...)
-	h.must(201, "POST", "/v1/runs", answerIn("a:u", `"status":"cancelled"`), customer...)
+	h.must(201, "POST", "/v1/runs", resumeIn("a:u", `"status":"cancelled"`), customer...)
 
-	approved := string(decodeReply[event.Run](t, h.must(201, "POST", "/v1/runs", answerIn("a:t", yes), clerk...)).RunID)
+	approved := string(decodeResponse[event.Run](t, h.must(201, "POST", "/v1/runs", resumeIn("a:t", yes), clerk...)).RunID)
 	h.has(h.claim("", clerk...), "runs.#.createdBy.sub", `["customer","clerk"]`)
 	h.must(200, "POST", "/v1/runs/"+approved+"/events", agentFailed, append([]string{"Run-Epoch", "1"}, clerk...)...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/"+approved+"/retry", "", customer...)

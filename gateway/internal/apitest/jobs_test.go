@@ -21,18 +21,18 @@ func saying(id string) string {
 	return fmt.Sprintf(`"input":{"messages":[{"id":"rules","role":"system","content":"s"},{"id":%q,"role":"user","content":"Refund"}]}`, id)
 }
 
-// ask plays a run that asks for an approval.
-func (th jobThread) ask(run, fields string, headers ...string) {
+// requestApproval plays a run that asks for an approval.
+func (th jobThread) requestApproval(run, fields string, headers ...string) {
 	id := th.id + "-" + run
 	th.h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,%s}`, id, th.id, fields), headers...)
-	th.h.must(200, "POST", "/v1/runs/"+id+"/events", callOf(id, "refund", "{}")+askAbout(id, id))
+	th.h.must(200, "POST", "/v1/runs/"+id+"/events", callOf(id, "refund", "{}")+interruptAbout(id, id))
 }
 
 // decide creates a run with a decision, and checks which run it follows.
-func (th jobThread) decide(run, asker, decision, fields, wantParent string) {
+func (th jobThread) decide(run, interrupted, decision, fields, wantParent string) {
 	th.h.t.Helper()
 	const form = `{"runId":"%[1]s-%[2]s","threadId":%[1]q,%[5]s"input":{"resume":[{"interruptId":"%[1]s-%[3]s",%[4]s}]}}`
-	created := th.h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, th.id, run, asker, decision, fields))
+	created := th.h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, th.id, run, interrupted, decision, fields))
 	if wantParent != "" {
 		wantParent = th.id + "-" + wantParent
 	}
@@ -49,11 +49,11 @@ func (th jobThread) end(run, last string) {
 func TestDecisionReturnsToItsJob(t *testing.T) {
 	t.Parallel()
 	th := jobThread{start(t), "t"}
-	th.ask("a", asJob+saying("a"))
-	th.ask("b", asJob+`"onBusy":"enqueue",`+saying("b"))
-	th.ask("b2", saying("b2"))
-	th.ask("c", asJob+`"input":{"order":3}`)
-	th.ask("d", asJob+`"input":{"order":4}`)
+	th.requestApproval("a", asJob+saying("a"))
+	th.requestApproval("b", asJob+`"onBusy":"enqueue",`+saying("b"))
+	th.requestApproval("b2", saying("b2"))
+	th.requestApproval("c", asJob+`"input":{"order":3}`)
+	th.requestApproval("d", asJob+`"input":{"order":4}`)
 
 	th.decide("failed", "a", approved, "", "a")
 	th.end("failed", turnFails)
@@ -67,12 +67,12 @@ func TestDecisionReturnsToItsJob(t *testing.T) {
 func TestJobsOutlastTheirFirstRuns(t *testing.T) {
 	t.Parallel()
 	th := jobThread{start(t), "t"}
-	th.ask("a", asJob+saying("a"))
-	th.ask("b", asJob+saying("b"))
+	th.requestApproval("a", asJob+saying("a"))
+	th.requestApproval("b", asJob+saying("b"))
 	th.decide("paid", "a", approved, "", "a")
 	th.end("paid", turnEnds)
-	th.ask("c", asJob+saying("c"))
-	th.ask("d", asJob+saying("d"))
+	th.requestApproval("c", asJob+saying("c"))
+	th.requestApproval("d", asJob+saying("d"))
 	for _, run := range []string{"a", "b"} {
 		th.h.must(204, "DELETE", "/v1/runs/t-"+run, "")
 	}
@@ -90,31 +90,31 @@ func TestDecisionDoesNotReturnToAReplacedRun(t *testing.T) {
 		"cancels":      `"input":{"resume":[{"interruptId":"cancels-first","status":"cancelled"}]}`,
 	} {
 		th := jobThread{h, name}
-		th.ask("first", asJob+saying("first"))
-		th.ask("a", asJob+saying("a"))
-		th.ask("edit", asJob+edit)
-		th.ask("c", asJob+saying("c"))
+		th.requestApproval("first", asJob+saying("first"))
+		th.requestApproval("a", asJob+saying("a"))
+		th.requestApproval("edit", asJob+edit)
+		th.requestApproval("c", asJob+saying("c"))
 		th.decide("replaced", "a", approved, "", "")
 		th.decide("replacement", "edit", approved, "", "edit")
 	}
 
 	chat := jobThread{h, "chat"}
-	chat.ask("a", saying("a"))
-	chat.ask("b", asJob+saying("b"))
-	chat.ask("c", asJob+saying("c"))
+	chat.requestApproval("a", saying("a"))
+	chat.requestApproval("b", asJob+saying("b"))
+	chat.requestApproval("c", asJob+saying("c"))
 	chat.decide("first", "a", approved, "", "")
 	chat.decide("second", "b", approved, "", "")
 
 	inner := jobThread{h, "inner"}
-	inner.ask("a", asJob+saying("a"))
-	inner.ask("turn", saying("turn"))
-	inner.ask("edit", `"parentRunId":"inner-a",`+saying("edit"))
-	inner.ask("b", asJob+saying("b"))
+	inner.requestApproval("a", asJob+saying("a"))
+	inner.requestApproval("turn", saying("turn"))
+	inner.requestApproval("edit", `"parentRunId":"inner-a",`+saying("edit"))
+	inner.requestApproval("b", asJob+saying("b"))
 	inner.decide("replaced", "turn", approved, "", "")
 	inner.decide("kept", "a", approved, "", "edit")
 
 	unmarked := jobThread{h, "unmarked"} // as an older node creates it
-	unmarked.ask("a", asJob+saying("a"))
+	unmarked.requestApproval("a", asJob+saying("a"))
 	h.must(200, "POST", "/v1/runs/b/events", `{"type":"RUN_STARTED","threadId":"unmarked","parentRunId":"b"}`+turnEnds)
 	unmarked.decide("replaced", "a", approved, "", "")
 }
@@ -151,7 +151,7 @@ func TestMarksOfRequests(t *testing.T) {
 		"python-job":   {asJob + `"onBusy":"reject",` + saying("m"), append([]string{"User-Agent", "runlog-python"}, asRoot...), independent},
 		"fixed-onBusy": {asJob + saying("m"), asFixed, ""},
 	} {
-		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", askRefund(thread, ""), asRoot...)
+		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", refundInterrupt(thread, ""), asRoot...)
 		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"%s-2","threadId":%[1]q,%s}`, thread, c.fields), c.headers...)
 		first := h.must(200, "GET", "/v1/runs/"+thread+"-2/events", "", asRoot...)
 		if got := gjson.GetBytes(first.body, "events.0.event.metadata").Raw; got != c.want {

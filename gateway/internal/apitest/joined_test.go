@@ -7,7 +7,7 @@ import (
 )
 
 // weather returns a turn of an agent whose provider uses the same call ids in every turn. The turn waits for
-// the tool's answer.
+// the tool's result.
 func weather(thread, city string) []string {
 	return []string{
 		startIn(thread), `{"type":"TOOL_CALL_START","toolCallId":"get_weather:0","toolCallName":"get_weather"}`,
@@ -20,7 +20,7 @@ func degrees(n string) string {
 }
 
 // If several runs of a thread use the same ids, a client that joins gets a unique id for each call: in the
-// snapshot, in later events, after a broken connection, and in open questions. The events in the log do not
+// snapshot, in later events, after a broken connection, and in open interrupts. The events in the log do not
 // change.
 func TestJoinWithReusedIDs(t *testing.T) {
 	t.Parallel()
@@ -74,7 +74,7 @@ func TestJoinWithReusedIDs(t *testing.T) {
 	}
 	s.end()
 
-	// The answer can use the call's id from the transcript or from the producer.
+	// The decision can use the call's id from the transcript or from the producer.
 	h.append("answer", startIn("t"), strings.Replace(degrees("18"), "get_weather:0", "get_weather:0--r3", 1), finished())
 	got := fmt.Sprint(h.get("/v1/threads/t/envelope?format=text").json(t, "text"))
 	for _, pair := range []string{"Denver\n[result of get_weather:0]\n12\n", "Moab\n[result of get_weather:0--r2]\n30\n", "Paris"} {

@@ -32,7 +32,7 @@ func (h *harness) flush() {
 	}
 }
 
-// stall reads only the beginning of an answer.
+// stall reads only the beginning of a response.
 func (h *harness) stall(path, accept string) net.Conn {
 	h.t.Helper()
 	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())
@@ -90,7 +90,7 @@ func TestLargeValuesHaveABudget(t *testing.T) {
 	if patched := h.node.run("r").Metadata; len(patched) > 0 {
 		t.Errorf("a patch that got 429 has written %s", patched)
 	}
-	h.must(200, "GET", "/v1/runs/long", "") // only the size of the answer counts
+	h.must(200, "GET", "/v1/runs/long", "") // only the size of the response counts
 	slow.Close()
 	for _, r := range requests {
 		await.Equal(t, "the reserved bytes", 0, budget.Bytes)

@@ -51,8 +51,8 @@ func (l *leasing) add(id, holder string) {
 	l.proposed = nil
 }
 
-// lapse ends the lease of r as the cluster does when nobody renews it.
-func (l *leasing) lapse() {
+// expireLease ends the lease of r as the cluster does when nobody renews it.
+func (l *leasing) expireLease() {
 	l.t.Helper()
 	run := l.run("r")
 	l.commit(event.LapseLease{Run: "r", Epoch: run.Epoch, Tail: run.Tail})
@@ -61,8 +61,8 @@ func (l *leasing) lapse() {
 // runError ends a run, whatever it has left open.
 const runError = `{"type":"RUN_ERROR","message":"gone"}`
 
-// want sends a request and checks the status and some members of the answer ("name": JSON).
-func (l *leasing) want(status int, method, path, body, headers string, members ...string) {
+// want sends a request and checks the status and some fields of the response ("name": JSON).
+func (l *leasing) want(status int, method, path, body, headers string, fields ...string) {
 	l.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	for line := range strings.Lines(headers) {
@@ -82,9 +82,9 @@ func (l *leasing) want(status int, method, path, body, headers string, members .
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 		l.t.Fatalf("%s %s: %v: %s", method, path, err, w.Body)
 	}
-	for i := 0; i < len(members); i += 2 {
-		if string(got[members[i]]) != members[i+1] {
-			l.t.Errorf("%s %s %s: %s is %s, want %s", method, path, body, members[i], got[members[i]], members[i+1])
+	for i := 0; i < len(fields); i += 2 {
+		if string(got[fields[i]]) != fields[i+1] {
+			l.t.Errorf("%s %s %s: %s is %s, want %s", method, path, body, fields[i], got[fields[i]], fields[i+1])
 		}
 	}
 }
@@ -198,7 +198,7 @@ func TestWaitForALease(t *testing.T) {
 		if n := len(l.proposed); n != 2 {
 			t.Errorf("%d proposals while the lease is held", n)
 		}
-		l.lapse()
+		l.expireLease()
 		synctest.Wait()
 		if n := len(l.proposed); n != 3 || l.run("r").Lease.Holder != "g" {
 			t.Errorf("%d proposals, %+v", n, l.run("r").Lease)
@@ -235,7 +235,7 @@ func TestRunSaysWhatRemains(t *testing.T) {
 	t.Parallel()
 	l := startLeasing(t)
 	l.want(200, "GET", "/v1/runs/r", "", "", "lease", `{"holder":"h","leaseMs":1000,"state":"held","expiresInMs":900}`)
-	l.lapse()
+	l.expireLease()
 	l.want(200, "GET", "/v1/runs/r", "", "", "lease", `{"holder":"h","leaseMs":1000,"state":"lapsed"}`)
 }
 
@@ -298,7 +298,7 @@ func TestLeaseWait(t *testing.T) {
 	h := start(t)
 	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"a"}`)
 	h.problem(409, "lease_held", "POST", leasePath, `{"holder":"b","waitMs":1}`)
-	granted := make(chan reply)
+	granted := make(chan httpResponse)
 	go func() { granted <- h.do("POST", leasePath, `{"holder":"b","waitMs":60000}`) }()
 	h.must(204, "DELETE", leasePath, "", "Run-Epoch", "1")
 	if r := <-granted; r.status != 200 || r.json(t, "epoch") != 2.0 {

@@ -11,8 +11,8 @@ func TestMetadataOfThreads(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.problem(404, "thread_not_found", "PATCH", "/v1/threads/t", `{"metadata":{"title":"x"}}`)
-	h.ask("a", "t", `,"metadata":{"user":7,"plan":"pr\u006f"}`)
-	h.ask("b", "u", `,"metadata":{"user":"7","deep":{"plan":"pro"}},"agent":"n"`)
+	h.enqueue("a", "t", `,"metadata":{"user":7,"plan":"pr\u006f"}`)
+	h.enqueue("b", "u", `,"metadata":{"user":"7","deep":{"plan":"pro"}},"agent":"n"`)
 	h.must(200, "PATCH", "/v1/threads/t", `{"metadata":{"title":"x","pinned":true}}`)
 	const merged = `{"pinned":true,"n":12345678901234567890}`
 	h.has(h.must(200, "PATCH", "/v1/threads/t", `{"metadata":{"title":null,"n":12345678901234567890}}`), "metadata", merged)
@@ -29,7 +29,7 @@ func TestMetadataOfThreads(t *testing.T) {
 
 	h.must(202, "POST", "/v1/runs/a/cancel", "")
 	h.must(204, "DELETE", "/v1/threads/t", "")
-	h.ask("c", "t", "")
+	h.enqueue("c", "t", "")
 	h.has(h.get("/v1/threads/t"), "metadata", "")
 }
 
@@ -66,7 +66,7 @@ func TestMetadataFilterAsPairs(t *testing.T) {
 // labelled creates a run and a thread with the same id and metadata.
 func (h *harness) labelled(id, metadata string) {
 	h.t.Helper()
-	h.ask(id, id, `,"metadata":`+metadata)
+	h.enqueue(id, id, `,"metadata":`+metadata)
 	h.must(200, "PATCH", "/v1/threads/"+id, `{"metadata":`+metadata+`}`)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNearMissesAreRefused(t *testing.T) {
+func TestNearMissesAreRejected(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h"}`)
@@ -31,10 +31,10 @@ func TestNearMissesAreRefused(t *testing.T) {
 	h.must(201, "POST", "/v1/runs", `{"threadName":"Holidays","runName":"First draft"}`)
 }
 
-func TestTimesThatCannotBeMeantAreRefused(t *testing.T) {
+func TestTimesThatCannotBeMeantAreRejected(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	for _, at := range []int64{60, 3600000, 20990131, 1800000000, 34560000000, 209901311200} {
 		h.problem(400, "bad_request", "POST", "/v1/runs", fmt.Sprintf(`{"startAt":%d}`, at))
@@ -49,7 +49,7 @@ func TestTimesThatCannotBeMeantAreRefused(t *testing.T) {
 	}
 }
 
-func TestAQuestionThatWouldNeverExpireIsRefused(t *testing.T) {
+func TestAnInterruptThatWouldNeverExpireIsRejected(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	asking := func(terms string) string {

@@ -38,7 +38,7 @@ type testNode struct {
 	now      event.Time
 	proposed []event.Command // all except appends
 	election chan struct{}   // not nil: there is no leader until it is closed
-	leader   *fsm.Machine    // not nil: this node has lagged, and the answers to writes come from here
+	leader   *fsm.Machine    // not nil: this node has lagged, and the responses to writes come from here
 	lagging  bool
 	missing  []*raft.Log // entries that only the leader has applied
 	watches  map[event.RunID]int
@@ -221,10 +221,10 @@ func (n *testNode) WaitApplied(ctx context.Context, index uint64) error {
 // oneByOne is an [Appender] that proposes one append after the other.
 type oneByOne struct{ gateway.Log }
 
-func (l oneByOne) AppendAll(ctx context.Context, appends []*event.Append, answer func([]raftlog.Answer)) {
+func (l oneByOne) AppendAll(ctx context.Context, appends []*event.Append, onResults func([]raftlog.Answer)) {
 	for i, a := range appends {
 		r, err := l.Propose(ctx, a)
-		answer([]raftlog.Answer{{At: i, Result: r, Err: err}})
+		onResults([]raftlog.Answer{{At: i, Result: r, Err: err}})
 	}
 }
 

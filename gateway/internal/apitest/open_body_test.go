@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The client of a stream waits for the answer's header before it ends its body. So a rejection must not wait for this end.
+// The client of a stream waits for the response's header before it ends its body. So a rejection must not wait for this end.
 func TestRejectionDoesNotWaitForAnOpenBody(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.must("POST", "/v1/runs", `{"runId":"r"}`)

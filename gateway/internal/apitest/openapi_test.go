@@ -65,8 +65,8 @@ func TestOpenAPIJSON(t *testing.T) {
 	}
 }
 
-// inOrderOfSource gives the members of the document and its paths the order of openapi.yaml, because the library sorts
-// them. indent is that of the object's members there.
+// inOrderOfSource gives the fields of the document and its paths the order of openapi.yaml, because the library sorts
+// them. indent is that of the object's fields there.
 func inOrderOfSource(t *testing.T, object []byte, indent string) []byte {
 	t.Helper()
 	source, err := os.ReadFile("../../../docs/openapi.yaml")
@@ -80,16 +80,16 @@ func inOrderOfSource(t *testing.T, object []byte, indent string) []byte {
 	if paths := values["paths"]; paths != nil {
 		values["paths"] = inOrderOfSource(t, paths, "  ")
 	}
-	var members []string
+	var fields []string
 	for line := range strings.Lines(string(source)) {
 		if name, _, _ := strings.Cut(strings.TrimPrefix(line, indent), ":"); values[name] != nil {
-			members = append(members, fmt.Sprintf("%q:%s", name, values[name]))
+			fields = append(fields, fmt.Sprintf("%q:%s", name, values[name]))
 		}
 	}
-	if len(members) != len(values) {
-		t.Fatalf("found %d of %d members in the source", len(members), len(values))
+	if len(fields) != len(values) {
+		t.Fatalf("found %d of %d members in the source", len(fields), len(values))
 	}
-	return []byte("{" + strings.Join(members, ",") + "}")
+	return []byte("{" + strings.Join(fields, ",") + "}")
 }
 
 // Readers find a route by its tag, and the first ones are what each user needs.
@@ -138,14 +138,14 @@ func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 	}
 }
 
-// conformance checks requests and answers with the document.
+// conformance checks requests and responses with the document.
 type conformance struct {
 	h      *harness
 	router routers.Router
-	seen   map[string]bool // ids of operations that answered without a problem
+	seen   map[string]bool // ids of operations that responded without a problem
 }
 
-// check sends a request and validates the answer. It also validates the request, unless that is wrong on
+// check sends a request and validates the response. It also validates the request, unless that is wrong on
 // purpose.
 func (c *conformance) check(status int, method, path, body string, headers ...string) {
 	t := c.h.t

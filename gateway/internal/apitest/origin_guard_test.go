@@ -11,7 +11,7 @@ import (
 )
 
 // No page of another site reaches a node on loopback.
-func TestPagesOfOtherSitesAreRefused(t *testing.T) {
+func TestPagesOfOtherSitesAreRejected(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.run("r")

@@ -15,8 +15,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// pageCopy is what a page has of a branch.
-type pageCopy struct {
+// frontendCopy is what a frontend has of a branch.
+type frontendCopy struct {
 	Messages                 []json.RawMessage
 	RunIDs                   []event.RunID
 	MessagesKept, RunIDsKept int
@@ -24,21 +24,21 @@ type pageCopy struct {
 	MissingRunID             event.RunID
 }
 
-// update reads what the page lacks of a transcript.
-func (p *pageCopy) update(h *harness, path string) {
+// update reads what the frontend lacks of a transcript.
+func (p *frontendCopy) update(h *harness, path string) {
 	h.t.Helper()
-	got := decodeReply[pageCopy](h.t.(*testing.T), h.must(200, "GET", path+"&known="+p.Known, ""))
+	got := decodeResponse[frontendCopy](h.t.(*testing.T), h.must(200, "GET", path+"&known="+p.Known, ""))
 	got.Messages, got.RunIDs = slices.Concat(p.Messages[:got.MessagesKept], got.Messages), slices.Concat(p.RunIDs[:got.RunIDsKept], got.RunIDs)
 	*p = got
 }
 
-func TestAPageGetsOnlyNewMessages(t *testing.T) {
+func TestAFrontendGetsOnlyNewMessages(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	var branch, thread pageCopy
+	var branch, thread frontendCopy
 	for i := range 10 {
 		id := fmt.Sprint("r", i)
-		h.ask(id, "t", "")
+		h.enqueue(id, "t", "")
 		h.append(id, said(id+"-answer", "text"), finished())
 		branch.update(h, "/v1/runs/"+id+"/transcript?scope=branch")
 		thread.update(h, "/v1/threads/t?limit=1")
@@ -46,7 +46,7 @@ func TestAPageGetsOnlyNewMessages(t *testing.T) {
 			t.Errorf("turn %d: %v", i, got)
 		}
 	}
-	h.ask("edit", "t", `,"parentRunId":"r7"`)
+	h.enqueue("edit", "t", `,"parentRunId":"r7"`)
 	if branch.update(h, "/v1/runs/edit/transcript?scope=branch"); branch.MessagesKept != 16 || len(branch.Messages) != 17 {
 		t.Errorf("after an edit, %d of %d messages were kept", branch.MessagesKept, len(branch.Messages))
 	}
@@ -55,7 +55,7 @@ func TestAPageGetsOnlyNewMessages(t *testing.T) {
 	h.problem(400, "bad_request", "GET", "/v1/runs/r1/transcript?known=", "")
 }
 
-// The branch that a node keeps and the copy of a page are equal to a branch that is computed anew, whatever happens to the thread.
+// The branch that a node keeps and the copy of a frontend are equal to a branch that is computed anew, whatever happens to the thread.
 func TestKeptBranches(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -67,9 +67,9 @@ func TestKeptBranches(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		random, thread := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("t", seed, ":")
-		var page pageCopy
+		var page frontendCopy
 		runs := []string{thread + "0"}
-		h.ask(runs[0], thread, "")
+		h.enqueue(runs[0], thread, "")
 		recent := func() string { return runs[len(runs)-1-min(len(runs)-1, int(random.ExpFloat64()))] }
 		for step := range 80 {
 			if created := changeThread(h, random, thread, fmt.Sprint(thread, len(runs)), recent(), step); created != "" {
@@ -98,7 +98,7 @@ func TestKeptBranches(t *testing.T) {
 // changeThread tries one random change, which the node may refuse. It returns the run that it has created, if any.
 func changeThread(h *harness, random *rand.Rand, thread, next, other string, step int) string {
 	path := "/v1/runs/" + url.PathEscape(other)
-	var r reply
+	var r httpResponse
 	switch n := random.IntN(20); {
 	case n < 6:
 		place := []string{"", "", enqueue, enqueue, enqueue, `,"newBranch":true`, `,"parentRunId":"` + other + `"`, fmt.Sprintf(`,"parentRunId":"%s%d"`, thread, step/2)}
@@ -127,7 +127,7 @@ func TestAClaimHasALongHistory(t *testing.T) {
 	h, long := start(t), strings.Repeat("word ", 100_000)
 	for _, thread := range []string{"a", "b"} {
 		h.append(thread+"1", startIn(thread), said("m", long), finished())
-		h.ask(thread+"2", thread, "")
+		h.enqueue(thread+"2", thread, "")
 	}
 	h.has(h.claim(""), "runs.#.messages.#.id", `[["m","a2"],["m","b2"]]`, "runs.1.messages.0.content", `"`+long+`"`)
 }
@@ -136,8 +136,8 @@ func TestAClaimCanLeaveOutALongHistory(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.append("a1", startIn("a"), said("m", strings.Repeat("word ", 1000)), finished())
-	h.ask("a2", "a", "")
-	h.ask("b1", "b", "")
+	h.enqueue("a2", "a", "")
+	h.enqueue("b1", "b", "")
 	h.problem(400, "bad_request", "POST", "/v1/claims?messageBytes=-1", `{"holder":"h"}`)
 	got := h.must(200, "POST", "/v1/claims?messageBytes=2000", `{"holder":"h","max":2}`)
 	h.has(got, "runs.#.messages.0.id", `["b1"]`, "runs.#.input.messages.0.id", `["a2","b1"]`, "runs.#.records", "[[],[]]")
@@ -173,7 +173,7 @@ func TestAttachmentMarks(t *testing.T) {
 		}
 	}
 	path := "/v1/threads/t/attachments?digests=" + digest("open") + "," + digest("queued") + "," + digest("none")
-	got := decodeReply[struct{ Attachments map[string]string }](t, h.must(200, "GET", path, "", page...)).Attachments
+	got := decodeResponse[struct{ Attachments map[string]string }](t, h.must(200, "GET", path, "", page...)).Attachments
 	if len(got) != 2 || got[digest("open")] != files["open"] || got[digest("queued")] != files["queued"] {
 		t.Errorf("%d attachments", len(got))
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// questionIn begins a run of the thread acme:t.
-func questionIn(id, content string) string {
+// userMessageIn begins a run of the thread acme:t.
+func userMessageIn(id, content string) string {
 	return fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"acme:t","input":{"messages":[{"id":%q,"role":"user","content":%s}]}}`, id, content)
 }
 
@@ -23,22 +23,22 @@ func chatValue(id, reasoning string) string {
 	return fmt.Sprintf(`{"format":"chat","model":"m","messageId":%q,"body":{"choices":[{"message":{"content":"Hi","reasoning":%s}}]}}`, id, reasoning)
 }
 
-// ownAnswer says "Hi". Only its record has the reasoning.
-func ownAnswer(id, reasoning string) string {
+// storedReply says "Hi". Only its record has the reasoning.
+func storedReply(id, reasoning string) string {
 	return said(id+"-1", "Hi") + stepRecord("model:x#1", chatValue(id, `"`+reasoning+`"`))
 }
 
 const promptPath = "/v1/threads/acme:t/prompt?head="
 
-func TestPromptFindsAnswers(t *testing.T) {
+func TestPromptFindsModelReplies(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	shared := `{"type":"CUSTOM","name":"n","value":["own-shared"]}{"type":"RAW","source":"runlog.record","event":{"step":"model:x#1","emitted":1,` +
 		`"value":{"runlog.shared":` + chatValue("r-2-1-1", `{"runlog.textAt":[0,"value",0]}`) + `}}}`
-	h.append("r", questionIn("u1", `"Q"`), ownAnswer("r-1-1", "own-first"), finished())
-	h.append("r-2", questionIn("u2", `"Q"`), said("r-2-1-1-1", "Hi"), shared, finished())
-	h.append("copy", questionIn("u3", `"Q"`), ownAnswer("original-1-1", "own-copy"), finished())
-	h.append("last", questionIn("u4", `"Q"`), ownAnswer("last-1-1", "own-later"))
+	h.append("r", userMessageIn("u1", `"Q"`), storedReply("r-1-1", "own-first"), finished())
+	h.append("r-2", userMessageIn("u2", `"Q"`), said("r-2-1-1-1", "Hi"), shared, finished())
+	h.append("copy", userMessageIn("u3", `"Q"`), storedReply("original-1-1", "own-copy"), finished())
+	h.append("last", userMessageIn("u4", `"Q"`), storedReply("last-1-1", "own-later"))
 	check := func(query string, want int) {
 		t.Helper()
 		if r := h.must(200, "GET", promptPath+query, ""); strings.Count(string(r.body), `"reasoning":"own-`) != want {
@@ -85,13 +85,13 @@ func TestPromptSearchesAnEndedRunOnce(t *testing.T) {
 		}
 	}
 	unseen := stepRecord("tool#1/model:x#1", chatValue("a-1-3", `"own-unseen"`))
-	h.append("a", questionIn("u1", `"Q"`), ownAnswer("a-1-1", "own-1"), said("long", strings.Repeat("x", 5000)), ownAnswer("a-1-2", "own-2"), unseen, finished())
-	h.append("b", questionIn("u2", `"Q"`), said("b-1-1-1", "Hi"))
+	h.append("a", userMessageIn("u1", `"Q"`), storedReply("a-1-1", "own-1"), said("long", strings.Repeat("x", 5000)), storedReply("a-1-2", "own-2"), unseen, finished())
+	h.append("b", userMessageIn("u2", `"Q"`), said("b-1-1-1", "Hi"))
 	check("b&maxChars=1100", 1, 1)
-	check("b", 1, 2) // the first search has skipped an answer
+	check("b", 1, 2) // the first search has skipped a reply
 	check("b", 0, 2)
 	check("b&maxChars=1100", 0, 1)
-	h.append("c", questionIn("u3", `"Q"`))
+	h.append("c", userMessageIn("u3", `"Q"`))
 	check("c", 1, 2)
 	h.append("b", stepRecord("model:x#1", chatValue("b-1-1", `"own-3"`)), finished())
 	check("c", 1, 3)
@@ -105,8 +105,8 @@ func TestCachesOfAForgottenRun(t *testing.T) {
 	h.node.commit(event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
 	for _, head := range []string{"first", "again"} {
 		own := "own-" + head
-		h.append("r", questionIn("u-"+head, `"Q"`), ownAnswer("r-1-1", own), `{"type":"RUN_FINISHED","result":"`+own+`"}`)
-		h.append(head, questionIn(head, `"Q"`), finished())
+		h.append("r", userMessageIn("u-"+head, `"Q"`), storedReply("r-1-1", own), `{"type":"RUN_FINISHED","result":"`+own+`"}`)
+		h.append(head, userMessageIn(head, `"Q"`), finished())
 		check := func(want int) {
 			t.Helper()
 			for _, path := range []string{promptPath + head + "&model=m", "/v1/threads/acme:t"} {
@@ -123,13 +123,13 @@ func TestCachesOfAForgottenRun(t *testing.T) {
 	}
 }
 
-func TestOwnAnswersNeedWrite(t *testing.T) {
+func TestStoredRepliesNeedWrite(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
-	h.must(200, "POST", "/v1/runs/acme:r1/events", questionIn("u1", `"Q"`)+ownAnswer("acme:r1-1-1", "SECRET")+finished(), bearer(root.Text())...)
-	h.must(200, "POST", "/v1/runs/acme:r2/events", questionIn("u2", `"Q"`), bearer(root.Text())...)
-	h.must(200, "GET", promptPath+"acme:r2&model=m", "", bearer(root.Text())...) // the cache now has the answer
+	h.must(200, "POST", "/v1/runs/acme:r1/events", userMessageIn("u1", `"Q"`)+storedReply("acme:r1-1-1", "SECRET")+finished(), bearer(root.Text())...)
+	h.must(200, "POST", "/v1/runs/acme:r2/events", userMessageIn("u2", `"Q"`), bearer(root.Text())...)
+	h.must(200, "GET", promptPath+"acme:r2&model=m", "", bearer(root.Text())...) // the cache now has the reply
 	for grant, want := range map[string]int{
 		`{"may":["write"],"thread":"acme:t"}`:          200,
 		`{"may":["write"],"prefix":"acme:"}`:           200,
@@ -152,7 +152,7 @@ func TestAttachmentsOfAPrompt(t *testing.T) {
 	h := start(t)
 	const mark, image = "0123456789abcdef", `{"type":"image","source":{"type":"data","mimeType":"image/png","value":%q}}`
 	photo := strings.Repeat("AAAA", 2000)
-	h.append("r", questionIn("u", fmt.Sprintf("["+image+","+image+"]", photo, strings.Repeat("BBB_", 2000))))
+	h.append("r", userMessageIn("u", fmt.Sprintf("["+image+","+image+"]", photo, strings.Repeat("BBB_", 2000))))
 	place := sha256.Sum256([]byte("u"))
 	for _, format := range []string{"openai", "responses", "anthropic", "gemini"} {
 		path := promptPath + "r&attachmentMark=" + mark + "&format=" + format
@@ -170,11 +170,11 @@ func TestPromptCountsTheReasoningThatItSends(t *testing.T) {
 	long := strings.Repeat("hm ", 1000)
 	for _, run := range []string{"a", "b", "c"} {
 		thought := fmt.Sprintf(`{"type":"REASONING_MESSAGE_CHUNK","messageId":"%s-1-1-0","delta":%q}`, run, long)
-		h.append(run, questionIn(run, `"Q"`), thought, ownAnswer(run+"-1-1", long), finished())
+		h.append(run, userMessageIn(run, `"Q"`), thought, storedReply(run+"-1-1", long), finished())
 	}
 	h.append("resumed", `{"type":"RUN_STARTED","threadId":"acme:t"}`, finished())
-	h.append("d", questionIn("d", `"Q"`))
-	for query, want := range map[string][2]int{ // answers, and those with reasoning
+	h.append("d", userMessageIn("d", `"Q"`))
+	for query, want := range map[string][2]int{ // replies, and those with reasoning
 		"d&maxChars=5000":               {3, 0},
 		"d&maxChars=5000&model=other":   {3, 0},
 		"d&maxChars=5000&model=m":       {1, 1},
@@ -194,11 +194,11 @@ func TestAShortenedPromptRestoresNoThinking(t *testing.T) {
 	h := serve(t, n)
 	answer := `{"format":"anthropic","model":"m","messageId":"b-1-1","body":{"content":[` +
 		`{"type":"thinking","thinking":"hm","signature":"SIGNED"},{"type":"text","text":"Hi","note":"OWN"}]}}`
-	h.append("a", questionIn("a", `"`+strings.Repeat("long ", 1000)+`"`), finished())
-	h.append("b", questionIn("b", `"Q"`), said("b-1-1-1", "Hi"), stepRecord("model:x#1", answer), finished())
-	h.append("older", questionIn("c", `"Q"`))
+	h.append("a", userMessageIn("a", `"`+strings.Repeat("long ", 1000)+`"`), finished())
+	h.append("b", userMessageIn("b", `"Q"`), said("b-1-1-1", "Hi"), stepRecord("model:x#1", answer), finished())
+	h.append("older", userMessageIn("c", `"Q"`))
 	n.commit(event.RaiseLevel{Level: event.LevelConversations})
-	h.append("newer", questionIn("d", `"Q"`))
+	h.append("newer", userMessageIn("d", `"Q"`))
 	for query, want := range map[string]bool{"newer&maxChars=2000": false, "newer&maxChars=20000": true, "older&maxChars=2000": true} {
 		got := string(h.get(promptPath + query + "&format=anthropic&model=m").body)
 		if strings.Contains(got, "SIGNED") != want || !strings.Contains(got, "OWN") {
@@ -222,7 +222,7 @@ func TestPromptReadsTheBranchAgainOnlyForLaterEvents(t *testing.T) {
 	t.Parallel()
 	var reader foldCounter
 	h := start(t, func(c *gateway.Config) { reader.Reader, c.Reader = c.Reader, &reader })
-	h.append("r", questionIn("u", `"Q"`), `{"type":"STEP_STARTED","stepName":"s"}`, stepRecord("s#1", "1"), said("a", "Hi"))
+	h.append("r", userMessageIn("u", `"Q"`), `{"type":"STEP_STARTED","stepName":"s"}`, stepRecord("s#1", "1"), said("a", "Hi"))
 	for at, want := range map[string]int32{"1": 0, "3": 0, "4": 1} {
 		if h.get(promptPath + "r&resultsAt=" + at); reader.folds.Swap(0) != want {
 			t.Errorf("at %s: want %d folds", at, want)

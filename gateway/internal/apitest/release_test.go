@@ -15,8 +15,8 @@ import (
 )
 
 // The backup of the first release has runs, threads, interrupts, leases, streams, forks, locks and retention. This
-// version restores it and gives the same answers.
-func TestFirstReleaseAnswers(t *testing.T) {
+// version restores it and gives the same responses.
+func TestFirstReleaseResponses(t *testing.T) {
 	t.Parallel()
 	f, err := os.Open(filepath.Join("..", "..", "..", "fsm", "stored", "testdata", "first-release.backup"))
 	if err != nil {
@@ -48,7 +48,7 @@ func TestFirstReleaseAnswers(t *testing.T) {
 		got := strings.TrimSuffix(string(r.body), "\n")
 		// Thread cursors now begin with a mark that the first release does not know.
 		got = strings.Replace(got, `"cursor":"c`, `"cursor":"`, 1)
-		got = strings.NewReplacer(`,"wait":{"for":"host"}`, "", `"queued":[],`, "").Replace(got) // members that it does not know
+		got = strings.NewReplacer(`,"wait":{"for":"host"}`, "", `"queued":[],`, "").Replace(got) // fields that it does not know
 		got = regexp.MustCompile(`,"pendingInterrupts":\d+`).ReplaceAllString(got, "")
 		if strings.HasPrefix(path, "/v1/changes") {
 			got = regexp.MustCompile(`,"next":\d+`).ReplaceAllString(got, "")

@@ -16,11 +16,11 @@ func TestLaterRunReplacesAFailedResult(t *testing.T) {
 				continue // the tool history does not know denials
 			}
 			thread := mark + "-" + id
-			h.play(thread, askedToPay+"b ok=1")
+			h.play(thread, awaitingPayApproval+"b ok=1")
 			h.append(thread+"b", toolResult("c", "OLD", mark), `{"type":"RUN_ERROR","message":"no"}`)
 			h.play(thread, "d ok=1")
 			h.append(thread+"d", fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":%q,"toolCallId":"c","content":"NEW"}`, id), finished())
-			h.must(200, "POST", "/v1/runs/"+thread+"r/events", fmt.Sprintf( // a page sends the old result back
+			h.must(200, "POST", "/v1/runs/"+thread+"r/events", fmt.Sprintf( // a frontend sends the old result back
 				`{"type":"RUN_STARTED","threadId":%q,"input":{"messages":[{"id":"c-result","role":"tool","toolCallId":"c","content":"OLD"}]}}`, thread)+finished())
 
 			run, whole := "/v1/runs/"+thread+"r", "/v1/threads/"+thread

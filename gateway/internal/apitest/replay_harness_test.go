@@ -85,8 +85,8 @@ func (t *replayTest) open(body io.Reader, headers ...string) *http.Response {
 	return resp
 }
 
-// replayAnswered has the members of an answer that tests check.
-type replayAnswered struct {
+// replayResponse has the fields of a response that tests check.
+type replayResponse struct {
 	Status int
 	replay.Result
 	Code             string
@@ -100,15 +100,15 @@ type replayAnswered struct {
 	Problem          json.RawMessage
 }
 
-// send replays a body and returns the answer.
-func (t *replayTest) send(body string, headers ...string) replayAnswered {
+// send replays a body and returns the response.
+func (t *replayTest) send(body string, headers ...string) replayResponse {
 	t.Helper()
 	resp := t.open(strings.NewReader(body), headers...)
 	b, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var a replayAnswered
+	var a replayResponse
 	if err := json.Unmarshal(b, &a); err != nil {
 		t.Fatalf("%v: %d %s", err, resp.StatusCode, b)
 	}
@@ -116,7 +116,7 @@ func (t *replayTest) send(body string, headers ...string) replayAnswered {
 	return a
 }
 
-// replayLines is an NDJSON answer that is still open.
+// replayLines is an NDJSON response that is still open.
 type replayLines struct {
 	t    *replayTest
 	r    *bufio.Scanner
@@ -135,13 +135,13 @@ func (t *replayTest) lines(body io.Reader) *replayLines {
 }
 
 // next returns the next line that is not empty, or false at the end.
-func (l *replayLines) next() (replayAnswered, bool) {
+func (l *replayLines) next() (replayResponse, bool) {
 	l.t.Helper()
 	for l.r.Scan() {
 		if len(l.r.Bytes()) == 0 {
 			continue
 		}
-		var a replayAnswered
+		var a replayResponse
 		if err := json.Unmarshal(l.r.Bytes(), &a); err != nil {
 			l.t.Fatalf("%v: %s", err, l.r.Bytes())
 		}
@@ -150,11 +150,11 @@ func (l *replayLines) next() (replayAnswered, bool) {
 	if l.r.Err() != nil {
 		l.t.Fatal(l.r.Err())
 	}
-	return replayAnswered{}, false
+	return replayResponse{}, false
 }
 
 // until returns the first line with that many written events.
-func (l *replayLines) until(through int) replayAnswered {
+func (l *replayLines) until(through int) replayResponse {
 	l.t.Helper()
 	for {
 		a, ok := l.next()
@@ -167,8 +167,8 @@ func (l *replayLines) until(through int) replayAnswered {
 	}
 }
 
-// last returns the answer's last line.
-func (l *replayLines) last() (a replayAnswered) {
+// last returns the response's last line.
+func (l *replayLines) last() (a replayResponse) {
 	l.t.Helper()
 	for next, ok := l.next(); ok; next, ok = l.next() {
 		a = next

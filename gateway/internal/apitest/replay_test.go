@@ -41,7 +41,7 @@ func (t *replayTest) wantLog(want string) {
 	}
 }
 
-func (t *replayTest) want(a replayAnswered, matched, appended int) {
+func (t *replayTest) want(a replayResponse, matched, appended int) {
 	t.Helper()
 	if a.Status != 0 && a.Status != 200 || a.Matched != matched || a.Appended != appended || int(a.Tail) != t.tail() {
 		t.Fatalf("got %+v (%s), want %d matched, %d appended, tail %d", a, a.Detail, matched, appended, t.tail())
@@ -100,7 +100,7 @@ func TestReplayStaysOpen(t *testing.T) {
 	rt.wantLog(whole())
 }
 
-// TestReplayToken: each form of the answer has the token for reads that must see the write.
+// TestReplayToken: each form of the response has the token for reads that must see the write.
 func TestReplayToken(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:3]...)
@@ -168,7 +168,7 @@ func TestReplayDisturbed(t *testing.T) {
 	}
 }
 
-// A client without an answer sends its replay again while the first request is still running.
+// A client without a response sends its replay again while the first request is still running.
 func TestReplayWhileAnotherEndsTheRun(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
@@ -219,7 +219,7 @@ func TestReplayFencedInTheMiddle(t *testing.T) {
 	io.WriteString(w, strings.Join(takenOver[:5], "\n")+"\n")
 	lines.until(5)
 	rt.takeOver()
-	io.WriteString(w, takenOver[5]+"\n") // the body stays open, and the answer must not wait for its end
+	io.WriteString(w, takenOver[5]+"\n") // the body stays open, and the response must not wait for its end
 	a := lines.last()
 	if !strings.Contains(string(a.Problem), `"code":"fenced","epoch":3,"currentEpoch":4`) {
 		t.Fatalf("got %+v, %s", a, a.Problem)
@@ -269,7 +269,7 @@ func TestReplayDiverged(t *testing.T) {
 	rt.wantLog(strings.Join(takenOver[:8], "\n") + "\n")
 }
 
-// TestReplayDivergedWhileOpen: an answer without progress lines does not wait for the end of the body either.
+// TestReplayDivergedWhileOpen: a response without progress lines does not wait for the end of the body either.
 func TestReplayDivergedWhileOpen(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver...)

@@ -53,7 +53,7 @@ func TestForgetAfterMs(t *testing.T) {
 func TestRetainMs(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	has := func(r reply, want string) {
+	has := func(r httpResponse, want string) {
 		t.Helper()
 		if !strings.Contains(string(r.body), want) {
 			t.Errorf("%s is not in %s", want, r)
@@ -66,7 +66,7 @@ func TestRetainMs(t *testing.T) {
 		t.Errorf("still there: %s", r)
 	}
 	for _, bad := range []string{`-2`, `1.5`, `"30d"`, `true`, `3153600000001`, `-1.0`} {
-		for _, r := range []reply{h.problem(400, "bad_request", "PATCH", "/v1/runs/r", `{"retainMs":`+bad+`}`), h.problem(400, "bad_request", "POST", "/v1/runs", `{"retainMs":`+bad+`}`)} {
+		for _, r := range []httpResponse{h.problem(400, "bad_request", "PATCH", "/v1/runs/r", `{"retainMs":`+bad+`}`), h.problem(400, "bad_request", "POST", "/v1/runs", `{"retainMs":`+bad+`}`)} {
 			has(r, `"name":"retainMs"`)
 		}
 	}
@@ -85,7 +85,7 @@ func TestThreadPurged(t *testing.T) {
 		h.must(200, "PATCH", "/v1/runs/"+string(id), `{"retainMs":0}`)
 		h.node.commit(event.PurgeRun{Run: id})
 	}
-	for _, r := range []reply{
+	for _, r := range []httpResponse{
 		h.problem(410, "thread_purged", "GET", "/v1/threads/t/events?after=0.2&live=false", ""),
 		h.problem(410, "thread_purged", "GET", "/v1/threads/t/events?live=false", "", "Last-Event-ID", "0.2"),
 	} {

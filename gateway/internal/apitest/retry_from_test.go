@@ -22,12 +22,12 @@ func TestRetryFromAStepWithReusedIDs(t *testing.T) {
 	run := "a"
 	goBack := func(from, conversation, calls string) {
 		t.Helper()
-		run = string(decodeReply[event.Run](t, h.must(201, "POST", "/v1/runs/"+run+"/retry", `{"force":true,"from":"`+from+`"}`)).RunID)
+		run = string(decodeResponse[event.Run](t, h.must(201, "POST", "/v1/runs/"+run+"/retry", `{"force":true,"from":"`+from+`"}`)).RunID)
 		h.claim("")
 		h.has(h.get("/v1/threads/t"), "messages.#.content", conversation)
 		h.has(h.get("/v1/runs/"+run+"/tools?scope=branch"), "toolCalls.#", calls)
 	}
-	h.ask(run, "t", "")
+	h.enqueue(run, "t", "")
 	h.claim("")
 	h.end(run, modelRound(1, "one")+modelRound(2, "two")+modelRound(3, "three")+agentFailed)
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", `{"from":"model#3"}`),
@@ -64,7 +64,7 @@ func TestSecondRetryFromAStep(t *testing.T) {
 func TestRetryGoesNotBackOverAChild(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"`+event.StepKey("a", "call#1")+`","agent":"child"}]}`)
 	h.end("a", modelRound(1, "one")+records(`{"begin":"call#1"}`, `{"begin":"mail#1","once":true}`, `{"begin":"check#1"}`)+agentFailed)
@@ -77,7 +77,7 @@ func TestRetryFromAStepNeedsWrite(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
-	h.must(200, "POST", "/v1/runs/acme:r/events", questionIn("u", `"Q"`)+records(`{"begin":"model#1"}`)+agentFailed, bearer(root.Text())...)
+	h.must(200, "POST", "/v1/runs/acme:r/events", userMessageIn("u", `"Q"`)+records(`{"begin":"model#1"}`)+agentFailed, bearer(root.Text())...)
 	retry := func(want int, verbs string) {
 		t.Helper()
 		h.must(want, "POST", "/v1/runs/acme:r/retry", `{"from":"model#1"}`, bearer(ticketOf(t, root, `[{"may":[`+verbs+`],"prefix":"acme:"}]`))...)

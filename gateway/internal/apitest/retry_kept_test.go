@@ -35,7 +35,7 @@ func TestKeptFailuresNeedWrite(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
-	h.must(200, "POST", "/v1/runs/acme:r/events", questionIn("u", `"Q"`)+twoFailures, bearer(root.Text())...)
+	h.must(200, "POST", "/v1/runs/acme:r/events", userMessageIn("u", `"Q"`)+twoFailures, bearer(root.Text())...)
 	page := bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`))
 	h.must(403, "POST", "/v1/runs/acme:r/retry", `{"retryKept":true}`, page...)
 	h.has(h.must(201, "POST", "/v1/runs/acme:r/retry", "", page...), "keptFailures", `{"names":[],"omitted":1}`)

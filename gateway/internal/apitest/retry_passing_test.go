@@ -17,7 +17,7 @@ const (
 // hostedTurn creates a run in the thread t, and lets a host write its events.
 func (h *harness) hostedTurn(run, more, events string) {
 	h.t.Helper()
-	h.ask(run, "t", more)
+	h.enqueue(run, "t", more)
 	h.claim("")
 	h.end(run, events)
 }
@@ -27,7 +27,7 @@ func (h *harness) passes(run, passed string) string {
 	h.t.Helper()
 	r := h.must(201, "POST", "/v1/runs/"+run+"/retry", withForce)
 	h.has(r, "passedRunIds", passed)
-	return url.PathEscape(string(decodeReply[event.Run](h.t, r).RunID))
+	return url.PathEscape(string(decodeResponse[event.Run](h.t, r).RunID))
 }
 
 func (h *harness) hasMovedOn(run, body string, pairs ...string) {
@@ -43,7 +43,7 @@ func TestForcePassesIdleRuns(t *testing.T) {
 		`{"type":"ACTIVITY_SNAPSHOT","messageId":"s","activityType":"runlog.summary","content":{"text":"GIST","before":"hook"}}
 {"type":"CUSTOM","name":"n","value":1}`+"\n"+finished())
 	h.hostedTurn("broken", `,"parentRunId":"a"`, records(`{"failure":{"name":"TypeError"}}`)+agentFailed)
-	h.ask("unseen", "t", "")
+	h.enqueue("unseen", "t", "")
 	h.hasMovedOn("a", withForce)
 	h.must(202, "POST", "/v1/runs/unseen/cancel", "")
 	h.hasMovedOn("a", "")
@@ -59,7 +59,7 @@ func TestForcePassesIdleRuns(t *testing.T) {
 	third := h.retry(second) // what is passed needs no more force
 	h.claim("")
 	h.end(third, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"reply","delta":"Done"}`+"\n"+finished())
-	h.ask("next", "t", "")
+	h.enqueue("next", "t", "")
 	h.has(h.claim(""), "runs.0.messages.#.id", `["a","reply","next"]`)
 }
 
@@ -85,7 +85,7 @@ func TestForcePassesNoRunThatHasDoneSomething(t *testing.T) {
 			h := start(t)
 			h.hostedTurn("a", "", agentFailed)
 			h.hostedTurn("idle", "", finished())
-			h.ask("later", "t", "")
+			h.enqueue("later", "t", "")
 			h.claim("")
 			act(h)
 			h.hasMovedOn("a", withForce)
@@ -119,7 +119,7 @@ func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
 			t.Run(name+"/"+fate, func(t *testing.T) {
 				h, key := start(t), event.StepKey("a", "call#1")
 				h.node.commit(event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64(1))}})
-				h.ask("a", "t", "")
+				h.enqueue("a", "t", "")
 				h.claim("")
 				h.host(200, 1, "a/calls", fmt.Sprintf(`{"calls":[{"key":%q,"agent":"child"%s}]}`, key, c.option))
 				h.end("a", records(`{"begin":"call#1"}`, c.record)+agentFailed)
@@ -148,15 +148,15 @@ func TestRetryRepeatsADecisionThatAnIdleRunHasCancelled(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.hostedTurn("asker", "", interruptQ)
-	h.answer(201, "a", "t")
+	h.resumeInterrupt(201, "a", "t")
 	h.claim("")
-	h.ask("hook", "t", enqueue)
+	h.enqueue("hook", "t", enqueue)
 	h.end("a", agentFailed)
 	h.claim("")
 	h.end("hook", finished())
-	h.questionIs("t", "cancelled")
+	h.interruptIs("t", "cancelled")
 	h.passes("a", `["hook"]`)
-	h.questionIs("t", "resolved")
+	h.interruptIs("t", "resolved")
 }
 
 func TestForcedRetryNamesItsLimit(t *testing.T) {

@@ -15,13 +15,13 @@ const agentFailed = `{"type":"RUN_ERROR","message":"The agent failed."}`
 // retry retries a run, and returns the id of the new one as a part of a path.
 func (h *harness) retry(run string, headers ...string) string {
 	h.t.Helper()
-	return url.PathEscape(string(decodeReply[event.Run](h.t, h.must(201, "POST", "/v1/runs/"+run+"/retry", "", headers...)).RunID))
+	return url.PathEscape(string(decodeResponse[event.Run](h.t, h.must(201, "POST", "/v1/runs/"+run+"/retry", "", headers...)).RunID))
 }
 
 func TestRetryContinuesALostRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("acme:a", "acme:t", `,"agent":"n","limit":{"key":"k","max":1},"metadata":{"user":7},"retainMs":-1`)
+	h.enqueue("acme:a", "acme:t", `,"agent":"n","limit":{"key":"k","max":1},"metadata":{"user":7},"retainMs":-1`)
 	h.claim(`,"agent":"n"`)
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/acme:a/retry", ""), "reason", `"status"`)
 	h.end("acme:a", records(`{"begin":"model#1"}`)+`{"type":"TEXT_MESSAGE_CHUNK","messageId":"whole","delta":"I pay"}
@@ -51,17 +51,17 @@ func TestRetryContinuesALostRun(t *testing.T) {
 	h.has(h.get("/v1/runs/"+id+"/tools?scope=branch"), "toolCalls.#.status", `["completed"]`)
 	h.has(h.get("/v1/stats?since=0"), "usage", usage)
 
-	h.ask("acme:b", "acme:t", "")
+	h.enqueue("acme:b", "acme:t", "")
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/acme:a/retry", ""), "reason", `"thread_moved_on"`)
 }
 
 func TestRetryOfARunWithoutSteps(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("text", "t", "")
-	h.ask("skipped", "t", enqueue)
+	h.enqueue("text", "t", "")
+	h.enqueue("skipped", "t", enqueue)
 	h.must(202, "POST", "/v1/runs/skipped/cancel", "")
-	h.ask("tools", "u", "")
+	h.enqueue("tools", "u", "")
 	h.claim("")
 	h.end("text", `{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"Hel"}`+"\n"+agentFailed)
 	h.end("tools", `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`+"\n"+agentFailed)
@@ -86,7 +86,7 @@ func TestRetryContinuesAFailedChild(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	const calls = `{"calls":[{"key":"k","agent":"child"}]}`
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", calls)
 	h.claim(`,"agent":"child"`)
@@ -95,7 +95,7 @@ func TestRetryContinuesAFailedChild(t *testing.T) {
 	id := h.retry("a")
 	h.claim("")
 	h.has(h.host(200, 1, id+"/calls", calls), "calls.0.ended", "false")
-	child := decodeReply[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0]
+	child := decodeResponse[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0]
 	if string(child.CallerRunID) != id || child.RetryOf != event.RunID(child.ThreadID) {
 		t.Errorf("%+v", child)
 	}
@@ -122,7 +122,7 @@ func TestRetryAfterALaterStepNeedsForce(t *testing.T) {
 	h := start(t)
 	const calls = `{"calls":[{"key":"%s","agent":"child"}]}`
 	key := event.StepKey("a", "call#1")
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", fmt.Sprintf(calls, key))
 	h.claim(`,"agent":"child"`)
@@ -134,11 +134,11 @@ func TestRetryAfterALaterStepNeedsForce(t *testing.T) {
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", `{"force":false}`), "reason", `"later_step"`, "step", `"refund#1"`,
 		"childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
 
-	id := url.PathEscape(string(decodeReply[event.Run](t, h.must(201, "POST", "/v1/runs/a/retry", `{"force":true}`)).RunID))
+	id := url.PathEscape(string(decodeResponse[event.Run](t, h.must(201, "POST", "/v1/runs/a/retry", `{"force":true}`)).RunID))
 	h.has(h.must(200, "POST", "/v1/runs/a/retry", ""), "runId", `"`+id+`"`)
 	h.claim("")
 	h.has(h.host(200, 1, id+"/calls", fmt.Sprintf(calls, key)), "calls.0.ended", "false")
-	again := url.PathEscape(string(decodeReply[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0].RunID))
+	again := url.PathEscape(string(decodeResponse[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0].RunID))
 	h.has(h.get("/v1/runs/"+again+"/records?earlier=true&retried=true"),
 		"retried.#.event", `[{"begin":"ship#1"},{"begin":"refund#1","turn":1},{"step":"refund#1","value":1,"turn":2}]`, "retried.#.optional", "[true,true]")
 }
@@ -147,7 +147,7 @@ func TestRetryIsRefusedIfTheChildWouldFailAgain(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	key := event.StepKey("a", "call#1")
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"`+key+`","agent":"child"}]}`)
 	h.must(202, "POST", "/v1/runs/"+childOf("t", key)+"/cancel", "")
@@ -160,7 +160,7 @@ func TestRetryLeavesAChildThatHasMissedItsDeadline(t *testing.T) {
 	h := start(t)
 	key := event.StepKey("a", "call#1")
 	calls := `{"calls":[{"key":"` + key + `","agent":"child"}]}`
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", calls)
 	h.claim(`,"agent":"child"`)
@@ -178,10 +178,10 @@ func TestRetryComesBeforeMessagesThatNoHostHasSeen(t *testing.T) {
 	says := func(text string) string {
 		return records(`{"begin":"`+text+`#1"}`) + `{"type":"TEXT_MESSAGE_CHUNK","messageId":"` + text + `","delta":"x"}` + "\n" + records(`{"step":"`+text+`#1","value":1}`)
 	}
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	for _, id := range []string{"dropped", "b", "c"} {
-		h.ask(id, "t", enqueue)
+		h.enqueue(id, "t", enqueue)
 	}
 	h.node.skip(1)
 	h.end("a", says("first")+agentFailed)
@@ -189,7 +189,7 @@ func TestRetryComesBeforeMessagesThatNoHostHasSeen(t *testing.T) {
 	h.has(h.get("/v1/runs/dropped"), "wait.for", `"thread"`)
 	h.must(202, "POST", "/v1/runs/dropped/cancel", "")
 	h.has(h.claim(""), "runs.#.runId", `["`+second+`"]`)
-	h.ask("d", "t", enqueue)
+	h.enqueue("d", "t", enqueue)
 	h.has(h.host(200, 1, second+"/inbox", "{}"), "inputs.#", "0")
 	h.node.skip(1)
 	h.end(second, says("second")+agentFailed)
@@ -201,15 +201,15 @@ func TestRetryComesBeforeMessagesThatNoHostHasSeen(t *testing.T) {
 	h.has(h.claim(""), "runs.0.messages.#.id", `["a","first","second","third","dropped","b","fourth","c"]`)
 }
 
-func TestRetryKeepsItsPlaceWhenTheFailedRunIsDeleted(t *testing.T) {
+func TestRetryKeepsItsPositionWhenTheFailedRunIsDeleted(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	replies := func(id string) string {
 		return `{"type":"TEXT_MESSAGE_CHUNK","messageId":"` + id + `","delta":"x"}` + "\n" + finished()
 	}
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
-	h.ask("b", "t", enqueue)
+	h.enqueue("b", "t", enqueue)
 	h.node.skip(1)
 	h.end("a", agentFailed)
 	retry := h.retry("a")
@@ -219,15 +219,15 @@ func TestRetryKeepsItsPlaceWhenTheFailedRunIsDeleted(t *testing.T) {
 	h.claim("")
 	h.end("b", replies("second"))
 	h.must(204, "DELETE", "/v1/runs/a", "")
-	h.ask("c", "t", "")
+	h.enqueue("c", "t", "")
 	h.has(h.claim(""), "runs.0.messages.#.id", `["first","b","second","c"]`)
 }
 
 func TestRetryOfLostMessagesKeepsTheirOrder(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", `,"takeoverMs":1000`)
-	h.ask("b", "t", enqueue+`,"takeoverMs":1000`)
+	h.enqueue("a", "t", `,"takeoverMs":1000`)
+	h.enqueue("b", "t", enqueue+`,"takeoverMs":1000`)
 	for _, id := range []event.RunID{"a", "b"} {
 		h.node.skip(1e9)
 		h.node.expire(id)
@@ -239,14 +239,14 @@ func TestRetryOfLostMessagesKeepsTheirOrder(t *testing.T) {
 	h.has(h.claim(""), "runs.#.runId", `["`+b+`"]`, "runs.0.messages.#.id", `["a","answer","b"]`)
 }
 
-func TestRetryRepeatsAnAnswerThatAnUnseenMessageHasDismissed(t *testing.T) {
+func TestRetryRepeatsADecisionThatAnUnseenMessageHasDismissed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/asks/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("t", ""))
 	question := gjson.GetBytes(h.get("/v1/interrupts").body, "interrupts.0.interruptId").Raw
 	h.must(201, "POST", "/v1/runs", `{"runId":"a","threadId":"t","input":{"resume":[{"interruptId":`+question+`,"status":"resolved"}]}}`)
 	h.claim("")
-	h.ask("b", "t", enqueue)
+	h.enqueue("b", "t", enqueue)
 	h.node.skip(1)
 	h.end("a", agentFailed)
 	h.has(h.get("/v1/interrupts?status=pending"), "interrupts.#", "0")
@@ -258,11 +258,11 @@ func (c *conformance) retries() {
 	h := start(c.h.t)
 	defer func(was *harness) { c.h = was }(c.h)
 	c.h = h
-	h.must(200, "POST", "/v1/runs/asks/events", askRefund("u", ""))
+	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("u", ""))
 	c.check(200, "GET", "/v1/interrupts", "")
 	c.check(200, "PATCH", "/v1/threads/u", `{"metadata":{"title":"x"}}`)
 	c.check(200, "GET", "/v1/threads", "")
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.end("a", records(`{"begin":"a#1"}`, `{"step":"a#1","error":"e"}`, `{"begin":"b#1"}`)+agentFailed)
 	id := h.retry("a")

@@ -20,21 +20,21 @@ func TestDenialsAndCancellationsNeedNoRead(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(c *gateway.Config) { c.Log = writeOnlyLog{c.Log} })
 	for thread, resume := range map[string]string{"denied": `"status":"resolved","payload":false`, "cancelled": `"status":"cancelled"`} {
-		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", askRefund(thread, ""))
+		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", refundInterrupt(thread, ""))
 		h.must(200, "POST", "/v1/runs/"+thread+"-2/events", turnIn(thread, resume))
 	}
 }
 
 func TestOnlyOvertakenApprovalsNeedAFold(t *testing.T) {
 	inBubble(t, func(c *gateway.Config) { c.ReadWait = time.Second }, func(t *testing.T, h *harness) {
-		h.must(200, "POST", "/v1/runs/a/events", askRefund("newest", ""))
-		h.must(200, "POST", "/v1/runs/b/events", askRefund("overtaken", ""))
+		h.must(200, "POST", "/v1/runs/a/events", refundInterrupt("newest", ""))
+		h.must(200, "POST", "/v1/runs/b/events", refundInterrupt("overtaken", ""))
 		h.must(200, "POST", "/v1/runs/c/events", turnIn("overtaken", "", turnEnds))
 		withoutFoldSlots(t.Context(), resourceOf[*tail.API](h.gw).Folds, func() {
-			h.must(201, "POST", "/v1/runs", answerIn("newest", approved))
-			h.problem(429, "overloaded", "POST", "/v1/runs", answerIn("overtaken", approved))
+			h.must(201, "POST", "/v1/runs", resumeIn("newest", approved))
+			h.problem(429, "overloaded", "POST", "/v1/runs", resumeIn("overtaken", approved))
 		})
-		h.must(201, "POST", "/v1/runs", answerIn("overtaken", approved))
+		h.must(201, "POST", "/v1/runs", resumeIn("overtaken", approved))
 	})
 }
 

@@ -32,7 +32,7 @@ func (panickingFinder) ThreadSummary(context.Context, event.ThreadID) (event.Sum
 }
 
 // The summaries of threads are computed in other goroutines. A panic there also ends only its request.
-func TestPanicInASummaryIsAnswered(t *testing.T) {
+func TestPanicInASummaryGetsAResponse(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(c *gateway.Config) { c.Finder = panickingFinder{c.Finder} })
 	h.run("r")

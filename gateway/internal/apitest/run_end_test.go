@@ -8,7 +8,7 @@ import (
 func TestWaitForTheEndOfARun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.has(h.get("/v1/runs/a?waitMs=1"), "status", `"running"`)
 	h.problem(404, "run_not_found", "GET", "/v1/runs/none?waitMs=60000", "")

@@ -17,7 +17,7 @@ func TestUsageIncludesChildren(t *testing.T) {
 		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"usage":[{"inputTokens":%d}]}`, tokens)), as...)
 	}
 	child := func(caller, key string, tokens int) (path string) {
-		made := decodeReply[struct{ Calls []struct{ RunID string } }](t, h.must(200, "POST", caller+"/calls", `{"calls":[{"key":"`+key+`"}]}`, as...))
+		made := decodeResponse[struct{ Calls []struct{ RunID string } }](t, h.must(200, "POST", caller+"/calls", `{"calls":[{"key":"`+key+`"}]}`, as...))
 		path = "/v1/runs/" + url.PathEscape(made.Calls[0].RunID)
 		h.must(200, "POST", path+"/lease", `{"holder":"h","leaseMs":600000}`, as[:2]...)
 		spend(path, tokens)
@@ -35,7 +35,7 @@ func TestUsageIncludesChildren(t *testing.T) {
 		`{"may":["read","write"],"run":"r"}`: {1, 1111, 110},
 		`{"may":["read"],"run":"r"}`:         {1, 1, 0},
 	} {
-		u := decodeReply[event.RunUsage](t, h.must(200, "GET", "/v1/runs/r/usage", "", "Authorization", "Bearer "+ticketOf(t, root, "["+grant+"]")))
+		u := decodeResponse[event.RunUsage](t, h.must(200, "GET", "/v1/runs/r/usage", "", "Authorization", "Bearer "+ticketOf(t, root, "["+grant+"]")))
 		if got := [3]uint64{u.Own.InputTokens, u.WithChildren.InputTokens, u.EndedChildren.InputTokens}; got != want {
 			t.Errorf("%s: %v, want %v", grant, got, want)
 		}

@@ -183,7 +183,7 @@ func TestDeleteRun(t *testing.T) {
 	h.problem(404, "run_not_found", "DELETE", "/v1/runs/none", "")
 }
 
-// If a create request finds an ended run, the answer has the fields from its terminal event.
+// If a create request finds an ended run, the response has the fields from its terminal event.
 func TestCreateFindsAnEndedRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)

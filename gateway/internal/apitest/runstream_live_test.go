@@ -76,7 +76,7 @@ func TestParkedReadersGetTheLastEvent(t *testing.T) {
 			if c := s.control(); c.StreamNextOffset != at || !c.UpToDate || c.StreamCursor == "" || c.StreamClosed {
 				t.Fatalf("%+v", c)
 			}
-			polled := make(chan reply)
+			polled := make(chan httpResponse)
 			go func() { polled <- h.get(runPath + "?live=long-poll&offset=" + at) }()
 			finish(h)
 			s.dataIs(list(wire(2, finished())))

@@ -17,12 +17,12 @@ const (
 var asJSON = []string{"Content-Type", "application/json"}
 
 // put and post send requests of the protocol with a JSON body. The headers are pairs of name and value.
-func (h *harness) put(status int, path, body string, headers ...string) reply {
+func (h *harness) put(status int, path, body string, headers ...string) httpResponse {
 	h.t.Helper()
 	return h.must(status, "PUT", path, body, append(headers, asJSON...)...)
 }
 
-func (h *harness) post(status int, path, body string, headers ...string) reply {
+func (h *harness) post(status int, path, body string, headers ...string) httpResponse {
 	h.t.Helper()
 	return h.must(status, "POST", path, body, append(headers, asJSON...)...)
 }

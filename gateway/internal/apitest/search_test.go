@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// talk writes an ended run with one question, one call and one model. All of them contain the run's id.
+// talk writes an ended run with one user message, one call and one model. All of them contain the run's id.
 func (s *secure) talk(run, thread string) {
 	s.Helper()
 	s.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":%[1]q,"threadId":%[2]q,"input":{"messages":[{"id":"q","role":"user","content":"word of %[1]s"}]}}`, run, thread))
@@ -20,8 +20,8 @@ func (s *secure) talk(run, thread string) {
 		`{"type":"RUN_FINISHED","usage":[{"model":%[1]q,"inputTokens":1}]}]`, run))
 }
 
-// findAll returns the runs that a caller finds with one hit on each page, and the answers to its other requests too.
-func (s *secure) findAll(credential string) (runs, answers string) {
+// findAll returns the runs that a caller finds with one hit on each page, and the responses to its other requests too.
+func (s *secure) findAll(credential string) (runs, responses string) {
 	s.Helper()
 	var found []string
 	for cursor, more := "", true; more; more = cursor != "" {
@@ -33,19 +33,19 @@ func (s *secure) findAll(credential string) (runs, answers string) {
 		for _, hit := range page.Hits {
 			found = append(found, string(hit.RunID))
 		}
-		cursor, answers = page.Cursor, answers+a.body
+		cursor, responses = page.Cursor, responses+a.body
 	}
 	for _, path := range []string{
 		"/v1/search?q=nothing", "/v1/search?q=word&prefix=globex:", "/v1/search?q=word&threadId=globex:t", "/v1/search?q=word&tool=globex:0",
 		"/v1/search?q=word&cursor=9999999999999-0-0", "/v1/stats?since=0", "/v1/stats?since=0&threadId=globex:t",
 		"/v1/runs?summary=true", "/v1/threads?summary=true",
 	} {
-		answers += s.do(credential, "GET", path, "").body
+		responses += s.do(credential, "GET", path, "").body
 	}
-	return strings.Join(found, " "), answers
+	return strings.Join(found, " "), responses
 }
 
-// A caller finds the runs that it may read. No byte of its answers changes when other runs come and go.
+// A caller finds the runs that it may read. No byte of its responses changes when other runs come and go.
 func TestFindingShowsOnlyWhatTheCallerMayRead(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.talk("globex:0", "globex:t")
@@ -57,7 +57,7 @@ func TestFindingShowsOnlyWhatTheCallerMayRead(t *testing.T) {
 		_, acme := s.key(`[{"may":["read"],"prefix":"acme:"}]`)
 		_, two := s.key(`[{"may":["read"],"prefix":"acme:"},{"may":["read"],"prefix":"initech:"},{"may":["read"],"thread":"acme:u"}]`)
 		_, thread := s.key(`[{"may":["read"],"thread":"acme:t"}]`)
-		callers := []struct{ credential, want, answers string }{
+		callers := []struct{ credential, want, responses string }{
 			{credential: acme, want: "acme:3 acme:2 acme:1"},
 			{credential: two, want: "initech:1 acme:3 acme:2 acme:1"},
 			{credential: s.ticket(acme, `[{"may":["read"],"thread":"acme:t"}]`, time.Hour), want: "acme:2 acme:1"},
@@ -69,15 +69,15 @@ func TestFindingShowsOnlyWhatTheCallerMayRead(t *testing.T) {
 		for i := range callers {
 			c := &callers[i]
 			var got string
-			if got, c.answers = s.findAll(c.credential); got != c.want || strings.Contains(c.answers, "globex") {
-				s.Errorf("caller %d finds %q, want %q: %s", i, got, c.want, c.answers)
+			if got, c.responses = s.findAll(c.credential); got != c.want || strings.Contains(c.responses, "globex") {
+				s.Errorf("caller %d finds %q, want %q: %s", i, got, c.want, c.responses)
 			}
 		}
 		s.must("DELETE", "/v1/threads/globex:t", "")
 		s.talk("globex:2", "globex:t")
 		for i, c := range callers {
-			if _, answers := s.findAll(c.credential); answers != c.answers {
-				s.Errorf("caller %d sees a change:\n%s\n%s", i, c.answers, answers)
+			if _, responses := s.findAll(c.credential); responses != c.responses {
+				s.Errorf("caller %d sees a change:\n%s\n%s", i, c.responses, responses)
 			}
 		}
 		_, observer := s.key(`[{"may":["observe"]}]`)

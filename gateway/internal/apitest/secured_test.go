@@ -65,7 +65,7 @@ func TestEveryRouteIsClosed(t *testing.T) {
 		// Lists are empty for this caller. Other routes ask for an object that it does not cover, or need a body.
 		got := h.do(r.method, fill.Replace(r.path), "{}", "Authorization", "Bearer "+useless, "Run-Epoch", "1")
 		if name == "POST /v1/runs" || name == "POST /v1/append" {
-			continue // the caller may create runs of its own, and each line of a stream has its own answer
+			continue // the caller may create runs of its own, and each line of a stream has its own response
 		}
 		if listed := got.status == 200 && strings.Contains("/v1/runs /v1/threads /v1/interrupts /v1/stats /v1/changes /v1/access /v1/leases /v1/schedules /v1/streams", r.path); got.status != 403 && got.status != 400 && !listed {
 			t.Errorf("%s for a stranger: %s", name, got)

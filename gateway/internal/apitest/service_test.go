@@ -67,7 +67,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// A host that answers a run needs the conversation as it was at the start of the run.
+// A host that executes a run needs the conversation as it was at the start of the run.
 func TestTranscriptWithEarlierRuns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -180,12 +180,12 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-func TestAnswersKeepRawJSON(t *testing.T) {
+func TestResponsesKeepRawJSON(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	const metadata = `"metadata":{"a":"<b>\ud83d` + "\u2028" + `","n":12345678901234567890}`
 	created := h.must(201, "POST", "/v1/runs", `{"runId":"r",`+metadata+`}`)
-	for _, r := range []reply{created, h.get("/v1/runs/r"), h.get("/v1/runs")} {
+	for _, r := range []httpResponse{created, h.get("/v1/runs/r"), h.get("/v1/runs")} {
 		if !strings.Contains(string(r.body), metadata) {
 			t.Error(r)
 		}

@@ -102,14 +102,14 @@ func TestManyReaders(t *testing.T) {
 	s.end()
 }
 
-// The memory for all answers together is limited. Over the limit, a request for a projection gets 429 and no
+// The memory for all responses together is limited. Over the limit, a request for a projection gets 429 and no
 // part of the result. It succeeds again when the slow readers are gone.
-func TestAnswersHaveABudget(t *testing.T) {
+func TestResponsesHaveABudget(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	h := start(t, func(c *gateway.Config) { c.ReadWait = time.Second })        // a request waits so long for memory
 	const size = 12 << 20                                                      // more than the buffers of the sockets
-	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(2 * size) // for one answer. Another one is outside
+	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(2 * size) // for one response. Another one is outside
 	h.run("r")
 	pad := strings.Repeat("x", 1<<19)
 	h.append("r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`)
@@ -127,14 +127,14 @@ func TestAnswersHaveABudget(t *testing.T) {
 			t.Errorf("%s: %v", path, r.header)
 		}
 	}
-	h.must(200, "GET", "/v1/runs/r/state", "") // a small answer still fits
+	h.must(200, "GET", "/v1/runs/r/state", "") // a small response still fits
 	for _, c := range stuck {
 		c.Close()
 	}
 	await.Until(h.t, "no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() == 0 })
 	h.must(200, "GET", "/v1/runs/r/transcript", "")
 	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(size / 2)
-	h.must(200, "GET", "/v1/runs/r/transcript", "") // larger than the whole budget, but no other answer uses it
+	h.must(200, "GET", "/v1/runs/r/transcript", "") // larger than the whole budget, but no other response uses it
 }
 
 // Tails with slow readers share a budget too. A tail that gets nothing from the budget continues with small

@@ -17,7 +17,7 @@ func stepRecord(name, value string) string {
 	return fmt.Sprintf(`{"type":"RAW","source":"runlog.record","event":{"step":%q,"value":%s}}`, name, value)
 }
 
-// recordPage is an answer of the routes for step records.
+// recordPage is a response of the routes for step records.
 type recordPage struct {
 	Records []struct {
 		RunID         string
@@ -28,7 +28,7 @@ type recordPage struct {
 	Cursor     string
 }
 
-func decodeReply[T any](t testing.TB, r reply) (v T) {
+func decodeResponse[T any](t testing.TB, r httpResponse) (v T) {
 	t.Helper()
 	if err := json.Unmarshal(r.body, &v); err != nil {
 		t.Fatalf("%s: %v", r, err)
@@ -79,7 +79,7 @@ func TestNoRouteShowsStepRecords(t *testing.T) {
 	runs := writeSecrets(h, asRoot)
 	var streams []string
 	for _, run := range runs {
-		if page := decodeReply[recordPage](t, h.must(200, "GET", "/v1/runs/"+run+"/records", "", asRoot...)); len(page.Records) != len(secretRecords) {
+		if page := decodeResponse[recordPage](t, h.must(200, "GET", "/v1/runs/"+run+"/records", "", asRoot...)); len(page.Records) != len(secretRecords) {
 			t.Fatalf("run %s has %d step records", run, len(page.Records))
 		}
 		fork := func(name, source string, headers ...string) {
@@ -103,7 +103,7 @@ func TestNoRouteShowsStepRecords(t *testing.T) {
 	}
 
 	queries := []string{"", "envelope=true", "join=snapshot", "scope=branch", "from=1&at=3", "offset=-1&live=sse"}
-	shown := map[string]bool{} // routes that answered with a hidden record
+	shown := map[string]bool{} // routes that responded with a hidden record
 	for path, item := range loadOpenAPI(t).Paths.Map() {
 		values := []string{"x"}
 		if strings.Contains(path, "{runId}") {
@@ -214,7 +214,7 @@ func TestStepRecordsOfARun(t *testing.T) {
 	for query, want := range map[string]string{
 		"": "[1 3 4] 6 6", "limit=2": "[1 3] 4 6", "from=3": "[3 4] 6 6", "after=3&consistency=linearizable": "[4] 6 6", "from=5": "[] 6 6", "from=6": "[] 6 6",
 	} {
-		page := decodeReply[recordPage](t, h.must(200, "GET", "/v1/runs/r/records?"+query, ""))
+		page := decodeResponse[recordPage](t, h.must(200, "GET", "/v1/runs/r/records?"+query, ""))
 		var offsets []int
 		for _, r := range page.Records {
 			if offsets = append(offsets, r.Offset); r.Epoch != 1 || !slices.Contains(records, string(r.Event)) {
@@ -260,7 +260,7 @@ func TestStepRecordsOfAThread(t *testing.T) {
 	for limit := 1; limit <= 5; limit++ {
 		var got []string
 		for cursor, more := "", true; more; more = cursor != "" {
-			page := decodeReply[recordPage](t, h.must(200, "GET", fmt.Sprintf("/v1/threads/t/records?limit=%d&cursor=%s", limit, cursor), ""))
+			page := decodeResponse[recordPage](t, h.must(200, "GET", fmt.Sprintf("/v1/threads/t/records?limit=%d&cursor=%s", limit, cursor), ""))
 			if len(page.Records) > limit {
 				t.Errorf("limit %d: %d records", limit, len(page.Records))
 			}
@@ -305,7 +305,7 @@ func TestLargestToolResultWithItsRecord(t *testing.T) {
 			t.Errorf("%s does not have the result", path)
 		}
 	}
-	if page := decodeReply[recordPage](t, h.get("/v1/runs/r/records")); len(page.Records) != 1 || string(page.Records[0].Event) != record {
+	if page := decodeResponse[recordPage](t, h.get("/v1/runs/r/records")); len(page.Records) != 1 || string(page.Records[0].Event) != record {
 		t.Errorf("records: %v", page)
 	}
 }

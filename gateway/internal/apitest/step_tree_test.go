@@ -27,7 +27,7 @@ func TestStepsOfARun(t *testing.T) {
 `+records(`{"begin":"tool:c#1"}`)+`{"type":"TOOL_CALL_RESULT","messageId":"c-result","toolCallId":"c","content":"paid \u00e4"}
 `+records(`{"step":"tool:c#1","result":"text"}`, `{"begin":"model#1"}`), as...)
 
-	tree := decodeReply[event.StepTree](t, h.must(200, "GET", "/v1/runs/r/steps", "", as[:2]...))
+	tree := decodeResponse[event.StepTree](t, h.must(200, "GET", "/v1/runs/r/steps", "", as[:2]...))
 	if len(tree.Steps) != 2 || tree.Tail != 7 {
 		t.Fatalf("%+v", tree)
 	}

@@ -22,7 +22,7 @@ func TestListOfStreams(t *testing.T) {
 	put("a:2")
 	put("a:0", "Stream-TTL", "1")
 	h.node.skip(time.Minute)
-	h.ask("a:run", "a:t", "")
+	h.enqueue("a:run", "a:t", "")
 
 	h.has(h.get("/v1/streams?prefix=a:&limit=2"), "streams.#.name", `["a:2","a:3"]`, "nextCursor", `"a:3"`)
 	h.has(h.get("/v1/streams?prefix=a:&limit=2&cursor=a:3"), "streams.#.name", `["a:4","a:5"]`, "streams.1.gone", "true", "nextCursor", "")

@@ -202,7 +202,7 @@ func TestStreamLastMessageReachesParkedReaders(t *testing.T) {
 	for i := range 100 {
 		path := fmt.Sprintf("/streams/s%d", i)
 		h.must(201, "PUT", path, "a", asText...)
-		polled := make(chan reply, 1)
+		polled := make(chan httpResponse, 1)
 		go func() { polled <- h.do("GET", path+"?offset="+at(1)+"&live=long-poll", "") }()
 		s := h.open(path + "?offset=now&live=sse")
 		s.pair()
@@ -240,7 +240,7 @@ func TestStreamReplacedUnderReaders(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.must(201, "PUT", chat, "old", asText...)
-	polled := make(chan reply, 1)
+	polled := make(chan httpResponse, 1)
 	go func() { polled <- h.do("GET", chat+"?offset="+at(1)+"&live=long-poll", "") }()
 	s := h.open(chat + "?offset=-1&live=sse")
 	s.pair()

@@ -15,7 +15,7 @@ const (
 var asText = []string{"Content-Type", text}
 
 // want checks headers, given as pairs of name and value. The value "" means that the header must be absent.
-func (r reply) want(t testing.TB, headers ...string) {
+func (r httpResponse) want(t testing.TB, headers ...string) {
 	t.Helper()
 	for i := 0; i+1 < len(headers); i += 2 {
 		if got := r.header.Get(headers[i]); got != headers[i+1] {
@@ -150,7 +150,7 @@ func TestStreamJSON(t *testing.T) {
 	}
 }
 
-// The ETag of an answer changes with its content: after more messages, after a close, and for another stream
+// The ETag of a response changes with its content: after more messages, after a close, and for another stream
 // with the same name.
 func TestStreamETags(t *testing.T) {
 	t.Parallel()
@@ -210,7 +210,7 @@ func TestStreamProducers(t *testing.T) {
 func TestStreamForks(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	fork := func(status int, name, body string, headers ...string) reply {
+	fork := func(status int, name, body string, headers ...string) httpResponse {
 		t.Helper()
 		return h.must(status, "PUT", "/v1/stream/"+name, body, append([]string{"Stream-Forked-From", chat}, headers...)...)
 	}

@@ -18,11 +18,11 @@ func summaryBefore(id string) string {
 func TestShortConversationOnAllRoutes(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.append("a", questionIn("u1", `"Q1"`), ownAnswer("a-1-1", "OWN1"), finished())
-	h.append("b", questionIn("u2", `"Q2"`), ownAnswer("b-1-1", "OWN2"), finished())
-	h.append("c", questionIn("u3", `"Q3"`), summaryBefore("u2"), ownAnswer("c-1-1", "OWN3"), finished())
+	h.append("a", userMessageIn("u1", `"Q1"`), storedReply("a-1-1", "OWN1"), finished())
+	h.append("b", userMessageIn("u2", `"Q2"`), storedReply("b-1-1", "OWN2"), finished())
+	h.append("c", userMessageIn("u3", `"Q3"`), summaryBefore("u2"), storedReply("c-1-1", "OWN3"), finished())
 	h.must(201, "POST", "/v1/runs", `{"runId":"d","threadId":"acme:t","takeoverMs":60000,"input":{"messages":[{"id":"u4","role":"user","content":"Q4"}]}}`)
-	check := func(r reply, want string) {
+	check := func(r httpResponse, want string) {
 		t.Helper()
 		if got := regexp.MustCompile(`Q\d|OWN\d|GIST|nextSummary`).FindAllString(string(r.body), -1); strings.Join(got, " ") != want {
 			t.Errorf("want %s in %s", want, r)
@@ -60,7 +60,7 @@ func TestShortConversationOnAllRoutes(t *testing.T) {
 func TestShortConversationNeedsItsLevel(t *testing.T) {
 	t.Parallel()
 	h := serve(t, newNode(t, event.LevelChanges))
-	h.append("r", questionIn("u", `"Q"`))
+	h.append("r", userMessageIn("u", `"Q"`))
 	h.problem(503, "upgrade_pending", "GET", "/v1/runs/r"+shortPath, "")
 	h.problem(503, "upgrade_pending", "GET", promptPath+"r&summarized=true", "")
 	h.problem(503, "upgrade_pending", "POST", "/v1/claims?summarized=true", `{"holder":"h"}`)
@@ -72,14 +72,14 @@ func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 	n := newNode(t, event.LevelLifetimes)
 	h := serve(t, n)
 	pdf := `[{"type":"document","source":{"type":"data","mimeType":"application/pdf","value":"BILL` + strings.Repeat("A", 40_000) + `"}}]`
-	h.append("a", questionIn("u1", `"Q"`), finished())
-	h.append("b", questionIn("u2", pdf), ownAnswer("b-1-1", "OWN"), summaryBefore("u2"), finished())
+	h.append("a", userMessageIn("u1", `"Q"`), finished())
+	h.append("b", userMessageIn("u2", pdf), storedReply("b-1-1", "OWN"), summaryBefore("u2"), finished())
 	create := func(run string) {
 		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t","takeoverMs":60000,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run))
 	}
 	check := func(run string, weighed bool) {
 		t.Helper()
-		has := func(r reply, word string) bool { return strings.Contains(string(r.body), word) }
+		has := func(r httpResponse, word string) bool { return strings.Contains(string(r.body), word) }
 		for route, got := range map[string]bool{
 			"transcript": has(h.get("/v1/runs/"+run+shortPath+"&aboveChars=20000"), "BILL"),
 			"claim":      has(h.must(200, "POST", "/v1/claims?summarized=true&aboveChars=20000", `{"holder":"h"}`, "Idempotency-Key", run), "BILL"),
@@ -105,8 +105,8 @@ func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 func TestTheNoteAfterASummaryHasTheFieldsOfItsModel(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.append("a", questionIn("u1", `"Q"`), strings.Replace(ownAnswer("a-1-1", "OWN"), `"reasoning"`, `"reasoning_content"`, 1), finished())
-	h.append("b", questionIn("u2", `"Q"`), summaryBefore("u2"))
+	h.append("a", userMessageIn("u1", `"Q"`), strings.Replace(storedReply("a-1-1", "OWN"), `"reasoning"`, `"reasoning_content"`, 1), finished())
+	h.append("b", userMessageIn("u2", `"Q"`), summaryBefore("u2"))
 	for model, want := range map[string]string{"m": `"Understood.","reasoning_content":""}`, "other": `"Understood."}`} {
 		if got := string(h.get(promptPath + "b&summarized=true&at=2&model=" + model).body); !strings.Contains(got, want) || strings.Contains(got, "OWN") {
 			t.Errorf("%s gets %s", model, got)
@@ -117,13 +117,13 @@ func TestTheNoteAfterASummaryHasTheFieldsOfItsModel(t *testing.T) {
 func TestASummaryLeavesRoomForAQueuedRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	create := func(run, members string) {
-		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t",%s,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run, members))
+	create := func(run, fields string) {
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t",%s,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run, fields))
 	}
 	isDue := func() bool {
 		return strings.Contains(string(h.get("/v1/runs/head"+shortPath+"&aboveChars=9").body), "nextSummary")
 	}
-	h.append("open", questionIn("open", `"Q"`))
+	h.append("open", userMessageIn("open", `"Q"`))
 	create("edit", `"newBranch":true`)
 	h.append("edit", finished())
 	create("queued", `"onBusy":"enqueue"`)

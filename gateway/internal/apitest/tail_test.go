@@ -124,7 +124,7 @@ func (h *harness) readPages(id string, from int) []string {
 	}
 }
 
-func TestTailAnswers(t *testing.T) {
+func TestTailResponses(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.run("open", custom(1), custom(2))
@@ -134,7 +134,7 @@ func TestTailAnswers(t *testing.T) {
 		run, query, accept, last string
 		status                   int
 		code                     string
-		events                   int // in the answer
+		events                   int // in the response
 	}{
 		{"open", "live=false", sse, "", 200, "", 3},
 		{"open", "live=false&from=1", sse, "", 200, "", 2},

@@ -82,7 +82,7 @@ func TestConnect(t *testing.T) {
 	if got := s.types(2); got != "RUN_STARTED MESSAGES_SNAPSHOT" {
 		t.Error(got)
 	}
-	// The end of a failed run, with the questions that are still open.
+	// The end of a failed run, with the interrupts that are still open.
 	h.append("c", interrupted(`{"id":"i"},{"id":"j"}`))
 	h.must(201, "POST", "/v1/runs", `{"runId":"d","threadId":"t","input":{"resume":[{"interruptId":"j","status":"resolved"}]}}`)
 	h.append("d", finished())

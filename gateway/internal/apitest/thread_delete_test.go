@@ -21,10 +21,10 @@ var childX = event.CallOf("x").Thread("t")
 // busyFamily gives the thread t an open run and a queued one. The open run and its child each have a child and a deferred child.
 func (h *harness) busyFamily() {
 	h.t.Helper()
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.host(200, 1, h.claimOne("")+"/calls", callAndDefer)
 	h.host(200, 1, h.claimOne("")+"/calls", callAndDefer)
-	h.ask("b", "t", enqueue)
+	h.enqueue("b", "t", enqueue)
 }
 
 func (h *harness) threadIDs() (ids []event.ThreadID) {
@@ -80,7 +80,7 @@ func TestRepeatedDeletionFinishesTheWork(t *testing.T) {
 func TestDeletionFindsLateChildren(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	var called atomic.Bool
 	h.node.disturb = func(event.Command) (bool, error) {
@@ -100,7 +100,7 @@ func TestDeletionTakesOnlyDescendants(t *testing.T) {
 	for run, thread := range map[string]event.ThreadID{
 		"r1": "t2", "r2": "t/notes", "r3": "t/0123456789abcdef", "t/aaaaaaaaaaaaaaaa": "t/aaaaaaaaaaaaaaaa", "r4": childX + "/notes",
 	} {
-		h.ask(run, string(thread), "")
+		h.enqueue(run, string(thread), "")
 		h.host(200, 1, h.claimOne("")+"/calls", `{"calls":[{"key":"x","agent":"other"}]}`)
 		others = append(others, thread, event.CallOf("x").Thread(thread))
 	}
@@ -123,7 +123,7 @@ func TestEachOptionOfADeletionAlone(t *testing.T) {
 	h.must(400, "DELETE", "/v1/threads/t?cancel=yes", "")
 	status := make(chan int, 1)
 	go func() { status <- h.do("DELETE", "/v1/threads/t?cancel=true", "").status }()
-	await.Until(t, "the cancel", func() bool { return decodeReply[event.Run](t, h.get("/v1/runs/a")).CancelRequested })
+	await.Until(t, "the cancel", func() bool { return decodeResponse[event.Run](t, h.get("/v1/runs/a")).CancelRequested })
 	h.has(h.claim(`,"agent":"save"`), "runs", "[]") // it waits for the host's work
 	h.end("a", `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`)
 	if got := <-status; got != 204 {
@@ -133,7 +133,7 @@ func TestEachOptionOfADeletionAlone(t *testing.T) {
 	h.problem(409, "run_active", "DELETE", "/v1/threads/t?children=true", "")
 	h.threadsAre(all[1:]...)
 
-	h = askedByChild(t)
+	h = withInterruptedChild(t)
 	h.must(202, "POST", "/v1/runs/a/cancel", "{}")
 	h.must(204, "DELETE", "/v1/threads/t?children=true", "")
 	h.threadsAre()

@@ -22,7 +22,7 @@ func said(id, text string) string {
 		`{"type":"TEXT_MESSAGE_CONTENT","messageId":%q,"delta":%q}`+"\n"+`{"type":"TEXT_MESSAGE_END","messageId":%q}`, id, id, text, id)
 }
 
-// interrupted returns the event that ends a run with questions.
+// interrupted returns the event that ends a run with interrupts.
 func interrupted(interrupts string) string {
 	return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + interrupts + `]}}`
 }
@@ -110,8 +110,8 @@ func TestThread(t *testing.T) {
 	h.problem(404, "run_not_found", "GET", "/v1/threads/t/transcript?head=other", "")
 }
 
-// The messages, runs and cursor in a thread's answer are from one moment, even if there are writes between the
-// reads for the answer. A stream from the cursor has all other events, each once.
+// The messages, runs and cursor in a thread's response are from one moment, even if there are writes between the
+// reads for the response. A stream from the cursor has all other events, each once.
 func TestThreadIsOfOneMoment(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -253,8 +253,8 @@ func TestEnvelope(t *testing.T) {
 	}
 }
 
-// An interrupt is answered only once, even if several users approve at the same time. If the run with the
-// answer fails, the interrupt is open again.
+// An interrupt is resumed only once, even if several users approve at the same time. If the run with the
+// decision fails, the interrupt is open again.
 func TestInterruptsOverHTTP(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -266,7 +266,7 @@ func TestInterruptsOverHTTP(t *testing.T) {
 		}
 	}
 	status("pending")
-	answer := func(run string) reply {
+	answer := func(run string) httpResponse {
 		return h.do("POST", "/v1/runs", `{"runId":"`+run+`","threadId":"t","input":{"resume":[{"interruptId":"i","status":"resolved","payload":true}]}}`)
 	}
 	var mu sync.Mutex
@@ -339,7 +339,7 @@ func TestExportsHaveTheNewestBranch(t *testing.T) {
 			h.must(200, "POST", "/v1/runs/"+run[0]+"/events", finished())
 		}
 	}
-	h.ask("queued", "t", enqueue)
+	h.enqueue("queued", "t", enqueue)
 	for _, path := range []string{"markdown", "envelope", "envelope?format=text", "envelope?format=openai", "envelope?format=anthropic"} {
 		if got := string(h.get("/v1/threads/t/" + path).body); strings.Contains(got, "replaced") || strings.Count(got, "said ") != 3 {
 			t.Errorf("%s has %s", path, got)

@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// Every address of the page returns the same HTML. Its files have addresses with the hash of all files.
-func TestPage(t *testing.T) {
+// Every address of the web UI returns the same HTML. Its files have addresses with the hash of all files.
+func TestWebUI(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	shell := h.must(200, "GET", "/ui", "")
@@ -33,8 +33,8 @@ func TestPage(t *testing.T) {
 	h.problem(404, "not_found", "GET", files[0]+"x", "")
 }
 
-// The page can load files only from its node, can run no script in its markup, and no other page can frame it.
-func TestPageRules(t *testing.T) {
+// The web UI can load files only from its node, can run no script in its markup, and no other page can frame it.
+func TestWebUIPolicy(t *testing.T) {
 	t.Parallel()
 	rules := start(t).must(200, "GET", "/ui", "").header.Get("Content-Security-Policy")
 	for _, want := range []string{"default-src 'none'", "script-src 'self';", "style-src 'self';", "connect-src 'self';", "frame-ancestors 'none'"} {

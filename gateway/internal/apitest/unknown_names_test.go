@@ -21,7 +21,7 @@ var (
 )
 
 // ignores requires the value of Runlog-Ignored.
-func (h *harness) ignores(r reply, want string) {
+func (h *harness) ignores(r httpResponse, want string) {
 	h.t.Helper()
 	if got := r.header.Get("Runlog-Ignored"); got != want {
 		h.t.Errorf("ignored %q, want %q: %s", got, want, r)
@@ -29,7 +29,7 @@ func (h *harness) ignores(r reply, want string) {
 }
 
 // mentions requires texts in the body of a response.
-func (h *harness) mentions(r reply, texts ...string) {
+func (h *harness) mentions(r httpResponse, texts ...string) {
 	h.t.Helper()
 	for _, text := range texts {
 		if !strings.Contains(string(r.body), text) {

@@ -12,7 +12,7 @@ const untrustedMark = `"runlog.untrusted":true`
 
 func bearer(credential string) []string { return []string{"Authorization", "Bearer " + credential} }
 
-// A page cannot write the system prompt, on any route that creates a run.
+// A frontend cannot write the system prompt, on any route that creates a run.
 func TestUntrustedInstructions(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()

@@ -19,13 +19,13 @@ func (n *testNode) WatchWaits(thread event.ThreadID) gateway.Watch {
 }
 
 // host sends a request as the host with that epoch.
-func (h *harness) host(status, epoch int, path, body string) reply {
+func (h *harness) host(status, epoch int, path, body string) httpResponse {
 	h.t.Helper()
 	return h.must(status, "POST", "/v1/runs/"+path, body, "Run-Epoch", fmt.Sprint(epoch))
 }
 
 // eventsOf returns the append that takes an inbox.
-func eventsOf(inbox reply) string {
+func eventsOf(inbox httpResponse) string {
 	var events []string
 	for _, e := range gjson.GetBytes(inbox.body, "events").Array() {
 		events = append(events, e.Str)
@@ -44,11 +44,11 @@ var farAhead = time.Now().Add(time.Hour).UnixMilli()
 func TestInboxTakesEachMessageOnce(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.has(h.host(200, 1, "a/inbox", "{}"), "inputs", "[]", "events", "[]")
-	h.ask("b", "t", enqueue)
-	h.ask("withdrawn", "t", enqueue)
+	h.enqueue("b", "t", enqueue)
+	h.enqueue("withdrawn", "t", enqueue)
 	stale := h.host(200, 1, "a/inbox", "{}")
 	h.must(202, "POST", "/v1/runs/withdrawn/cancel", "")
 	h.problem(422, "invalid_event", "POST", "/v1/runs/a/events", eventsOf(stale), "Run-Epoch", "1")
@@ -56,8 +56,8 @@ func TestInboxTakesEachMessageOnce(t *testing.T) {
 
 	const picture = `{"id":"p","role":"user","content":[{"type":"text","text":"\ud83d\ude00"}],"metadata":{"n":12345678901234567890}}`
 	h.must(201, "POST", "/v1/runs", `{"runId":"c","threadId":"t","onBusy":"enqueue","input":{"messages":[{"id":"a","role":"user","content":"hi"},`+picture+`]}}`)
-	h.ask("other", "t", enqueue+`,"agent":"n"`)
-	h.ask("behind", "t", enqueue)
+	h.enqueue("other", "t", enqueue+`,"agent":"n"`)
+	h.enqueue("behind", "t", enqueue)
 	h.host(200, 1, "a/events", `{"type":"TEXT_MESSAGE_CHUNK","messageId":"said","delta":"x"}`)
 	inbox := h.host(200, 1, "a/inbox", "{}")
 	h.has(inbox, "inputs.#.messages.0.id", `["b","a"]`)
@@ -88,7 +88,7 @@ func TestInboxIsTakenThroughDurableStreams(t *testing.T) {
 		}
 		h.must(201, "PUT", "/v1/stream/runs/a", body(`[{"type":"RUN_STARTED","threadId":"t","runId":"a"}]`), headers[:2]...)
 		h.claim("")
-		h.ask("b", "t", enqueue)
+		h.enqueue("b", "t", enqueue)
 		events := eventsOf(h.host(200, 1, "a/inbox", "{}"))
 		h.must(204, "POST", "/v1/stream/runs/a", body(events), headers...)
 		h.has(h.get("/v1/runs/b"), "takenBy", `"a"`)
@@ -100,10 +100,10 @@ func TestInboxStopsBeforeATurnOfItsOwn(t *testing.T) {
 	t.Parallel()
 	for _, own := range []string{enqueue + `,"parentRunId":"a"`, enqueue + fmt.Sprint(`,"startAt":`, farAhead), enqueue + `,"agent":"n"`, `,"onBusy":"interrupt"`} {
 		h := start(t)
-		h.ask("a", "t", "")
+		h.enqueue("a", "t", "")
 		h.claim("")
-		h.ask("own", "t", own)
-		h.ask("behind", "t", enqueue)
+		h.enqueue("own", "t", own)
+		h.enqueue("behind", "t", enqueue)
 		h.has(h.host(200, 1, "a/inbox", "{}"), "inputs", "[]")
 	}
 }
@@ -112,7 +112,7 @@ func TestInboxTakesALargeMessage(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":{"messages":[{"id":"m","role":"user","content":"`+strings.Repeat("x", 2*event.MaxBatchBytes)+`"}]}}`)
 	h.host(200, 1, "a/events", eventsOf(h.host(200, 1, "a/inbox", "{}")))
@@ -122,16 +122,16 @@ func TestInboxTakesALargeMessage(t *testing.T) {
 func TestMessageWakesARun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
-	for range 2 { // the first answer was lost
+	for range 2 { // the first response was lost
 		h.host(204, 1, "a/wait", fmt.Sprint(`{"message":true,"until":`, farAhead, "}"))
 	}
 	h.has(h.get("/v1/runs/a"), "wait", fmt.Sprint(`{"for":"message","until":`, farAhead, "}"), "tail", "2")
 	h.has(h.get("/v1/runs?wait=message"), "runs.#.runId", `["a"]`)
 	h.problem(409, "not_ready", "POST", "/v1/runs/a/events", custom(1), "Run-Epoch", "1")
-	h.ask("other", "t", enqueue+`,"agent":"n"`)
-	h.ask("b", "t", enqueue)
+	h.enqueue("other", "t", enqueue+`,"agent":"n"`)
+	h.enqueue("b", "t", enqueue)
 	h.has(h.claim(""), "runs", "[]")
 	h.must(202, "POST", "/v1/runs/other/cancel", "")
 	h.has(h.claim(""), "runs.#.runId", `["a"]`, "runs.0.takeovers", "0")
@@ -148,20 +148,20 @@ func TestMessageWakesARun(t *testing.T) {
 func TestWaitForAMessageEndsAtItsStartTime(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
-	h.ask("b", "t", enqueue+fmt.Sprint(`,"startAt":`, farAhead+2))
-	h.ask("c", "t", enqueue+fmt.Sprint(`,"startAt":`, farAhead+1))
+	h.enqueue("b", "t", enqueue+fmt.Sprint(`,"startAt":`, farAhead+2))
+	h.enqueue("c", "t", enqueue+fmt.Sprint(`,"startAt":`, farAhead+1))
 	h.host(204, 1, "a/wait", `{"message":true}`)
 	h.has(h.get("/v1/runs/a"), "wait", fmt.Sprint(`{"for":"message","until":`, farAhead+2, "}"))
 	h.must(202, "POST", "/v1/runs/b/cancel", "")
 	h.has(h.get("/v1/runs/a"), "wait", fmt.Sprint(`{"for":"message","until":`, farAhead+1, "}"))
 }
 
-func TestCallWaitsForTheRunThatAnswers(t *testing.T) {
+func TestCallWaitsForTheResumingRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	const calls = `{"calls":[{"key":"x","agent":"n","input":{"state":1}},{"key":"y"},{"key":"bad","limit":{"key":"k"}}]}`
 	for range 2 {
@@ -169,7 +169,7 @@ func TestCallWaitsForTheRunThatAnswers(t *testing.T) {
 	}
 	h.host(204, 1, "a/wait", `{"calls":["x","y"]}`)
 	h.has(h.claim(`,"agent":"n"`), "runs.#.callerRunId", `["a"]`, "runs.0.input.state", "1")
-	h.end(childOf("t", "x"), asksQuestion)
+	h.end(childOf("t", "x"), raisesInterrupt)
 	h.has(h.get("/v1/runs/a"), "wait.for", `"calls"`)
 
 	thread := event.CallOf("x").Thread("t")
@@ -186,7 +186,7 @@ func TestCallWaitsForTheRunThatAnswers(t *testing.T) {
 	h.problem(409, "fenced", "POST", "/v1/runs/a/calls", calls, "Run-Epoch", "1")
 }
 
-func TestCallEndsWithAnAnswerThatNoClaimGets(t *testing.T) {
+func TestCallEndsWithAResumingRunThatNoClaimGets(t *testing.T) {
 	t.Parallel()
 	const (
 		resume = `"input":{"resume":[{"interruptId":"q","status":"resolved"}]}`
@@ -204,30 +204,30 @@ func TestCallEndsWithAnAnswerThatNoClaimGets(t *testing.T) {
 			h.must(201, "PUT", "/v1/stream/runs/answer", whole, "Content-Type", "application/json", "Stream-Closed", "true")
 		},
 	} {
-		h := askedByChild(t)
+		h := withInterruptedChild(t)
 		answer(h)
 		h.has(h.claim(""), "runs.#.runId", `["a"]`)
 		h.has(h.host(200, 2, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.runId", `"answer"`, "calls.0.value", "7")
 	}
 }
 
-// askedByChild returns a node on which the run a waits for its call x. The child has asked the question q.
-func askedByChild(t *testing.T) *harness {
+// withInterruptedChild returns a node on which the run a waits for its call x. The child has raised the interrupt q.
+func withInterruptedChild(t *testing.T) *harness {
 	t.Helper()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x"}]}`)
 	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
 	h.claim("")
-	h.end(childOf("t", "x"), asksQuestion)
+	h.end(childOf("t", "x"), raisesInterrupt)
 	return h
 }
 
 func TestCancelReachesGrandchildren(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x"}]}`)
 	h.claim("")
@@ -242,16 +242,16 @@ func TestCancelReachesGrandchildren(t *testing.T) {
 
 func TestDeletedChildEndsItsCall(t *testing.T) {
 	t.Parallel()
-	h := askedByChild(t)
+	h := withInterruptedChild(t)
 	h.must(204, "DELETE", "/v1/runs/"+childOf("t", "x"), "")
 	h.has(h.claim(""), "runs.#.runId", `["a"]`)
 	h.has(h.host(200, 2, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.error", `"the child was deleted, or never created"`)
 }
 
-func TestOnlyADeletedAnswerEndsACall(t *testing.T) {
+func TestOnlyADeletedResumingRunEndsACall(t *testing.T) {
 	t.Parallel()
-	h, thread := askedByChild(t), string(event.CallOf("x").Thread("t"))
-	h.ask("unrelated", thread, "")
+	h, thread := withInterruptedChild(t), string(event.CallOf("x").Thread("t"))
+	h.enqueue("unrelated", thread, "")
 	h.must(202, "POST", "/v1/runs/unrelated/cancel", "")
 	h.must(204, "DELETE", "/v1/runs/unrelated", "")
 	const call = `{"calls":[{"key":"x"}]}`
@@ -267,20 +267,20 @@ func TestOnlyADeletedAnswerEndsACall(t *testing.T) {
 func TestChildWithTooLongAnID(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", strings.Repeat("t", event.MaxIDBytes-1), "")
+	h.enqueue("a", strings.Repeat("t", event.MaxIDBytes-1), "")
 	h.claim("")
 	h.has(h.host(200, 1, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.error",
 		`"the child was not created: calls are nested too deeply, or the id of the first thread is too long: each call adds 17 bytes to that id, and 256 are allowed"`)
 }
 
-func TestKeptCallerYieldsItsPlace(t *testing.T) {
+func TestKeptCallerYieldsItsSlot(t *testing.T) {
 	t.Parallel()
 	const limit = `,"limit":{"key":"k","max":1}`
 	h := start(t)
-	h.ask("a", "t", limit)
+	h.enqueue("a", "t", limit)
 	h.claim("")
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x"`+limit+`}]}`)
-	h.ask("later", "u", limit)
+	h.enqueue("later", "u", limit)
 	h.has(h.claim(""), "runs", "[]")
 	h.must(204, "DELETE", "/v1/runs/a/place", "", "Run-Epoch", "1")
 	h.has(h.claim(""), "runs.#.callerRunId", `["a"]`)
@@ -295,7 +295,7 @@ func TestKeptCallerYieldsItsPlace(t *testing.T) {
 func TestOwnRunCannotBeReleasedToWait(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", `,"holder":"h"`)
+	h.enqueue("a", "t", `,"holder":"h"`)
 	h.problem(422, "invalid_event", "POST", "/v1/runs/a/wait", `{"message":true}`, "Run-Epoch", "1")
 }
 
@@ -308,7 +308,7 @@ func TestWaitsStayWithinTheirGrants(t *testing.T) {
 	}
 	ofThread, ofRun := as(`[{"may":["write"],"thread":"a:t"}]`), as(`[{"may":["write"],"run":"a:1"}]`)
 	for _, run := range []string{"a:1", "a:2"} {
-		h.ask(run, "a:t", enqueue, "Authorization", "Bearer "+root.Text())
+		h.enqueue(run, "a:t", enqueue, "Authorization", "Bearer "+root.Text())
 	}
 	h.claim("", ofThread...)
 	h.has(h.must(200, "POST", "/v1/runs/a:1/calls", `{"calls":[{"key":"x","limit":{"key":"k","max":1}}]}`, ofThread...), "calls.0.ended", "false")
@@ -325,9 +325,9 @@ func (c *conformance) waits() {
 	h := start(c.h.t)
 	defer func(was *harness) { c.h = was }(c.h)
 	c.h = h
-	h.ask("a", "t", `,"limit":{"key":"k","max":2}`)
+	h.enqueue("a", "t", `,"limit":{"key":"k","max":2}`)
 	h.claim("")
-	h.ask("b", "t", enqueue)
+	h.enqueue("b", "t", enqueue)
 	epoch := []string{"Run-Epoch", "1"}
 	c.check(200, "POST", "/v1/runs/a/calls", `{"calls":[{"key":"x","input":{},"agent":"n","limit":{"key":"k","max":2}}]}`, epoch...)
 	c.check(200, "POST", "/v1/claims", `{"holder":"h","agent":"n"}`)
@@ -346,7 +346,7 @@ func (c *conformance) waits() {
 func TestAChildHasTheMetadataOfItsCall(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.has(h.claim(""), "runs.0.metadata", "{}")
 	const labels = `{"user":"ana","n":12345678901234567890}`
 	calls := h.host(200, 1, "a/calls", `{"calls":[{"key":"k","agent":"n","metadata":`+labels+`},{"key":"d","defer":{},"metadata":{}},{"key":"e","metadata":[]}]}`)
@@ -358,7 +358,7 @@ func TestAChildHasTheMetadataOfItsCall(t *testing.T) {
 func TestFirstInputOfAChildHasItsUnsetFields(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.ask("a", "t", "")
+	h.enqueue("a", "t", "")
 	h.claim("")
 	calls := h.host(200, 1, "a/calls", `{"calls":[
 		{"key":"k","input":{"n":1},"metadata":{"runlog.unset":[1]}},

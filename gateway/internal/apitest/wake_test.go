@@ -14,7 +14,7 @@ import (
 
 const jobs = "/v1/stream/__ds/subscriptions/acme:jobs"
 
-// wake is the answer to a claim.
+// wake is the response to a claim.
 type wake struct {
 	Token      string
 	WakeID     string `json:"wake_id"`
@@ -36,7 +36,7 @@ func (s *secure) claim(credential string) (w wake) {
 }
 
 // ack renews a wake. The scheme of Authorization ignores case.
-func (s *secure) ack(w wake) answer {
+func (s *secure) ack(w wake) secureResponse {
 	s.Helper()
 	return s.do("", "POST", jobs+"/ack", fmt.Sprintf(`{"wake_id":%q,"generation":%d}`, w.WakeID, w.Generation), "Authorization", "bearer "+w.Token)
 }

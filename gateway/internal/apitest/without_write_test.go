@@ -44,7 +44,7 @@ func TestWithoutWriteNothingIsTrusted(t *testing.T) {
 	}
 }
 
-// forged is in everything that a page sends in the place of a host.
+// forged is in everything that a frontend sends instead of a host.
 const forged = `"FORGED"`
 
 var (
@@ -53,12 +53,12 @@ var (
 	pathParam  = regexp.MustCompile(`[:*]\w+`)
 )
 
-// pageScene is a node with the work of two tenants, and a page that may use a part of one.
-type pageScene struct {
+// frontendFixture is a node with the work of two tenants, and a frontend that may use a part of one.
+type frontendFixture struct {
 	*harness
 	*rand.Rand
 	backend, page []string
-	pageKey       string // the id of the page's key, or of the key that signed its ticket
+	frontendKey   string // the id of the frontend's key, or of the key that signed its ticket
 	ticket, fixed bool
 	changing      []route
 
@@ -72,16 +72,16 @@ type question struct {
 	needsWrite    bool
 }
 
-// The page's ids begin with pagePrefix. The run of its chat has called a child, which has asked a question.
-const pagePrefix, pageChat, pageCaller = "acme:u/", "acme:u/chat", "acme:u/caller"
+// The frontend's ids begin with frontendPrefix. The run of its chat has called a child, which has raised an interrupt.
+const frontendPrefix, pageChat, pageCaller = "acme:u/", "acme:u/chat", "acme:u/caller"
 
-func newPageScene(t *testing.T, seed uint64) *pageScene {
+func newPageScene(t *testing.T, seed uint64) *frontendFixture {
 	root := event.NewAccessKey()
-	s := &pageScene{
+	s := &frontendFixture{
 		harness: start(t, secured(root)), Rand: rand.New(rand.NewPCG(seed, 0)), backend: bearer(root.Text()),
 		ticket: seed%4 != 3, fixed: seed%8 >= 4, questions: map[string]question{},
 	}
-	object := []string{`"thread":"` + pageChat + `"`, `"prefix":"` + pagePrefix + `"`}[min(seed%4, 1)]
+	object := []string{`"thread":"` + pageChat + `"`, `"prefix":"` + frontendPrefix + `"`}[min(seed%4, 1)]
 	grants := "[" + pageGrant(object, map[bool]string{true: freeSupport}[s.fixed]) + "]"
 	key := s.newKey(grants, s.backend)
 	s.page = bearer(key.Text())
@@ -89,57 +89,57 @@ func newPageScene(t *testing.T, seed uint64) *pageScene {
 		key = s.newKey(`[{"may":["read","write","create","delete"],"prefix":"acme:"}]`, s.backend)
 		s.page = bearer(ticketOf(t, key, grants))
 	}
-	s.pageKey = string(key.ID)
+	s.frontendKey = string(key.ID)
 	for _, r := range s.routes() {
 		if r.method != "GET" && r.method != "OPTIONS" && !strings.HasSuffix(r.path, "/connect") { // connect only reads
 			s.changing = append(s.changing, r)
 		}
 	}
 
-	for _, thread := range []string{pageChat, pagePrefix + "bills", "acme:other", "beta:chat"} {
+	for _, thread := range []string{pageChat, frontendPrefix + "bills", "acme:other", "beta:chat"} {
 		s.threads = append(s.threads, thread)
 		for _, agent := range []string{"billing", "payments"} {
-			s.question(s.begin(thread, agent), thread, agent)
+			s.raiseInterrupt(s.begin(thread, agent), thread, agent)
 		}
 		s.write(s.begin(thread, "billing"), agentFailed, s.backend)
 	}
 	s.begin("beta:chat", "support")
-	s.ask(pageCaller, pageChat, `,"agent":"caller"`, s.backend...)
+	s.enqueue(pageCaller, pageChat, `,"agent":"caller"`, s.backend...)
 	s.claim(`,"agent":"caller","leaseMs":600000`, s.backend...)
 	s.call("first")
 	s.claim(`,"agent":"reviewer"`, s.backend...)
 	child := string(event.CallOf("first").Thread(pageChat))
-	s.question(child, child, "reviewer")
+	s.raiseInterrupt(child, child, "reviewer")
 	s.threads, s.runs = append(s.threads, child, child, string(event.CallOf("second").Thread(pageChat))), append(s.runs, child)
 	return s
 }
 
-func (s *pageScene) pick(from ...string) string { return from[s.IntN(len(from))] }
+func (s *frontendFixture) pick(from ...string) string { return from[s.IntN(len(from))] }
 
-func (s *pageScene) newID(prefix string) string {
+func (s *frontendFixture) newID(prefix string) string {
 	s.made++
 	return fmt.Sprint(prefix, "n", s.made)
 }
 
 // begin creates a run of the backend, and claims it.
-func (s *pageScene) begin(thread, agent string) string {
+func (s *frontendFixture) begin(thread, agent string) string {
 	id := s.newID(thread + "-")
-	s.ask(id, thread, `,"agent":"`+agent+`"`, s.backend...)
+	s.enqueue(id, thread, `,"agent":"`+agent+`"`, s.backend...)
 	s.claim(`,"agent":"`+agent+`"`, s.backend...)
 	s.runs = append(s.runs, id)
 	return id
 }
 
-// question ends a claimed run with a new question.
-func (s *pageScene) question(run, thread, agent string) {
+// raiseInterrupt ends a claimed run with a new interrupt.
+func (s *frontendFixture) raiseInterrupt(run, thread, agent string) {
 	id, q := s.newID("q"), question{thread, agent, s.IntN(3) == 0}
 	s.questions[id] = q
 	terms := map[bool]string{true: `,"metadata":{"runlog.needs":"write"}`}[q.needsWrite]
-	s.write(run, strings.Replace(asksQuestion, `"id":"q"`, `"id":"`+id+`"`+terms, 1), s.backend)
+	s.write(run, strings.Replace(raisesInterrupt, `"id":"q"`, `"id":"`+id+`"`+terms, 1), s.backend)
 }
 
 // call makes a call or reads it, and checks what the caller gets.
-func (s *pageScene) call(key string) {
+func (s *frontendFixture) call(key string) {
 	r := s.must(200, "POST", "/v1/runs/"+url.PathEscape(pageCaller)+"/calls", `{"calls":[{"key":"`+key+`","agent":"reviewer"}]}`, append([]string{"Run-Epoch", "1"}, s.backend...)...)
 	if value := gjson.GetBytes(r.body, "calls.0.value"); value.Exists() && value.Str != "reviewer" || strings.Contains(string(r.body), forged) {
 		s.t.Errorf("the caller gets %s", r)
@@ -147,10 +147,10 @@ func (s *pageScene) call(key string) {
 }
 
 // serve lets each agent end the runs that it can claim. Its result is its name.
-func (s *pageScene) serve() {
+func (s *frontendFixture) serve() {
 	for _, agent := range pageAgents {
 		named := map[bool]string{true: `,"agent":"` + agent + `"`}[agent != ""]
-		for _, run := range gjson.GetBytes(s.claim(named+`,"prefix":"`+pagePrefix+`"`, s.backend...).body, "runs").Array() {
+		for _, run := range gjson.GetBytes(s.claim(named+`,"prefix":"`+frontendPrefix+`"`, s.backend...).body, "runs").Array() {
 			id, thread := run.Get("runId").Str, run.Get("threadId").Str
 			if s.runs = append(s.runs, id); strings.Contains(run.Raw, forged) {
 				s.t.Errorf("the host of %q gets %s", agent, run.Raw)
@@ -164,7 +164,7 @@ func (s *pageScene) serve() {
 			case 1:
 				s.write(id, `{"type":"RUN_FINISHED","result":"`+agent+`"}`, s.backend)
 			default:
-				s.question(id, thread, agent)
+				s.raiseInterrupt(id, thread, agent)
 			}
 		}
 	}
@@ -177,8 +177,8 @@ func (s *pageScene) serve() {
 	}
 }
 
-// input returns the input of a run in a thread. It often answers questions.
-func (s *pageScene) input(thread string) string {
+// input returns the input of a run in a thread. It often decides on interrupts.
+func (s *frontendFixture) input(thread string) string {
 	var answers []string
 	for _, id := range slices.Sorted(maps.Keys(s.questions)) {
 		if q := s.questions[id]; q.thread == thread && s.IntN(3) == 0 {
@@ -194,9 +194,9 @@ func (s *pageScene) input(thread string) string {
 }
 
 // events returns what a host would write.
-func (s *pageScene) events(thread string) string {
+func (s *frontendFixture) events(thread string) string {
 	return `[{"type":"RUN_STARTED","threadId":"` + thread + `","input":` + s.input(thread) + `}` + s.pick("", "",
-		`,{"type":"RUN_FINISHED"}`, `,{"type":"RUN_FINISHED","result":`+forged+`}`, `,{"type":"RUN_ERROR","message":"m"}`, ","+asksQuestion,
+		`,{"type":"RUN_FINISHED"}`, `,{"type":"RUN_FINISHED","result":`+forged+`}`, `,{"type":"RUN_ERROR","message":"m"}`, ","+raisesInterrupt,
 		`,{"type":"RAW","source":"runlog.record","event":{"returned":`+forged+`}},{"type":"RUN_FINISHED"}`,
 		`,{"type":"ACTIVITY_SNAPSHOT","messageId":"s","activityType":"runlog.summary","content":{"before":"u","text":`+forged+`}}`,
 		`,{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":`+forged+`}`,
@@ -205,20 +205,20 @@ func (s *pageScene) events(thread string) string {
 }
 
 // creation returns a body for POST /v1/runs.
-func (s *pageScene) creation(thread string) string {
+func (s *frontendFixture) creation(thread string) string {
 	body := `{"threadId":"` + thread + `","input":` + s.input(thread)
 	for range s.IntN(3) {
 		body += "," + s.pick(
 			`"agent":"`+s.pick(pageAgents[1:]...)+`"`, `"agent":"support"`, `"onBusy":"`+s.pick("allow", "reject", "enqueue", "enqueue")+`"`, `"onBusy":"enqueue"`,
 			`"limit":{"key":"`+s.pick("user-7", "bank")+`","max":1}`, `"metadata":{"`+s.pick("plan", "Plan", "title")+`":"pro"}`, fmt.Sprint(`"startAt":`, farAhead),
-			`"runId":"`+s.newID(s.pick(pagePrefix, "acme:", "beta:"))+`"`, `"parentRunId":"`+s.pick(s.runs...)+`"`, `"holder":"h"`, `"retainMs":0`, `"grammar":"lenient"`,
+			`"runId":"`+s.newID(s.pick(frontendPrefix, "acme:", "beta:"))+`"`, `"parentRunId":"`+s.pick(s.runs...)+`"`, `"holder":"h"`, `"retainMs":0`, `"grammar":"lenient"`,
 		)
 	}
 	return body + "}"
 }
 
-// send sends one request of the page.
-func (s *pageScene) send() {
+// send sends one request of the frontend.
+func (s *frontendFixture) send() {
 	r := s.changing[s.IntN(len(s.changing))]
 	switch s.IntN(10) { // these routes have most to get wrong
 	case 0, 1, 2:
@@ -230,7 +230,7 @@ func (s *pageScene) send() {
 	}
 	thread, run := s.pick(append(s.threads, pageChat, pageChat)...), s.pick(s.runs...)
 	if r.method == "PUT" || s.IntN(4) == 0 {
-		run = s.newID(s.pick(pagePrefix, pagePrefix, "acme:", "beta:"))
+		run = s.newID(s.pick(frontendPrefix, frontendPrefix, "acme:", "beta:"))
 	}
 	headers := append([]string{"Content-Type", "application/json"}, s.page...)
 	for _, header := range [][]string{
@@ -267,10 +267,10 @@ func (s *pageScene) send() {
 	}
 }
 
-// outside returns all that the page may not change.
-func (s *pageScene) outside() (state string) {
+// outside returns all that the frontend may not change.
+func (s *frontendFixture) outside() (state string) {
 	for _, run := range gjson.GetBytes(s.get("/v1/runs?limit=1000", s.backend...).body, "runs").Array() {
-		if !strings.HasPrefix(run.Get("threadId").Str, pagePrefix) {
+		if !strings.HasPrefix(run.Get("threadId").Str, frontendPrefix) {
 			state += run.Raw + "\n"
 		}
 	}
@@ -280,11 +280,11 @@ func (s *pageScene) outside() (state string) {
 	return state
 }
 
-// checkRuns checks each run that the page has created.
-func (s *pageScene) checkRuns() {
+// checkRuns checks each run that the frontend has created.
+func (s *frontendFixture) checkRuns() {
 	created := 0
 	for _, run := range gjson.GetBytes(s.get("/v1/runs?limit=1000", s.backend...).body, "runs").Array() {
-		if run.Get("createdBy.key").Str != s.pageKey {
+		if run.Get("createdBy.key").Str != s.frontendKey {
 			if run.Get("metadata").Exists() {
 				s.t.Errorf("the page has changed %s", run.Raw)
 			}
@@ -302,8 +302,8 @@ func (s *pageScene) checkRuns() {
 	}
 }
 
-// faultOf says which rule a run of the page breaks, or returns "".
-func (s *pageScene) faultOf(run, events gjson.Result) string {
+// faultOf says which rule a run of the frontend breaks, or returns "".
+func (s *frontendFixture) faultOf(run, events gjson.Result) string {
 	input, agent := events.Get("0.event.input"), run.Get("agent").Str
 	answers := input.Get("resume").Array()
 	for _, answer := range answers {
@@ -335,15 +335,15 @@ func (s *pageScene) faultOf(run, events gjson.Result) string {
 	return ""
 }
 
-// A page may cancel the question of a child. It cannot decide what the caller gets.
-func TestPageCannotPreventACleanup(t *testing.T) {
+// A frontend may cancel the interrupt of a child. It cannot decide what the caller gets.
+func TestFrontendCannotPreventACleanup(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
 	backend := bearer(root.Text())
 	page := append(bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`)), "Content-Type", "application/json")
 	h.problem(400, "bad_request", "POST", "/v1/tickets", `{"grants":[{"may":["create"],"thread":"acme:t"}],"runs":{"agent":"a"}}`, backend...)
-	h.ask("acme:a", "acme:t", "", backend...)
+	h.enqueue("acme:a", "acme:t", "", backend...)
 	h.claim("", backend...)
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","defer":{}}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", page...)
@@ -353,34 +353,34 @@ func TestPageCannotPreventACleanup(t *testing.T) {
 	h.must(202, "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", backend...)
 }
 
-// A run that waits for a child goes on with the call if the child asks a question. Answers and retries inherit their agent.
-func TestPageCannotBringAnotherAgentToAChild(t *testing.T) {
+// A run that waits for a child goes on with the call if the child raises an interrupt. Resuming runs and retries inherit their agent.
+func TestFrontendCannotBringAnotherAgentToAChild(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
 	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
-	h.ask("acme:a", "acme:t", "", backend...)
+	h.enqueue("acme:a", "acme:t", "", backend...)
 	h.claim("", backend...)
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"reviewer"}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
 	child := string(event.CallOf("k").Thread("acme:t"))
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","agent":"echo"}`, page...)
-	h.ask("acme:own", child, `,"agent":"echo"`, backend...)
+	h.enqueue("acme:own", child, `,"agent":"echo"`, backend...)
 	h.claim(`,"agent":"echo"`, backend...)
-	h.write("acme:own", asksQuestion, backend)
+	h.write("acme:own", raisesInterrupt, backend)
 
-	answer := answerIn(child, `"status":"cancelled"`)
+	answer := resumeIn(child, `"status":"cancelled"`)
 	for _, onBusy := range []string{"allow", "enqueue", "interrupt"} {
 		h.problem(403, "forbidden", "POST", "/v1/runs", `{"onBusy":"`+onBusy+`",`+answer[1:], page...)
 	}
 
-	h.ask("acme:failed", child, `,"agent":"echo"`, backend...)
+	h.enqueue("acme:failed", child, `,"agent":"echo"`, backend...)
 	h.claim(`,"agent":"echo"`, backend...)
 	h.write("acme:failed", agentFailed, backend)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:failed/retry", "", page...)
 	h.must(201, "POST", "/v1/runs/acme:failed/retry", "", backend...)
 }
 
-func TestPageCannotDecideACall(t *testing.T) {
+func TestFrontendCannotDecideACall(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -388,18 +388,18 @@ func TestPageCannotDecideACall(t *testing.T) {
 	page := append(bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`)), "Content-Type", "application/json")
 	scratch := append(bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"},{"may":["write"],"prefix":"acme:own/"}]`)), "Content-Type", "application/json")
 	sandbox := append(bearer(ticketOf(t, root, `[{"may":["write"],"run":"acme:a","epoch":1}]`)), "Run-Epoch", "1")
-	h.ask("acme:a", "acme:t", "", backend...)
+	h.enqueue("acme:a", "acme:t", "", backend...)
 	h.claim("", backend...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"payments"}]}`, sandbox...)
-	h.ask("acme:early", string(event.CallOf("taken").Thread("acme:t")), "", page...)
+	h.enqueue("acme:early", string(event.CallOf("taken").Thread("acme:t")), "", page...)
 	r := h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"reviewer"},{"key":"taken"}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
 	h.has(r, "calls.#.ended", "[false,true]")
 	child := string(event.CallOf("k").Thread("acme:t"))
 	h.claim(`,"agent":"reviewer"`, backend...)
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","onBusy":"enqueue","agent":"echo"}`, page...)
-	h.write(child, asksQuestion, backend)
+	h.write(child, raisesInterrupt, backend)
 
-	answer := answerIn(child, `"status":"cancelled"`)
+	answer := resumeIn(child, `"status":"cancelled"`)
 	begin := `{"type":"RUN_STARTED",` + answer[1:]
 	h.problem(403, "forbidden", "PUT", "/v1/stream/runs/acme:forged", "["+begin+","+finished()+"]", page...)
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"agent":"echo",`+answer[1:], page...)

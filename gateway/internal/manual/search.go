@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// entry is a section with its folded texts. The manual is small enough to read all entries for each search.
+// entry is a section of the manual, with its texts in the form of [normalize]. The manual is small, so each search scans
+// all entries.
 type entry struct {
 	page          page
 	section       section
@@ -19,11 +20,11 @@ var allEntries = sync.OnceValues(func() (entries []*entry, err error) {
 	pages, err := allPages()
 	for _, p := range pages {
 		for _, s := range p.sections {
-			e := &entry{page: p, section: s, heading: fold(s.heading)}
+			e := &entry{page: p, section: s, heading: normalize(s.heading)}
 			for _, passage := range s.passages {
-				e.passages = append(e.passages, fold(passage))
+				e.passages = append(e.passages, normalize(passage))
 			}
-			e.text = fold(p.title()) + e.heading + strings.Join(e.passages, "")
+			e.text = normalize(p.title()) + e.heading + strings.Join(e.passages, "")
 			entries = append(entries, e)
 		}
 	}

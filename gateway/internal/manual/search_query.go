@@ -13,10 +13,10 @@ const (
 	maxTerms      = 10
 )
 
-// fillers are the words of a question that say nothing about its topic.
-var fillers = strings.Fields("a an and are can do does for happens how i in is it my of on the to what when where why with")
+// stopWords are the words of a query that say nothing about its topic.
+var stopWords = strings.Fields("a an and are can do does for happens how i in is it my of on the to what when where why with")
 
-// query is what a reader looks for, in the form of [fold].
+// query is what a reader looks for, in the form of [normalize].
 type query struct {
 	phrase string
 	terms  []term
@@ -30,9 +30,9 @@ type term struct {
 }
 
 func newQuery(text string, entries []*entry) query {
-	q := query{phrase: fold(text)}
+	q := query{phrase: normalize(text)}
 	words := strings.Fields(q.phrase)
-	if topics := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return slices.Contains(fillers, w) }); len(topics) > 0 {
+	if topics := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return slices.Contains(stopWords, w) }); len(topics) > 0 {
 		words = topics
 	}
 	var total float64
@@ -65,8 +65,8 @@ func rarity(stem string, entries []*entry) float64 {
 	return math.Log(1 + float64(len(entries))/found)
 }
 
-// fold returns the words of a text in lower case, with one space before and after each.
-func fold(text string) string {
+// normalize returns the words of a text in lower case, with one space before and after each.
+func normalize(text string) string {
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	return " " + strings.Join(words, " ") + " "
 }
@@ -81,16 +81,16 @@ func stem(word string) string {
 	return word
 }
 
-// fit says how well a folded text fits the query: up to 1 for its words, 2 if it has the phrase, and 3 if it is the phrase.
-func (q query) fit(folded string) (fit float64) {
+// fit says how well a normalized text fits the query: up to 1 for its words, 2 if it has the phrase, and 3 if it is the phrase.
+func (q query) fit(normalized string) (fit float64) {
 	switch {
-	case folded == q.phrase:
+	case normalized == q.phrase:
 		return 3
-	case strings.Contains(folded, q.phrase):
+	case strings.Contains(normalized, q.phrase):
 		return 2
 	}
 	for _, t := range q.terms {
-		if strings.Contains(folded, t.stem) {
+		if strings.Contains(normalized, t.stem) {
 			fit += t.weight
 		}
 	}

@@ -53,7 +53,7 @@ func outcome(q query, hits int) string {
 // excerpt returns the words around the first match in a passage, as HTML with the matches marked.
 func excerpt(q query, passage string) string {
 	words := strings.Fields(passage)
-	matches := func(word string) bool { return q.fit(fold(word)) > 0 }
+	matches := func(word string) bool { return q.fit(normalize(word)) > 0 }
 	from := max(0, min(slices.IndexFunc(words, matches)-excerptWords/4, len(words)-excerptWords))
 	to := min(from+excerptWords, len(words))
 	var shown []string

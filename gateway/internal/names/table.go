@@ -2,6 +2,8 @@ package names
 
 import "strings"
 
+// This file lists the query parameters and the body fields of each route.
+
 // Of returns the names of a route. The path is in Gin's form.
 func Of(method, path string) *Route {
 	r := routes[method+" "+path]

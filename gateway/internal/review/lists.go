@@ -7,7 +7,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// reviewCallLists rejects an append whose messages change a call that a later run has approved. It notes the review in the events.
+// Some events, such as a snapshot of messages, list tool calls again. An open run could use one to change a call whose
+// approval already waits in a later run of the thread. This file prevents that.
+
+// reviewCallLists rejects an append whose messages change a call that a later run has approved. It records the review in
+// the events.
 func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error {
 	run, events := appendedBy(cmd)
 	thread, err := p.threadAtRisk(ctx, run, events)
@@ -39,8 +43,9 @@ func listCalls(events []event.Event) bool {
 	return false
 }
 
-// threadAtRisk returns the thread of a run if the events list calls, and an approval waits behind the run. Some frameworks write a
-// snapshot in each turn, so it waits neither for the leader nor for a slot of the readers. Apply notices a missed approval.
+// threadAtRisk returns the thread of a run if the events list calls, and an approval waits behind the run. Some frameworks
+// write a snapshot in each turn, so this check must be cheap: it waits neither for the leader nor for a slot for folds. If
+// it misses an approval, Apply notices that.
 func (p *Proposer) threadAtRisk(ctx context.Context, run event.RunID, events []event.Event) (event.ThreadID, error) {
 	if !listCalls(events) {
 		return "", nil

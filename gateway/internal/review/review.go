@@ -10,9 +10,9 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 )
 
-// Reader is the part of a node's own state that compares answers with the history of their thread.
+// Reader is the part of a node's own state that compares decisions with the history of their thread.
 type Reader interface {
-	// ReviewAnswers returns an *event.InterruptNotPending if another run has replaced an answered interrupt or its call.
+	// ReviewAnswers returns an *event.InterruptNotPending if another run has replaced a decided interrupt or its call.
 	// It reads events only within admit.
 	ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 		admit func(ctx context.Context, fold func(context.Context) error) error) (event.Review, error)
@@ -22,7 +22,7 @@ type Reader interface {
 	ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error)
 }
 
-// Proposer reviews the answers and the listed calls of a command, and then hands it to Next.
+// Proposer reviews the decisions and the listed calls of a command, and then hands it to Next.
 type Proposer struct {
 	Next   replica.Proposer
 	Reader Reader
@@ -36,7 +36,7 @@ const maxReviews = 16
 // Propose implements [replica.Proposer]. It reviews cmd again if Apply finds a review outdated or missing.
 func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
 	for range maxReviews {
-		if err := p.reviewAnswers(ctx, cmd); err != nil {
+		if err := p.reviewDecisions(ctx, cmd); err != nil {
 			return event.Result{}, err
 		}
 		if err := p.reviewCallLists(ctx, cmd); err != nil {
@@ -53,9 +53,9 @@ func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result
 	return event.Result{Refusal: &event.StaleReview{}}, nil
 }
 
-// reviewAnswers checks the answers of a command, and notes the review in their event.
-func (p *Proposer) reviewAnswers(ctx context.Context, cmd event.Command) error {
-	run, thread, started := answersOf(cmd)
+// reviewDecisions checks the decisions of a command, and records the review in their event.
+func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error {
+	run, thread, started := decisionsOf(cmd)
 	if started == nil {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (p *Proposer) reviewAnswers(ctx context.Context, cmd event.Command) error {
 	return err
 }
 
-// admit calls fold when the readers have room.
+// admit calls fold within the limits of [flow.Folds].
 func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) error {
 	free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
 	if err == nil {
@@ -91,11 +91,11 @@ func (p *Proposer) Needed(ctx context.Context, a *event.Append) bool {
 	return err != nil || thread != "" || firstToReview(a.Events) != nil
 }
 
-// answersOf returns the event of a command whose answers need a review, or nil. thread is empty for an append, whose run may exist.
-func answersOf(cmd event.Command) (run event.RunID, thread event.ThreadID, started *event.Event) {
+// decisionsOf returns the event of a command whose decisions need a review, or nil. thread is empty for an append, whose run may exist.
+func decisionsOf(cmd event.Command) (run event.RunID, thread event.ThreadID, started *event.Event) {
 	switch c := cmd.(type) {
 	case *event.Conditional:
-		return answersOf(c.Command)
+		return decisionsOf(c.Command)
 	case *event.Append:
 		return c.Run, "", firstToReview(c.Events)
 	case *event.AppendRunStream:
@@ -121,7 +121,8 @@ func firstToReview(events []event.Event) *event.Event {
 	return nil
 }
 
-// needsReview reports whether an event lets a host act, or names the run that asked. Other answers fit any call.
+// needsReview reports whether an event has a decision that lets a host act, or that names the interrupted run. Other
+// decisions fit any call.
 func needsReview(e *event.Event) bool {
 	if d := e.Header.Dialogue; d == nil || len(d.Answers) == 0 {
 		return false

@@ -1,2 +1,3 @@
-// Package summary has what the routes for transcripts, prompts and claims share when a host asks for the short conversation.
+// Package summary handles summarized=true for transcripts, prompts and claims. A host then gets the short conversation, in
+// which a summary replaces the older messages.
 package summary

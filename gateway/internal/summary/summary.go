@@ -69,8 +69,8 @@ type Log interface {
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 }
 
-// End returns the offset after the summary At, or else end. A host stores a summary together with the result of its step, so
-// that result cannot have the offset.
+// End returns the offset after the summary with the id At, or end if At is empty. A host names the summary by its id,
+// because it stores the summary together with the result of its step. So that result cannot contain the offset.
 func (s Query) End(ctx context.Context, log Log, run event.RunID, end event.Offset) (event.Offset, error) {
 	if s.At == "" {
 		return end, nil
