@@ -107,9 +107,10 @@ func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error
 	if c == nil || c.all(func(p permission) bool { return p.run(verb, id) }) {
 		return nil
 	}
-	if !c.all(func(p permission) bool {
-		return p.run(verb, id) || p.anyThread(verb) || followsThreads(verb) && p.prefixes(verb) != nil
-	}) {
+	mayCoverByThread := func(p permission) bool {
+		return p.anyThread(verb) || followsThreads(verb) && p.prefixes(verb) != nil
+	}
+	if !c.all(func(p permission) bool { return p.run(verb, id) || mayCoverByThread(p) }) {
 		return lacksRun(verb, id)
 	}
 	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool {

@@ -91,8 +91,9 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 // them to take the slots of others. If a grant has fixed the value, only the keys above that grant must allow it.
 func checkQueueing(c *Caller, cmd *event.CreateRun) error {
 	for i, p := range c.permissions {
-		chooses := cmd.Limit.Key != "" && i >= c.fixed.limitFrom || cmd.Priority != "" && i >= c.fixed.priorityFrom
-		if chooses && !p.id(event.MayCreate, event.Tenant(cmd.Thread)) && !p.thread(event.MayWrite, cmd.Thread) {
+		choosesLimit := cmd.Limit.Key != "" && i >= c.fixed.limitFrom
+		choosesPriority := cmd.Priority != "" && i >= c.fixed.priorityFrom
+		if (choosesLimit || choosesPriority) && !p.id(event.MayCreate, event.Tenant(cmd.Thread)) && !p.thread(event.MayWrite, cmd.Thread) {
 			return lacksThread(event.MayWrite, cmd.Thread)
 		}
 	}

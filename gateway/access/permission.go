@@ -21,7 +21,11 @@ func allows(g *event.Grant, verb event.Verb) bool {
 	if g.Epoch != nil && verb != event.MayRead && verb != event.MayWrite {
 		return false
 	}
-	return slices.Contains(g.May, verb) || verb == event.MayRead && slices.ContainsFunc(g.May, func(v event.Verb) bool { return !v.Whole() })
+	if slices.Contains(g.May, verb) {
+		return true
+	}
+	// Each verb for objects, such as write, includes read.
+	return verb == event.MayRead && slices.ContainsFunc(g.May, func(v event.Verb) bool { return !v.Whole() })
 }
 
 // has reports whether any grant that covers the object allows the verb.

@@ -45,7 +45,8 @@ func (api *API) pauseAll(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if o.OnlyKnown(); !o.Sent("paused") {
+	o.OnlyKnown()
+	if !o.Sent("paused") {
 		o.Fail("paused", "is missing")
 	}
 	paused := o.Flag("paused", false)

@@ -100,12 +100,14 @@ func longStrings(text []byte) iter.Seq[longString] {
 			if end < 0 {
 				return
 			}
-			if s.field = nil; string(bytes.TrimSpace(between)) == ":" {
+			s.field = nil
+			if string(bytes.TrimSpace(between)) == ":" {
 				s.field = s.body
 			} else if bytes.Contains(between, []byte("data:")) {
 				s.role = nil // the next event begins
 			}
-			if s.body, at = text[at+gap+1:end-1], end; string(s.field) == "role" {
+			s.body, at = text[at+gap+1:end-1], end
+			if string(s.field) == "role" {
 				s.role = s.body
 			}
 			if len(s.body) >= MinBytes && !yield(s) {

@@ -27,7 +27,8 @@ func (api *API) awaitCancels(c *gin.Context) error {
 	}
 	holder, known := event.HolderID(o.Required("holder")), knownRuns(o)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
-	if o.OnlyKnown(); o.Err != nil {
+	o.OnlyKnown()
+	if o.Err != nil {
 		return o.Err
 	}
 	body := struct {

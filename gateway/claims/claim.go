@@ -148,7 +148,9 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 		if err == nil && len(picked.Picks) > 0 {
 			got.ClaimResult, err = api.acquire(c, r.command, picked.Picks)
 		}
-		if err != nil && !errors.Is(err, raftlog.ErrOutcomeUnknown) || len(got.Runs) < len(picked.Picks) && err == nil {
+		certainlyFailed := err != nil && !errors.Is(err, raftlog.ErrOutcomeUnknown)
+		missedPicks := err == nil && len(got.Runs) < len(picked.Picks)
+		if certainlyFailed || missedPicks {
 			api.withdraw(ctx, r.claim.Key)
 		}
 		if err != nil || len(got.Runs) > 0 || len(picked.Picks) == 0 || tries == maxTries {

@@ -28,7 +28,8 @@ func (api *API) giveBack(c *gin.Context) error {
 		return err
 	}
 	instance, message := o.Required("instance"), o.Text("message", maxMessageBytes)
-	if o.OnlyKnown(); message == "" {
+	o.OnlyKnown()
+	if message == "" {
 		o.Fail("message", "is missing")
 	}
 	if o.Err != nil {

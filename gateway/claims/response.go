@@ -59,7 +59,11 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 	ctx, cancel := context.WithTimeout(c.Request.Context(), time.Duration(leaseMs)*time.Millisecond/beginningsShare)
 	defer cancel()
 	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, got.index) == nil {
-		for i, left := 0, beginningsBytes; i < len(runs) && api.addBeginning(ctx, &runs[i], left, r); i++ {
+		left := beginningsBytes
+		for i := range runs {
+			if !api.addBeginning(ctx, &runs[i], left, r) {
+				break
+			}
 			left -= len(runs[i].Input) + len(runs[i].Messages) + len(runs[i].Metadata) + sizeOf(runs[i].RunIDs)
 		}
 	}
@@ -102,7 +106,8 @@ func encodeResponse(runs []claimedRun, rest any) (parts [][]byte, err error) {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if b = append(b, run[:len(run)-1]...); runs[i].Messages != nil {
+		b = append(b, run[:len(run)-1]...) // without its closing brace
+		if runs[i].Messages != nil {
 			b = append(b, `,"messages":`...)
 		}
 		if messages := runs[i].Messages; len(messages) > flow.ChunkBytes { // too long to copy
@@ -164,7 +169,8 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 	if len(input)+len(messages)+len(head.Metadata)+sizeOf(runIDs) > most {
 		return false
 	}
-	if r.Input, r.Messages, r.RunIDs, r.Metadata = input, messages, runIDs, head.Metadata; len(r.Metadata) == 0 {
+	r.Input, r.Messages, r.RunIDs, r.Metadata = input, messages, runIDs, head.Metadata
+	if len(r.Metadata) == 0 {
 		r.Metadata = json.RawMessage("{}")
 	}
 	if api.hasNoSteps(ctx, r, page.Records[0]) {

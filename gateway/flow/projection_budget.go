@@ -59,7 +59,8 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 		return nil, err
 	}
 	defer func() {
-		if a.end(); free == nil { // also after a panic
+		a.end()
+		if free == nil { // also after a panic
 			a.free()
 		}
 	}()

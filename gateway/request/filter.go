@@ -103,7 +103,8 @@ func (q *Query) Labels() event.Labels {
 	labels := make(map[string]string)
 	add := func(parameter, name, value string) {
 		_, repeated := labels[name]
-		switch labels[name] = value; {
+		labels[name] = value
+		switch {
 		case repeated:
 			q.Fail(parameter, "names a field more than once")
 		case len(name) > event.MaxLabelNameBytes:

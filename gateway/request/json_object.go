@@ -92,7 +92,8 @@ func (o *Object) Fail(name, reason string) {
 
 // Only rejects fields with other names, and fields that are there more than once.
 func (o *Object) Only(names []string) {
-	if o.closed = true; o.repeated != "" {
+	o.closed = true
+	if o.repeated != "" {
 		o.Fail(o.repeated, "is there more than once")
 	}
 	for sent := range o.fields {

@@ -135,7 +135,8 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	case newBranch && cmd.Parent != "" && cmd.Parent != cmd.Run:
 		o.Fail("newBranch", "cannot be used with parentRunId, because the run becomes its own parent")
 	case cmd.Holder != "":
-		if cmd.LeaseMs = request.DefaultLeaseMs; lease != nil {
+		cmd.LeaseMs = request.DefaultLeaseMs
+		if lease != nil {
 			cmd.LeaseMs = *lease
 		}
 	}

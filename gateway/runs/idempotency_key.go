@@ -17,7 +17,8 @@ import (
 func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) error {
 	who := access.Of(ctx)
 	prefix := who.RunPrefix(cmd.Thread)
-	if cmd.Run = NewID(prefix, key); key != "" {
+	cmd.Run = NewID(prefix, key)
+	if key != "" {
 		scoped, err := api.State.HasLevel(ctx, event.LevelEndings)
 		switch {
 		case scoped:

@@ -145,7 +145,10 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 	}
 	level := state.Runs.Roster().Level
 	note.ByCancel = level >= event.LevelCancelCauses
-	if note.Forced && !note.ByCause || note.From != "" && level < event.LevelLifetimes || note.RetryKept && !note.ByCancel {
+	switch { // each option needs its level
+	case note.Forced && !note.ByCause,
+		note.From != "" && level < event.LevelLifetimes,
+		note.RetryKept && !note.ByCancel:
 		return cmd, nil, raftlog.ErrUpgrading
 	}
 	prefix := string(failed.RunID[:strings.LastIndexAny(string(failed.RunID), ":/")+1])

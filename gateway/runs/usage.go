@@ -93,7 +93,8 @@ func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child 
 	}
 	f.seen[child.RunID] = true
 	u, err := f.usageOf(ctx, child)
-	if addTokens(&sum.WithChildren, u.WithChildren); child.Ended {
+	addTokens(&sum.WithChildren, u.WithChildren)
+	if child.Ended {
 		addTokens(&sum.EndedChildren, u.WithChildren)
 	}
 	return err

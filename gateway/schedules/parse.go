@@ -36,7 +36,8 @@ func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, 
 	if _, sent := o.Get("paused"); sent {
 		cmd.Paused = new(o.Flag("paused", false))
 	}
-	if o.OnlyKnown(readOnly...); cmd.Plan.Cron == "" {
+	o.OnlyKnown(readOnly...)
+	if cmd.Plan.Cron == "" {
 		o.Fail("cron", "is missing")
 	}
 	switch _, err := timetable.Parse(cmd.Plan.Cron, cmd.Plan.Zone, time.Now()); {

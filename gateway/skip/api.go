@@ -59,7 +59,8 @@ func (api *API) skip(c *gin.Context) error {
 		return err
 	}
 	ms := o.Number("ms", 0, event.MaxStartMs)
-	if o.OnlyKnown(); ms == nil {
+	o.OnlyKnown()
+	if ms == nil {
 		o.Fail("ms", "is missing")
 	}
 	if o.Err != nil {
@@ -114,7 +115,8 @@ func (api *API) clock(c *gin.Context) error {
 	}
 	known, waiting := o.NumberOr("round", 0, 0, int64(request.MaxNumber)), waitingOf(o)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
-	if o.OnlyKnown(); o.Err != nil {
+	o.OnlyKnown()
+	if o.Err != nil {
 		return o.Err
 	}
 	end, err := api.live.Admit(c)

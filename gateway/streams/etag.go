@@ -45,11 +45,15 @@ var etagForm = regexp.MustCompile(`^(.+):(\d{20})?\d+:(\d+)(:c)?$`)
 func (e etags) versionOf(etag string) (event.StreamVersion, bool) {
 	etag, current := strings.CutPrefix(etag, e.replica.ETagPrefix())
 	parts := etagForm.FindStringSubmatch(etag)
-	if parts == nil || !current || parts[2] != "" && parts[2] != e.clusterDigits() {
+	if parts == nil || !current {
 		return event.StreamVersion{}, false
 	}
-	end, ok := request.ParseNumber(parts[3])
-	return event.StreamVersion{Generation: event.Generation(parts[1]), Tail: event.Offset(end), Closed: parts[4] != ""}, ok
+	generation, cluster, endDigits, closedMark := parts[1], parts[2], parts[3], parts[4]
+	if cluster != "" && cluster != e.clusterDigits() {
+		return event.StreamVersion{}, false
+	}
+	end, ok := request.ParseNumber(endDigits)
+	return event.StreamVersion{Generation: event.Generation(generation), Tail: event.Offset(end), Closed: closedMark != ""}, ok
 }
 
 // setCondition makes a write depend on its If-Match, If-None-Match and Expected-Offset.

@@ -208,7 +208,8 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	sending, end := w.begin(ctx, &s)
 	received, err := w.send(sending, s)
 	w.mu.Lock()
-	if end(); ctx.Err() != nil {
+	end()
+	if ctx.Err() != nil {
 		w.mu.Unlock()
 		return
 	}

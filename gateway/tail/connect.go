@@ -145,7 +145,8 @@ func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
 // record's id. So a client that reconnects in between gets all of them again.
 func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
 	for i, raw := range events {
-		switch r.Raw = raw; {
+		r.Raw = raw
+		switch {
 		case i < len(events)-1:
 			*buf = sse.AppendJSON(*buf, raw)
 		case !flow.IsLarge(1, raw):

@@ -27,7 +27,8 @@ func appendRow(b []byte, records []event.Record, joined bool) ([]byte, []event.R
 	b = response.AppendOffset(append(b, '['), r.Offset)
 	b = strconv.AppendUint(append(b, ','), uint64(r.Epoch), 10)
 	b = strconv.AppendInt(append(b, ','), int64(r.Time), 10)
-	if b = append(append(b, ','), content...); r != first {
+	b = append(append(b, ','), content...)
+	if r != first { // the row has a begin and its outcome
 		b = strconv.AppendInt(append(b, ','), int64(r.Time-first.Time), 10)
 	}
 	return append(b, ']'), records[1:]

@@ -54,7 +54,9 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 		default:
 			err = r.foldThread(ctx, &t)
 		}
-		if same && err == nil || err != nil && !mayBeDeleted(err) {
+		consistent := same && err == nil
+		failed := err != nil && !mayBeDeleted(err)
+		if consistent || failed {
 			return t, err
 		}
 	}

@@ -110,7 +110,8 @@ func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]callRequest, 
 		return nil, err
 	}
 	list := gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of calls")).Array()
-	if o.OnlyKnown(); len(list) == 0 || len(list) > event.MaxCallsAtOnce {
+	o.OnlyKnown()
+	if len(list) == 0 || len(list) > event.MaxCallsAtOnce {
 		o.Fail("calls", "must have 1 to "+strconv.Itoa(event.MaxCallsAtOnce)+" calls")
 	}
 	var calls []callRequest
@@ -141,7 +142,8 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 		}
 	}
 	c.setThread(event.CallOf(c.key).Thread(caller.ThreadID))
-	if o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"}); o.Err != nil {
+	o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"})
+	if o.Err != nil {
 		c.refused = o.Err
 	}
 	return c
@@ -177,7 +179,8 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []callReque
 			continue
 		}
 		if id, ended, err := api.Waits.Called(ctx, c.child.Thread); id != "" && err == nil {
-			if c.refused = nil; ended && caller.RetryOf != "" { // an earlier host has made the call
+			c.refused = nil
+			if ended && caller.RetryOf != "" { // an earlier host has made the call
 				creations.Go(func() (err error) { indexes[i], err = retried.retryChild(ctx, c.key, id); return err })
 			}
 			continue
@@ -232,7 +235,8 @@ func (api *API) describe(ctx context.Context, caller event.ThreadID, keys []stri
 // addState completes a call that has its thread. size counts the bytes of the outcomes in one response.
 func (api *API) addState(ctx context.Context, c *event.Call, size *int) error {
 	id, ended, err := api.Waits.Called(ctx, c.ThreadID)
-	switch c.RunID = id; {
+	c.RunID = id
+	switch {
 	case err != nil:
 	case id == "":
 		c.RunID, c.Ended, c.Error = event.RunID(c.ThreadID), true, "the child was deleted, or never created"

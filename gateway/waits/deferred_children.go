@@ -95,7 +95,8 @@ func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (
 	if c.start, err = runs.ReadStart(ctx, api.Runs, old.RunID); err != nil {
 		return nil, err
 	}
-	if c.child.Agent, c.child.TimeoutMs, c.child.DeferOn = old.Agent, old.TimeoutMs, old.DeferOn; old.Limit != nil {
+	c.child.Agent, c.child.TimeoutMs, c.child.DeferOn = old.Agent, old.TimeoutMs, old.DeferOn
+	if old.Limit != nil {
 		c.child.Limit = *old.Limit
 	}
 	c.setThread(thread)

@@ -30,7 +30,9 @@ func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunI
 	if err == nil && child.Status != event.StatusCompleted && child.CallerRunID != c.run.RunID && callEnd(&child) <= c.run.StartedAt {
 		index, err = c.submitRetry(ctx, key, &child)
 	}
-	if _, refused := errors.AsType[event.Refusal](err); refused && !errors.Is(err, event.ErrFenced) && !errors.Is(err, event.ErrRunEnded) || response.IsInvalid(err) {
+	_, refused := errors.AsType[event.Refusal](err)
+	callerLostRun := errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded)
+	if refused && !callerLostRun || response.IsInvalid(err) {
 		err = nil
 	}
 	return index, err

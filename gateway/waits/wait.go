@@ -27,7 +27,8 @@ func (api *API) wait(c *gin.Context) error {
 	}
 	until, message, keys := o.Time("until", api.State.Runs.Clock().Now), o.Flag("message", false), keysOf(o)
 	waitMs := o.Number("waitMs", 0, request.MaxWaitMs)
-	switch o.OnlyKnown(); {
+	o.OnlyKnown()
+	switch {
 	case until != 0 && waitMs != nil:
 		o.Fail("until", "cannot be used with waitMs, because a host that keeps the run has its own timer")
 	case until == 0 && !message && len(keys) == 0:
