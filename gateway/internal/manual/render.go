@@ -16,7 +16,7 @@ const longPage = 4000
 var scrolling = strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>")
 
 // colours is the script of a page with code. A highlighter in Go would slow down each start of the binary.
-const colours = `<script type="module" src="%s../ui/assets/manual/colours.js"></script>`
+const colours = `<script type="module" src="%s../ui/assets/manual/syntax-highlighting.js"></script>`
 
 // Render converts a page to HTML. file is its path in the repository. Its addresses of the web UI's files lack their
 // version.
