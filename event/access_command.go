@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the commands that create, rotate and revoke access keys, with their encoding. A key is an Ed25519 key pair,
+// and its "public half" is the public key.
+
 // CreateKey adds a key. The command has only its public half.
 type CreateKey struct {
 	ID      KeyID
@@ -79,7 +82,7 @@ func (c *CreateKey) encode(dst []byte) []byte {
 	return appendOptionalMs(dst, (*int64)(c.ExpiresAt))
 }
 
-func decodeCreateKey(w *wire) Command {
+func decodeCreateKey(w *wireDecoder) Command {
 	c := &CreateKey{ID: KeyID(w.Text()), Name: w.Text(), Grants: w.grants(), Creator: KeyID(w.Text())}
 	copy(c.Public[:], w.Take(32))
 	c.ExpiresAt = (*Time)(w.optionalMs())
@@ -93,7 +96,7 @@ func (c RotateKey) encode(dst []byte) []byte {
 	return binary.AppendVarint(dst, int64(c.OldUntil))
 }
 
-func decodeRotateKey(w *wire) Command {
+func decodeRotateKey(w *wireDecoder) Command {
 	c := RotateKey{ID: KeyID(w.Text())}
 	copy(c.Public[:], w.Take(32))
 	c.OldUntil = Time(w.Varint())
@@ -101,10 +104,10 @@ func decodeRotateKey(w *wire) Command {
 }
 
 func (c RevokeKey) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.ID) }
-func decodeRevokeKey(w *wire) Command        { return RevokeKey{KeyID(w.Text())} }
+func decodeRevokeKey(w *wireDecoder) Command { return RevokeKey{KeyID(w.Text())} }
 
 func (ForgetKeys) encode(dst []byte) []byte { return dst }
-func decodeForgetKeys(*wire) Command        { return ForgetKeys{} }
+func decodeForgetKeys(*wireDecoder) Command { return ForgetKeys{} }
 
 // encode writes one of these kinds:
 //
@@ -114,7 +117,7 @@ func (c *OwnedSubscribe) encode(dst []byte) []byte {
 	return c.Subscribe.encode(encoding.AppendBytes(dst, c.Owner))
 }
 
-func decodeOwnedSubscribe(w *wire) Command {
+func decodeOwnedSubscribe(w *wireDecoder) Command {
 	owner := KeyID(w.Text())
 	return &OwnedSubscribe{*decodeSubscribe(w).(*Subscribe), owner}
 }

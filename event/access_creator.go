@@ -17,9 +17,10 @@ type Sender struct {
 	Writes bool
 }
 
-// UnscopedID is the LeaseMs of a [CreateRun] without a holder whose id follows from an Idempotency-Key without its scope. From
-// [LevelEndings] on, Apply refuses to create such a run with [ErrStaleVerdict], because a repetition of the request can have
-// got the id with the scope. The mark has no member of its own, because older nodes must be able to apply the command.
+// UnscopedID is a marker value for [CreateRun].LeaseMs, in a command without a holder. It says that the run's id was derived
+// from the Idempotency-Key alone, without the key's scope. From [LevelEndings] on, ids include the scope, so a retry of the
+// request may already have created the run under another id. Apply then rejects the command with [ErrStaleVerdict].
+// The marker has no field of its own, because older nodes must be able to apply the command.
 const UnscopedID = -1
 
 func appendSender(dst []byte, s *Sender) []byte {
@@ -32,26 +33,26 @@ func appendSender(dst []byte, s *Sender) []byte {
 	return w.B
 }
 
-func (w *wire) sender() *Sender {
+func (w *wireDecoder) sender() *Sender {
 	if !w.Flag() {
 		return nil
 	}
 	return &Sender{Creator{KeyID(w.Text()), w.Text()}, w.Flag()}
 }
 
-func decodeSignedAppend(w *wire) Command {
+func decodeSignedAppend(w *wireDecoder) Command {
 	a := decodeAppend(w).(*Append)
 	a.Sender = w.sender()
 	return a
 }
 
-func decodeOpenSignedRunStream(w *wire) Command {
+func decodeOpenSignedRunStream(w *wireDecoder) Command {
 	c := decodeOpenRunStream(w).(*OpenRunStream)
 	c.Sender = w.sender()
 	return c
 }
 
-func decodeCreateSignedRun(w *wire) Command {
+func decodeCreateSignedRun(w *wireDecoder) Command {
 	c := decodeCreateWaitingRun(w).(CreateRun)
 	c.Sender, c.Retry, c.KnowsRetries = w.sender(), w.Flag(), w.Flag()
 	return c

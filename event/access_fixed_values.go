@@ -12,14 +12,14 @@ import (
 )
 
 // FixedRuns has the values that a grant gives to each run that its credential creates. A request with another value is
-// refused. Members that are not set stay the caller's choice. Its JSON is part of the API.
+// rejected. Fields that are not set stay the caller's choice. Its JSON is part of the API.
 type FixedRuns struct {
 	// Agent is nil if the caller chooses. An empty name stands for the hosts without one.
 	Agent *AgentName `json:"agent,omitempty"`
 	// OnBusy is "allow", "reject", "enqueue" or "interrupt". The caller can always choose "reject".
 	OnBusy string `json:"onBusy,omitempty"`
 	Limit  *Limit `json:"limit,omitempty"`
-	// Metadata is a JSON object. The caller can add other members.
+	// Metadata is a JSON object. The caller can add other fields.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 	Priority Priority        `json:"priority,omitempty"`
 }
@@ -41,7 +41,7 @@ func AnyFixesRuns(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil })
 }
 
-// LevelOfGrants returns the first level whose nodes know all members of the grants.
+// LevelOfGrants returns the first level whose nodes know all fields of the grants.
 func LevelOfGrants(grants []Grant) Level {
 	switch {
 	case slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil && g.Runs.Priority != "" }):
@@ -76,14 +76,14 @@ func (f *FixedRuns) check() error {
 	if f.Metadata == nil {
 		return nil
 	}
-	var members map[string]json.RawMessage
-	if err := json.Unmarshal(f.Metadata, &members); err != nil || members == nil || !utf8.Valid(f.Metadata) || scan.Depth(f.Metadata) > MaxDepth {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(f.Metadata, &fields); err != nil || fields == nil || !utf8.Valid(f.Metadata) || scan.Depth(f.Metadata) > MaxDepth {
 		return errors.New("runs.metadata must be a JSON object")
 	}
 	return nil
 }
 
-// checkUnsetRuns rejects grants in which runs or one of its members is null, or onBusy or priority is empty. That is usually a variable
+// checkUnsetRuns rejects grants in which runs or one of its fields is null, or onBusy or priority is empty. That is usually a variable
 // without a value, and the grant would allow more than its author meant.
 func checkUnsetRuns(raw []byte) error {
 	var grants []struct{ Runs json.RawMessage }
@@ -94,8 +94,8 @@ func checkUnsetRuns(raw []byte) error {
 		if scan.IsNull(g.Runs) {
 			return errors.New("have runs without a value; leave the field out to fix nothing")
 		}
-		members := scan.Members(g.Runs)
-		for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		fields := scan.Members(g.Runs)
+		for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 			if scan.IsNull(value) || (string(name) == "onBusy" || string(name) == "priority") && string(value) == `""` {
 				return fmt.Errorf("have runs.%s without a value; leave the field out to let the caller choose", name)
 			}
@@ -120,7 +120,7 @@ func (f *FixedRuns) encode(dst []byte) []byte {
 	return w.B
 }
 
-func (w *wire) fixedRuns(withPriority bool) *FixedRuns {
+func (w *wireDecoder) fixedRuns(withPriority bool) *FixedRuns {
 	var f FixedRuns
 	if w.Flag() {
 		f.Agent = new(AgentName(w.Text()))

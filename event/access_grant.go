@@ -29,7 +29,7 @@ const (
 	MayOperate Verb = "operate"
 )
 
-// verbs are all verbs. Their places are stored and must stay stable.
+// verbs are all verbs. Their positions are stored and must stay stable.
 var verbs = []Verb{MayRead, MayWrite, MayCreate, MayDelete, MayKeys, MayObserve, MayBackup, MayOperate}
 
 // Whole reports whether the verb applies to the whole cluster.
@@ -82,19 +82,19 @@ func joinVerbs(list []Verb) string {
 	return strings.Join(text, ",")
 }
 
-// ParseGrants reads a JSON array of grants. A member that is not known is an error, because it could be a limit.
+// ParseGrants reads a JSON array of grants. A field that is not known is an error, because it could be a limit.
 func ParseGrants(raw []byte) ([]Grant, error) {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields()
 	var grants []Grant
 	if err := d.Decode(&grants); err != nil {
-		if member, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
-			return nil, fmt.Errorf("have the unknown field %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", member)
+		if field, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
+			return nil, fmt.Errorf("have the unknown field %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", field)
 		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			// From Go 1.27 on, the path begins with the index of the grant.
-			if member := strings.TrimLeft(wrong.Field, "0123456789."); strings.HasPrefix(member, "runs") {
-				return nil, fmt.Errorf("have a wrong type in %s", member)
+			if field := strings.TrimLeft(wrong.Field, "0123456789."); strings.HasPrefix(field, "runs") {
+				return nil, fmt.Errorf("have a wrong type in %s", field)
 			}
 		}
 		return nil, errors.New("must be an array of grants, such as [{\"may\":[\"read\"],\"prefix\":\"acme:\"}]")
@@ -232,12 +232,12 @@ func AppendGrants(dst []byte, grants []Grant) []byte {
 
 // DecodeGrants decodes what [AppendGrants] wrote.
 func DecodeGrants(b []byte) ([]Grant, error) {
-	w := wire{encoding.Read(b)}
+	w := wireDecoder{encoding.Read(b)}
 	grants := w.grants()
 	return grants, w.done("grants")
 }
 
-func (w *wire) grants() []Grant {
+func (w *wireDecoder) grants() []Grant {
 	grants := make([]Grant, w.Count(4))
 	for i := range grants {
 		g, may := &grants[i], w.Byte()

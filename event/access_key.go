@@ -49,8 +49,8 @@ func IsAccessKey(text string) bool { return strings.HasPrefix(text, accessKeyPre
 // ParseAccessKey reads the text of a key.
 func ParseAccessKey(text string) (AccessKey, error) {
 	rest, ok := strings.CutPrefix(text, accessKeyPrefix)
-	id, secret, parted := strings.Cut(rest, "_")
-	if !ok || !parted || !CheckKeyID(id) {
+	id, secret, hasSecret := strings.Cut(rest, "_")
+	if !ok || !hasSecret || !CheckKeyID(id) {
 		return AccessKey{}, ErrAccessKey
 	}
 	seed, err := secretEncoding.DecodeString(secret)

@@ -2,6 +2,9 @@ package event
 
 import "unicode/utf8"
 
+// When the cluster ends a run itself, for example because its host is lost, Apply writes the last events of the run.
+// This file builds these closing events, which the names call "closers".
+
 // CodeHostLost is the code of the RUN_ERROR that the cluster writes for a lost host.
 const CodeHostLost = "host_lost"
 
@@ -45,7 +48,7 @@ func DivergedClosers(p *Progress, run RunID, thread ThreadID, message string) []
 	return c.events
 }
 
-// UnhostedClosers is [Closers] for a run that is lost before any host has got it.
+// UnhostedClosers is [Closers] for a run that is lost before any host has claimed it.
 func UnhostedClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	c := closeSpans(p, run, thread, CodeHostLost)
 	c.add(Header{Type: TypeRunError},
@@ -53,6 +56,7 @@ func UnhostedClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	return c.events
 }
 
+// closers collects the closing events of one run.
 type closers struct{ events []Event }
 
 // closeSpans returns the events that every end needs. reason says why tool calls were interrupted.
@@ -67,11 +71,11 @@ func closeSpans(p *Progress, run RunID, thread ThreadID, reason string) (c close
 	return c
 }
 
-// add appends an event. Its JSON consists of its type and the given members.
-func (c *closers) add(h Header, members ...string) {
+// add appends an event. Its JSON consists of its type and the given fields.
+func (c *closers) add(h Header, fields ...string) {
 	raw := append([]byte(`{"type":"`), h.Type.String()...)
 	raw = append(raw, `",`...)
-	for _, m := range members {
+	for _, m := range fields {
 		raw = append(raw, m...)
 	}
 	if h.Lane != "" {
@@ -97,6 +101,7 @@ func (c *closers) messages(p *Progress) {
 	}
 }
 
+// calls ends the open tool calls, and gives an "interrupted" result to each call that has no result.
 func (c *closers) calls(p *Progress, reason string) {
 	for _, s := range p.Spans {
 		if s.Kind == SpanToolCall && !s.Ended && !s.Chunked {

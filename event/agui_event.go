@@ -36,7 +36,8 @@ type Header struct {
 	ID string
 	// MessageID is the id of the message that a TOOL_CALL_RESULT creates.
 	MessageID string
-	// Lane is the event's subagentRunId. Each lane has its own chunk streams.
+	// Lane is the event's subagentRunId: the subagent that sent it, or empty for the run's own agent. Each of them has its own
+	// chunk streams.
 	Lane string
 	// RunID, ThreadID and ParentRunID are ids that RUN_STARTED and RUN_FINISHED contain.
 	RunID       RunID
@@ -44,18 +45,19 @@ type Header struct {
 	ParentRunID RunID
 	// Outcome is RUN_FINISHED's.
 	Outcome Outcome
-	// Dialogue lists the interrupts that a RUN_STARTED answers or a RUN_FINISHED asks. nil means none.
+	// Dialogue lists the interrupts that a RUN_STARTED resumes or a RUN_FINISHED raises. nil means none.
 	Dialogue *Dialogue
-	// CallsReview is set by the node that proposes an event that [ListsCalls], if an approval waits behind its run.
+	// CallsReview is the [Review] of an event for which [ListsCalls] is true. The node that proposes the event sets it if an
+	// approval waits behind the event's run.
 	CallsReview Review
 	// Named reports that a TOOL_CALL_CHUNK carries a toolCallName.
 	Named bool
-	// Flaw says which of the event's own fields an AG-UI client would reject, and why. It is empty if there is none. A
-	// strict run refuses an event with a flaw, a lenient run stores it.
+	// Flaw is a validation error: which of the event's own fields an AG-UI client would reject, and why. It is empty if there
+	// is none. A strict run rejects an event with a flaw, and a lenient run stores it.
 	Flaw string
 }
 
-// Record is an event at its place in a stream.
+// Record is an event at its position in a stream.
 type Record struct {
 	Offset Offset
 	Epoch  Epoch // of the writer; 0 if the run was never leased

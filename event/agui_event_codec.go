@@ -71,7 +71,7 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 	return encoding.AppendBytes(dst, e.Raw)
 }
 
-func (w *wire) event(e *Event) {
+func (w *wireDecoder) event(e *Event) {
 	h := &e.Header
 	h.Type = Type(w.Byte())
 	mask := w.Uvarint()

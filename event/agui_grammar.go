@@ -2,6 +2,10 @@ package event
 
 import "fmt"
 
+// The grammar of a run says in which order its events may come. For example, TEXT_MESSAGE_CONTENT needs an open message.
+// Apply checks each append with a [Walk]. A strict run rejects events that break the grammar, and a lenient run only tracks
+// what is open.
+
 // Rules contains the rules by which a run's grammar is checked.
 type Rules struct {
 	Strict bool
@@ -24,7 +28,7 @@ type Rules struct {
 type Walk struct {
 	Progress
 	rules Rules
-	// Added lists the ids that the events taken so far used for the first time, in order. With [Rules.Reuse] it
+	// Added lists the ids that the accepted events have used for the first time, in order. With [Rules.Reuse] it
 	// contains only the calls that got a result.
 	Added []IDHash
 }
@@ -50,14 +54,15 @@ func (w *Walk) Take(h *Header) (reason string) {
 		}
 	}
 	w.closeChunks(h)
-	if reason = w.take(h); reason != "" {
+	if reason = w.advance(h); reason != "" {
 		return h.Type.String() + ": " + reason
 	}
 	w.Started = true
 	return ""
 }
 
-func (w *Walk) take(h *Header) string {
+// advance applies the rule for the event's type. Like the methods below, it returns the reason for a refusal, or "".
+func (w *Walk) advance(h *Header) string {
 	switch h.Type {
 	case TypeRunStarted:
 		return w.runStarted(h)
@@ -68,13 +73,13 @@ func (w *Walk) take(h *Header) string {
 	case TypeTextMessageStart:
 		return w.start(SpanText, h)
 	case TypeTextMessageContent:
-		return w.within(SpanText, h)
+		return w.checkOpen(SpanText, h)
 	case TypeTextMessageEnd:
 		return w.finish(SpanText, h)
 	case TypeReasoningMessageStart:
 		return w.start(SpanReasoningMessage, h)
 	case TypeReasoningMessageContent:
-		return w.within(SpanReasoningMessage, h)
+		return w.checkOpen(SpanReasoningMessage, h)
 	case TypeReasoningMessageEnd:
 		return w.finish(SpanReasoningMessage, h)
 	case TypeReasoningStart:
@@ -84,7 +89,7 @@ func (w *Walk) take(h *Header) string {
 	case TypeToolCallStart:
 		return w.start(SpanToolCall, h)
 	case TypeToolCallArgs:
-		return w.within(SpanToolCall, h)
+		return w.checkOpen(SpanToolCall, h)
 	case TypeToolCallEnd:
 		return w.finish(SpanToolCall, h)
 	case TypeToolCallResult:
@@ -96,13 +101,13 @@ func (w *Walk) take(h *Header) string {
 	case TypeToolCallChunk:
 		return w.chunked(SpanToolCall, h)
 	case TypeStepStarted:
-		return w.loose(SpanStep, h, true)
+		return w.trackUnchecked(SpanStep, h, true)
 	case TypeStepFinished:
-		return w.loose(SpanStep, h, false)
+		return w.trackUnchecked(SpanStep, h, false)
 	case TypeSubagentStarted:
-		return w.loose(SpanSubagent, h, true)
+		return w.trackUnchecked(SpanSubagent, h, true)
 	case TypeSubagentFinished, TypeSubagentError:
-		return w.loose(SpanSubagent, h, false)
+		return w.trackUnchecked(SpanSubagent, h, false)
 	}
 	return ""
 }
@@ -116,7 +121,7 @@ func (w *Walk) closeChunks(h *Header) {
 			if s := &w.Spans[i]; s.Chunked && !s.Ended {
 				n := len(w.Spans)
 				w.end(i)
-				i += 1 - (n - len(w.Spans))
+				i += 1 - (n - len(w.Spans)) // if end has removed the span, the next one is now at i
 				continue
 			}
 			i++
@@ -124,13 +129,14 @@ func (w *Walk) closeChunks(h *Header) {
 	case TypeTextMessageChunk, TypeToolCallChunk, TypeReasoningMessageChunk, TypeRaw, TypeUnknown,
 		TypeActivitySnapshot, TypeActivityDelta, TypeReasoningEncryptedValue, TypeSubagentStarted:
 	case TypeSubagentFinished, TypeSubagentError:
-		w.closeLane(h.ID)
+		w.closeChunkStream(h.ID)
 	default:
-		w.closeLane(h.Lane)
+		w.closeChunkStream(h.Lane)
 	}
 }
 
-func (w *Walk) closeLane(lane string) {
+// closeChunkStream ends the open chunk stream of one agent or subagent.
+func (w *Walk) closeChunkStream(lane string) {
 	if i := w.chunk(lane); i >= 0 {
 		w.end(i)
 	}
@@ -173,14 +179,14 @@ func (w *Walk) runFinished(h *Header) string {
 }
 
 func (w *Walk) start(kind SpanKind, h *Header) string {
-	if reason := w.use(kind, h.ID); reason != "" {
+	if reason := w.checkStart(kind, h.ID); reason != "" {
 		return reason
 	}
 	return w.open(Span{Kind: kind, ID: h.ID, Lane: h.Lane})
 }
 
-// use checks that an id can be started. In a strict run it must not be open. Without [Rules.Reuse] it must also be new.
-func (w *Walk) use(kind SpanKind, id string) string {
+// checkStart checks that an id can be started. In a strict run it must not be open. Without [Rules.Reuse] it must also be new.
+func (w *Walk) checkStart(kind SpanKind, id string) string {
 	if !w.rules.Strict {
 		return ""
 	}
@@ -233,22 +239,23 @@ func (w *Walk) open(s Span) string {
 	return ""
 }
 
-func (w *Walk) isOpen(kind SpanKind, id string) int {
+// indexOfOpen returns the index of a span that a START event has opened and that has not ended, or -1.
+func (w *Walk) indexOfOpen(kind SpanKind, id string) int {
 	if i := w.find(kind, id); i >= 0 && !w.Spans[i].Ended && !w.Spans[i].Chunked {
 		return i
 	}
 	return -1
 }
 
-func (w *Walk) within(kind SpanKind, h *Header) string {
-	if w.rules.Strict && w.isOpen(kind, h.ID) < 0 {
+func (w *Walk) checkOpen(kind SpanKind, h *Header) string {
+	if w.rules.Strict && w.indexOfOpen(kind, h.ID) < 0 {
 		return fmt.Sprintf("id %q is not open", h.ID)
 	}
 	return ""
 }
 
 func (w *Walk) finish(kind SpanKind, h *Header) string {
-	i := w.isOpen(kind, h.ID)
+	i := w.indexOfOpen(kind, h.ID)
 	if i < 0 {
 		if w.rules.Strict {
 			return fmt.Sprintf("id %q is not open", h.ID)
@@ -259,7 +266,7 @@ func (w *Walk) finish(kind SpanKind, h *Header) string {
 	return ""
 }
 
-// result takes the result of a call of this run or of an earlier run of the thread. A call that waits for its result is
+// result handles the result of a call of this run or of an earlier run of the thread. A call that waits for its result is
 // a span. If there is no such span, the call has its result already, or it belongs to an earlier run. A call of an
 // earlier run can get one result in this run.
 func (w *Walk) result(h *Header) string {
@@ -267,11 +274,11 @@ func (w *Walk) result(h *Header) string {
 	if w.rules.Strict {
 		hash := HashID(spanResult, h.ID)
 		used := w.used(hash)
-		answered := used
+		hasResult := used
 		if w.rules.Reuse && i >= 0 {
-			answered = w.Spans[i].Answered
+			hasResult = w.Spans[i].Answered
 		}
-		if answered {
+		if hasResult {
 			return fmt.Sprintf("tool call %q has a result already; calls that run at the same time need different ids", h.ID)
 		}
 		if !used {
@@ -279,19 +286,19 @@ func (w *Walk) result(h *Header) string {
 		}
 	}
 	if i >= 0 {
-		w.answer(i)
+		w.recordResult(i)
 	}
 	return ""
 }
 
-// chunked takes a *_CHUNK event: it continues its lane's stream or starts a new one.
+// chunked handles a *_CHUNK event. The event continues the chunk stream of its agent or subagent, or starts a new one.
 func (w *Walk) chunked(kind SpanKind, h *Header) string {
 	lane, open := h.Lane, -1
 	if h.ID != "" {
 		if i := w.find(kind, h.ID); i >= 0 && w.Spans[i].Chunked && !w.Spans[i].Ended {
 			open = i
 		}
-	} else if open = w.bareChunk(kind, h.Lane); open >= 0 {
+	} else if open = w.streamOfChunkWithoutID(kind, h.Lane); open >= 0 {
 		lane = w.Spans[open].Lane
 	}
 	if open >= 0 {
@@ -300,7 +307,7 @@ func (w *Walk) chunked(kind SpanKind, h *Header) string {
 		}
 		return ""
 	}
-	w.closeLane(lane)
+	w.closeChunkStream(lane)
 	if h.ID == "" {
 		if w.rules.Strict {
 			return "the first chunk of a stream must carry an id"
@@ -310,15 +317,15 @@ func (w *Walk) chunked(kind SpanKind, h *Header) string {
 	if kind == SpanToolCall && !h.Named && w.rules.Strict {
 		return "the first chunk of a tool call must carry toolCallName"
 	}
-	if reason := w.use(kind, h.ID); reason != "" {
+	if reason := w.checkStart(kind, h.ID); reason != "" {
 		return reason
 	}
 	return w.open(Span{Kind: kind, ID: h.ID, Lane: lane, Chunked: true})
 }
 
-// bareChunk finds the stream that a chunk without an id continues. This is the stream of its lane. For a chunk without
-// a lane, it is the parent's stream or the only open stream of that kind.
-func (w *Walk) bareChunk(kind SpanKind, lane string) int {
+// streamOfChunkWithoutID finds the stream that a chunk without an id continues. This is the stream of its subagent. For a
+// chunk without a subagent, it is the stream of the run's own agent, or the only open stream of that kind.
+func (w *Walk) streamOfChunkWithoutID(kind SpanKind, lane string) int {
 	only, n := -1, 0
 	for i := range w.Spans {
 		s := &w.Spans[i]
@@ -336,8 +343,8 @@ func (w *Walk) bareChunk(kind SpanKind, lane string) int {
 	return -1
 }
 
-// loose records steps and subagents. No rule applies to them, and they can repeat.
-func (w *Walk) loose(kind SpanKind, h *Header, start bool) string {
+// trackUnchecked records steps and subagents. No rule applies to them, and they can repeat.
+func (w *Walk) trackUnchecked(kind SpanKind, h *Header, start bool) string {
 	i := w.find(kind, h.ID)
 	switch {
 	case start && i < 0:

@@ -52,7 +52,7 @@ func TestStrictRefuses(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		name   string
-		events []string // the last one is refused
+		events []string // the last one is rejected
 		reason string
 	}{
 		{"not RUN_STARTED first", []string{textStart}, "must be RUN_STARTED"},
@@ -214,7 +214,7 @@ func corpusWalk(t *testing.T, events []json.RawMessage) (at int, reason string) 
 			w = NewWalk(Progress{}, Rules{Strict: true, Reuse: true, Run: e.Header.RunID, Thread: e.Header.ThreadID})
 		}
 		if w.Ended() {
-			return 0, "" // the first end is kept and what follows is refused
+			return 0, "" // the first end is kept and what follows is rejected
 		}
 		if reason := w.Take(&e.Header); reason != "" {
 			return i, reason

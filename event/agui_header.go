@@ -2,18 +2,20 @@ package event
 
 import "github.com/tidwall/gjson"
 
+// This file reads the [Header] of an event. The same pass validates the event: see agui_validation.go.
+
 // maxHeaderID is the maximum size of ids inside events. Ids are kept while they are open, and hashed when they are
 // used.
 const maxHeaderID = 1024
 
 // parseHeader reads the header of an event, which must be a valid JSON object. It returns the event as it is to be
 // stored. This is raw itself, unless the published client would fail at something in it that can be corrected. If a
-// name appears more than once, the last member counts, as in JSON.parse.
+// name appears more than once, the last field counts, as in JSON.parse.
 func parseHeader(raw []byte) (Header, []byte, error) {
-	s := shape{raw: raw}
-	var buf [12]entry
-	list := s.members(extent{0, len(raw)}, buf[:0])
-	typ, named := s.typeAt(lookUp(list, "type"))
+	s := validator{raw: raw}
+	var buf [12]objectField
+	list := s.fields(byteRange{0, len(raw)}, buf[:0])
+	typ, named := s.typeAt(findField(list, "type"))
 	if !named {
 		return Header{}, nil, &SyntaxError{Reason: `the event has no "type" string`}
 	}
@@ -26,17 +28,17 @@ func parseHeader(raw []byte) (Header, []byte, error) {
 		if size := s.size(); size > h.Type.maxBytes() {
 			return Header{}, nil, tooLong(size)
 		}
-		return parseHeader(s.mended()) // after an edit, the following values have other positions
+		return parseHeader(s.corrected()) // after an edit, the following values have other positions
 	}
 	s.fill(&h)
-	if h.Type == TypeCustom && isText(s.text(lookUp(list, "name")), TakenEventName) {
+	if h.Type == TypeCustom && isText(s.text(findField(list, "name")), TakenEventName) {
 		h.ID = TakenEventName
 	}
 	return h, raw, nil
 }
 
-// typeAt returns the type with the name at v. named is false if there is no name.
-func (s *shape) typeAt(v extent) (t Type, named bool) {
+// typeAt returns the event type whose name is at v. named is false if there is no name.
+func (s *validator) typeAt(v byteRange) (t Type, named bool) {
 	if v.to-v.from > 2 {
 		if t, known := typesByName[string(s.raw[v.from+1:v.to-1])]; known && s.first(v) == '"' { // allocates nothing
 			return t, true
@@ -46,44 +48,44 @@ func (s *shape) typeAt(v extent) (t Type, named bool) {
 	return TypeOf(name), name != ""
 }
 
-// event checks an event's members and finds those that the header needs.
-func (s *shape) event(t Type, list []entry) {
+// event checks an event's fields and finds those that the header needs.
+func (s *validator) event(t Type, list []objectField) {
 	s.entries += len(list)
 	kind := schemas[t]
 	for i := range kind {
 		a := &kind[i]
-		v := lookUp(list, a.name)
-		s.slots[a.into] = v
+		v := findField(list, a.name)
+		s.headerValues[a.into] = v
 		s.attribute(a, list, v)
 	}
-	s.remove(extent{0, len(s.raw)}, list)
+	s.remove(byteRange{0, len(s.raw)}, list)
 	if s.entries > maxClientEntries && s.flaw == "" {
 		s.flaw = "it has more members than clients read"
 	}
 }
 
 // fill sets the header's fields that its type has.
-func (s *shape) fill(h *Header) {
+func (s *validator) fill(h *Header) {
 	h.Flaw = s.flaw
-	h.ID = s.id(slotID)
-	h.MessageID = s.id(slotMessageID)
-	h.Lane = s.id(slotLane)
-	h.RunID, h.ThreadID, h.ParentRunID = RunID(s.id(slotRunID)), ThreadID(s.id(slotThreadID)), RunID(s.id(slotParentRunID))
-	h.Named = s.slots[slotNamed].to-s.slots[slotNamed].from > 2 && s.id(slotNamed) != ""
-	if v := s.slots[slotInput]; v.to != 0 {
-		h.Dialogue = h.answers(gjson.ParseBytes(s.text(v)))
+	h.ID = s.id(headerID)
+	h.MessageID = s.id(headerMessageID)
+	h.Lane = s.id(headerSubagent)
+	h.RunID, h.ThreadID, h.ParentRunID = RunID(s.id(headerRunID)), ThreadID(s.id(headerThreadID)), RunID(s.id(headerParentRunID))
+	h.Named = s.headerValues[headerNamed].to-s.headerValues[headerNamed].from > 2 && s.id(headerNamed) != ""
+	if v := s.headerValues[headerInput]; v.to != 0 {
+		h.Dialogue = h.resumeEntries(gjson.ParseBytes(s.text(v)))
 	}
-	if v := s.slots[slotOutcome]; v.to != 0 {
+	if v := s.headerValues[headerOutcome]; v.to != 0 {
 		outcome := gjson.ParseBytes(s.text(v))
 		if h.Outcome = outcomeOf(outcome); h.Outcome == OutcomeInterrupt {
-			h.Dialogue = h.asked(outcome)
+			h.Dialogue = h.raisedInterrupts(outcome)
 		}
 	}
 }
 
-// id returns a string member, cut to maxHeaderID bytes.
-func (s *shape) id(n slot) string {
-	id := s.stringAt(s.slots[n])
+// id returns a string field, cut to maxHeaderID bytes.
+func (s *validator) id(n headerField) string {
+	id := s.stringAt(s.headerValues[n])
 	return id[:min(len(id), maxHeaderID)]
 }
 

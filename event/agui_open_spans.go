@@ -2,6 +2,9 @@ package event
 
 import "crypto/sha256"
 
+// A span is something with a start and an end in a run, such as a message or a tool call. [Progress] tracks the open spans
+// of a run. The grammar checks events against them, and the cluster closes them when it ends the run.
+
 // SpanKind is the kind of a span. The numbers are persisted and must stay stable.
 type SpanKind uint8
 
@@ -21,8 +24,8 @@ const (
 type Span struct {
 	Kind SpanKind
 	ID   string
-	Lane string
-	// Chunked says that a *_CHUNK opened the span. It ends with the lane's next stream, not with an END.
+	Lane string // the subagent that opened it; empty: the run's own agent
+	// Chunked says that a *_CHUNK opened the span. It has no END, and ends with the next chunk stream of the same agent.
 	Chunked bool
 	// Ended says that a tool call has its END. The span stays in the list until the call has its result.
 	Ended bool
@@ -51,7 +54,7 @@ type Progress struct {
 	LastSeq uint64
 }
 
-// Ended reports whether a terminal event was taken.
+// Ended reports whether the run has a terminal event.
 func (p *Progress) Ended() bool { return p.End != "" && p.End != StatusRunning }
 
 // Open lists the messages and tool calls that have started and not ended.
@@ -88,7 +91,7 @@ func (p *Progress) find(kind SpanKind, id string) int {
 	return -1
 }
 
-// chunk returns the index of the lane's chunk stream, or -1.
+// chunk returns the index of the open chunk stream of an agent or subagent, or -1.
 func (p *Progress) chunk(lane string) int {
 	for i := range p.Spans {
 		if s := &p.Spans[i]; s.Chunked && !s.Ended && s.Lane == lane {
@@ -126,8 +129,8 @@ func (p *Progress) end(i int) {
 	p.change(i, func(s *Span) { s.Ended = true })
 }
 
-// answer records the result of call i. If the call has ended, it is removed. If not, it waits for its END.
-func (p *Progress) answer(i int) {
+// recordResult records the result of call i. If the call has ended, it is removed. If not, it waits for its END.
+func (p *Progress) recordResult(i int) {
 	if p.Spans[i].Ended {
 		p.remove(i)
 		return

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file parses the body of an append into events. It checks their JSON syntax and size, and keeps their bytes.
+
 // MaxDepth limits how deep an event's JSON can be nested, which also limits the recursion of all readers.
 const MaxDepth = 256
 
@@ -29,7 +31,7 @@ func (e *SyntaxError) Is(target error) bool { return e.tooLarge && target == Err
 
 // ParseEvent checks that raw is one JSON object with a "type" string, and reads its [Header]. The event keeps raw
 // itself, not a copy. There are two exceptions, which are corrected so that AG-UI clients can read the event: an
-// optional member that is null is removed, and a list that a tool returned becomes a list of content parts. All errors
+// optional field that is null is removed, and a list that a tool returned becomes a list of content parts. All errors
 // are *[SyntaxError].
 func ParseEvent(raw []byte) (Event, error) {
 	raw = bytes.TrimSpace(raw)

@@ -16,7 +16,7 @@ func TestParseBody(t *testing.T) {
 	cases := []struct {
 		name, body string
 		want       []string // raw events
-		index      int      // of the refused event, when want is nil
+		index      int      // of the rejected event, when want is nil
 		reason     string
 	}{
 		{name: "one object", body: a, want: []string{a}},
@@ -93,7 +93,7 @@ func TestHeader(t *testing.T) {
 		{`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m"}`, Header{Type: TypeTextMessageContent, ID: "m", Flaw: "delta is missing"}},
 		{`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"n","parentMessageId":null}`, Header{Type: TypeToolCallStart, ID: "c"}},
 		{`{"type":"FOO","messageId":7}`, Header{}},
-		// If a name appears more than once, the last member counts, as in JSON.parse.
+		// If a name appears more than once, the last field counts, as in JSON.parse.
 		{`{"type":"RAW","type":"STEP_STARTED","stepName":"a","stepName":"\u0062"}`, Header{Type: TypeStepStarted, ID: "b"}},
 	}
 	for _, c := range cases {

@@ -1,22 +1,22 @@
 package event
 
 // The tables below describe what the published AG-UI client accepts (npm @ag-ui/core 1.0.5: the validators behind
-// @ag-ui/core/schemas, and the compatibility step that @ag-ui/client runs before them). If a member is missing or has
-// the wrong form, the client stops reading the run. It ignores members, messages and parts that it does not know.
-// conformance/agui compares these tables with the client, member by member.
+// @ag-ui/core/schemas, and the compatibility step that @ag-ui/client runs before them). If a field is missing or has
+// the wrong form, the client stops reading the run. It ignores fields, messages and parts that it does not know.
+// conformance/agui compares these tables with the client, field by field.
 
-// form is the form that a member's value must have.
+// form is the form that a field's value must have.
 type form uint8
 
 const (
 	formAny        form = iota // any JSON value
 	formString                 // a string
 	formID                     // an id or a name: no half surrogate pairs, at most maxHeaderID bytes
-	formWord                   // one of several strings
+	formEnum                   // one of several strings
 	formInteger                // an integer that JavaScript represents exactly
 	formCount                  // the same, but not negative
 	formBool                   // true or false
-	formOpen                   // an object with any members
+	formAnyObject              // an object with any fields
 	formPointer                // a JSON Pointer (RFC 6901)
 	formObject                 // an object that another table describes
 	formList                   // an array of such objects
@@ -25,14 +25,14 @@ const (
 	formToolOutput             // the same, but a part can also be any value that a tool returned
 )
 
-// attribute is one member that an object can have. An optional attribute that is null counts as absent.
+// attribute is one field that an object can have. An optional attribute that is null counts as absent.
 type attribute struct {
-	name string
-	form form
-	need need
-	into slot
-	of   *union   // of formObject and formList
-	word []string // of formWord
+	name   string
+	form   form
+	need   need
+	into   headerField
+	of     *union   // of formObject and formList
+	values []string // of formEnum
 }
 
 // need says what happens if an attribute is absent or null.
@@ -45,48 +45,50 @@ const (
 	present               // must be there, but can be null
 )
 
-// slot is the field of a [Header] that an event's attribute sets.
-type slot uint8
+// headerField names the field of a [Header] that an event's attribute sets.
+type headerField uint8
 
 const (
-	slotNone slot = iota
-	slotID
-	slotMessageID
-	slotLane
-	slotRunID
-	slotThreadID
-	slotParentRunID
-	slotNamed
-	slotInput
-	slotOutcome
-	slotCount
+	headerNone headerField = iota
+	headerID
+	headerMessageID
+	headerSubagent
+	headerRunID
+	headerThreadID
+	headerParentRunID
+	headerNamed
+	headerInput
+	headerOutcome
+	headerFieldCount
 )
 
-// union describes several kinds of objects. The string member tag says which kind an object has. Without a tag there is
+// union describes several kinds of objects. The string field tag says which kind an object has. Without a tag there is
 // only one kind.
 type union struct {
 	tag   string
 	kinds map[string][]attribute
-	// least is the minimum number of elements in a list of these objects.
-	least int
+	// minElements is the minimum number of elements in a list of these objects.
+	minElements int
 }
 
-func one(list ...attribute) *union { return &union{kinds: map[string][]attribute{"": list}} }
+// singleKind returns a union with only one kind of object.
+func singleKind(list ...attribute) *union { return &union{kinds: map[string][]attribute{"": list}} }
 
+// Attributes that several events or messages share.
 var (
 	textRoles = []string{"developer", "system", "assistant", "user"}
 
 	aTimestamp = attribute{name: "timestamp", form: formInteger}
 	aRawEvent  = attribute{name: "rawEvent", need: nullStays}
-	aMetadata  = attribute{name: "metadata", form: formOpen}
-	aLane      = attribute{name: "subagentRunId", form: formID, need: nullStays, into: slotLane}
-	aMessageID = attribute{name: "messageId", form: formID, need: required, into: slotID}
-	aCallID    = attribute{name: "toolCallId", form: formID, need: required, into: slotID}
+	aMetadata  = attribute{name: "metadata", form: formAnyObject}
+	aLane      = attribute{name: "subagentRunId", form: formID, need: nullStays, into: headerSubagent}
+	aMessageID = attribute{name: "messageId", form: formID, need: required, into: headerID}
+	aCallID    = attribute{name: "toolCallId", form: formID, need: required, into: headerID}
 	aDelta     = attribute{name: "delta", form: formString, need: required}
-	aTextRole  = attribute{name: "role", form: formWord, word: textRoles}
+	aTextRole  = attribute{name: "role", form: formEnum, values: textRoles}
 	aName      = attribute{name: "name", form: formString}
 	aParent    = attribute{name: "parentMessageId", form: formID, need: nullStays}
-	aSubagent  = attribute{name: "subagentRunId", form: formID, need: required, into: slotID}
+	aSubagent  = attribute{name: "subagentRunId", form: formID, need: required, into: headerID}
 	aOwner     = attribute{name: "subagentRunId", form: formString}
 	aEncrypted = attribute{name: "encryptedValue", form: formString}
 	aID        = attribute{name: "id", form: formString, need: required}
@@ -95,66 +97,68 @@ var (
 
 // ofAgent returns the attributes of an event that an agent or a subagent sends. ofRun returns those of an event about
 // the whole run.
-func ofAgent(own ...attribute) []attribute { return append(ofRun(own...), aLane) }
-func ofRun(own ...attribute) []attribute   { return append(own, aTimestamp, aRawEvent, aMetadata) }
+func ofAgent(specific ...attribute) []attribute { return append(ofRun(specific...), aLane) }
+func ofRun(specific ...attribute) []attribute {
+	return append(specific, aTimestamp, aRawEvent, aMetadata)
+}
 
 // schemas describes the events, by type. RUN_STARTED and RUN_FINISHED can omit the ids of their run, because many hosts
 // do this. The client requires them.
 var schemas = [...][]attribute{
 	TypeRunStarted: ofRun(
-		attribute{name: "runId", form: formID, into: slotRunID}, attribute{name: "threadId", form: formID, into: slotThreadID},
-		attribute{name: "parentRunId", form: formID, need: nullStays, into: slotParentRunID},
+		attribute{name: "runId", form: formID, into: headerRunID}, attribute{name: "threadId", form: formID, into: headerThreadID},
+		attribute{name: "parentRunId", form: formID, need: nullStays, into: headerParentRunID},
 		attribute{name: "protocolVersion", form: formString},
-		attribute{name: "input", form: formObject, need: nullStays, into: slotInput, of: runInput},
+		attribute{name: "input", form: formObject, need: nullStays, into: headerInput, of: runInput},
 	),
 	TypeRunFinished: ofRun(
-		attribute{name: "runId", form: formID, into: slotRunID}, attribute{name: "threadId", form: formID, into: slotThreadID},
+		attribute{name: "runId", form: formID, into: headerRunID}, attribute{name: "threadId", form: formID, into: headerThreadID},
 		attribute{name: "result", need: nullStays},
-		attribute{name: "outcome", form: formObject, need: nullStays, into: slotOutcome, of: runOutcome},
+		attribute{name: "outcome", form: formObject, need: nullStays, into: headerOutcome, of: runOutcome},
 		attribute{name: "usage", form: formList, of: tokenUsage(nullStays)},
 	),
 	TypeRunError: ofRun(
 		attribute{name: "message", form: formString, need: required}, attribute{name: "code", form: formString},
 		attribute{name: "usage", form: formList, need: nullStays, of: tokenUsage(optional)},
 	),
-	TypeStepStarted:  ofAgent(attribute{name: "stepName", form: formID, need: required, into: slotID}),
-	TypeStepFinished: ofAgent(attribute{name: "stepName", form: formID, need: required, into: slotID}),
+	TypeStepStarted:  ofAgent(attribute{name: "stepName", form: formID, need: required, into: headerID}),
+	TypeStepFinished: ofAgent(attribute{name: "stepName", form: formID, need: required, into: headerID}),
 
 	TypeTextMessageStart:   ofAgent(aMessageID, aTextRole, aName),
 	TypeTextMessageContent: ofAgent(aMessageID, aDelta),
 	TypeTextMessageEnd:     ofAgent(aMessageID),
 	TypeTextMessageChunk: ofAgent(
-		attribute{name: "messageId", form: formID, into: slotID}, attribute{name: "delta", form: formString}, aTextRole, aName),
+		attribute{name: "messageId", form: formID, into: headerID}, attribute{name: "delta", form: formString}, aTextRole, aName),
 
 	TypeToolCallStart: ofAgent(aCallID, attribute{name: "toolCallName", form: formString, need: required}, aParent),
 	TypeToolCallArgs:  ofAgent(aCallID, aDelta),
 	TypeToolCallEnd:   ofAgent(aCallID),
 	TypeToolCallChunk: ofAgent(
-		attribute{name: "toolCallId", form: formID, into: slotID}, attribute{name: "toolCallName", form: formID, into: slotNamed},
+		attribute{name: "toolCallId", form: formID, into: headerID}, attribute{name: "toolCallName", form: formID, into: headerNamed},
 		aParent, attribute{name: "delta", form: formString}),
-	TypeToolCallResult: ofAgent(aCallID, attribute{name: "messageId", form: formID, need: required, into: slotMessageID},
+	TypeToolCallResult: ofAgent(aCallID, attribute{name: "messageId", form: formID, need: required, into: headerMessageID},
 		attribute{name: "content", form: formToolOutput, need: required, of: contentPart(optional)},
-		attribute{name: "role", form: formWord, need: nullStays, word: []string{"tool"}}),
+		attribute{name: "role", form: formEnum, need: nullStays, values: []string{"tool"}}),
 
 	TypeStateSnapshot:    ofAgent(attribute{name: "snapshot", need: present}),
 	TypeStateDelta:       ofAgent(attribute{name: "delta", form: formList, need: required, of: patchOperation}),
 	TypeMessagesSnapshot: ofRun(attribute{name: "messages", form: formList, need: required, of: message}),
 
 	TypeActivitySnapshot: ofAgent(aMessageID, attribute{name: "activityType", form: formString, need: required},
-		attribute{name: "content", form: formOpen, need: required}, attribute{name: "replace", form: formBool}),
+		attribute{name: "content", form: formAnyObject, need: required}, attribute{name: "replace", form: formBool}),
 	TypeActivityDelta: ofAgent(aMessageID, attribute{name: "activityType", form: formString, need: required},
 		attribute{name: "patch", form: formList, need: required, of: patchOperation}),
 
 	TypeReasoningStart: ofAgent(aMessageID),
 	TypeReasoningEnd:   ofAgent(aMessageID),
 	TypeReasoningMessageStart: ofAgent(aMessageID,
-		attribute{name: "role", form: formWord, need: required, word: []string{"reasoning"}}),
+		attribute{name: "role", form: formEnum, need: required, values: []string{"reasoning"}}),
 	TypeReasoningMessageContent: ofAgent(aMessageID, aDelta),
 	TypeReasoningMessageEnd:     ofAgent(aMessageID),
 	TypeReasoningMessageChunk: ofAgent(
-		attribute{name: "messageId", form: formID, into: slotID}, attribute{name: "delta", form: formString}),
+		attribute{name: "messageId", form: formID, into: headerID}, attribute{name: "delta", form: formString}),
 	TypeReasoningEncryptedValue: ofAgent(
-		attribute{name: "subtype", form: formWord, need: required, word: []string{"tool-call", "message"}},
+		attribute{name: "subtype", form: formEnum, need: required, values: []string{"tool-call", "message"}},
 		attribute{name: "entityId", form: formString, need: required},
 		attribute{name: "encryptedValue", form: formString, need: required}),
 
@@ -177,19 +181,19 @@ var schemas = [...][]attribute{
 }
 
 // runInput is a RunAgentInput. Its ids and messages can be absent too.
-var runInput = one(
+var runInput = singleKind(
 	attribute{name: "threadId", form: formString}, attribute{name: "runId", form: formString},
 	attribute{name: "protocolVersion", form: formString}, attribute{name: "parentRunId", form: formString},
 	attribute{name: "state", need: nullStays}, attribute{name: "messages", form: formList, of: message},
-	attribute{name: "tools", form: formList, of: one(
+	attribute{name: "tools", form: formList, of: singleKind(
 		attribute{name: "name", form: formString, need: required}, attribute{name: "description", form: formString, need: required},
 		attribute{name: "parameters", need: nullStays}, aMetadata)},
-	attribute{name: "context", form: formList, of: one(
+	attribute{name: "context", form: formList, of: singleKind(
 		attribute{name: "description", form: formString, need: required}, attribute{name: "value", form: formString, need: required})},
 	attribute{name: "forwardedProps", need: nullStays},
-	attribute{name: "resume", form: formList, of: one(
+	attribute{name: "resume", form: formList, of: singleKind(
 		attribute{name: "interruptId", form: formString, need: required},
-		attribute{name: "status", form: formWord, need: required, word: []string{string(InterruptResolved), string(InterruptCancelled)}},
+		attribute{name: "status", form: formEnum, need: required, values: []string{string(InterruptResolved), string(InterruptCancelled)}},
 		attribute{name: "payload", need: nullStays}, aMetadata)},
 )
 
@@ -199,9 +203,9 @@ var runOutcome = &union{tag: "type", kinds: map[string][]attribute{
 	"interrupt": {{name: "interrupts", form: formList, need: required, of: interrupts}},
 }}
 
-var interrupts = &union{least: 1, kinds: map[string][]attribute{"": {
+var interrupts = &union{minElements: 1, kinds: map[string][]attribute{"": {
 	aID, {name: "reason", form: formString, need: required}, aOwner, {name: "message", form: formString},
-	{name: "toolCallId", form: formString}, {name: "responseSchema", form: formOpen}, {name: "expiresAt", form: formString}, aMetadata,
+	{name: "toolCallId", form: formString}, {name: "responseSchema", form: formAnyObject}, {name: "expiresAt", form: formString}, aMetadata,
 }}}
 
 var subagentOutcome = &union{tag: "type", kinds: map[string][]attribute{
@@ -209,10 +213,10 @@ var subagentOutcome = &union{tag: "type", kinds: map[string][]attribute{
 	"suspended": {{name: "interruptIds", form: formStrings}},
 }}
 
-// tokenUsage describes the entries of usage. null says how to treat null in the members that can be null only in
+// tokenUsage describes the entries of usage. null says how to treat null in the fields that can be null only in
 // RUN_FINISHED.
 func tokenUsage(null need) *union {
-	return one(
+	return singleKind(
 		attribute{name: "provider", form: formString, need: null}, attribute{name: "model", form: formString},
 		attribute{name: "inputTokens", form: formCount}, attribute{name: "outputTokens", form: formCount},
 		attribute{name: "totalTokens", form: formCount}, attribute{name: "reasoningTokens", form: formCount, need: null},
@@ -241,11 +245,11 @@ var message = &union{tag: "role", kinds: map[string][]attribute{
 		{name: "toolCallId", form: formString, need: required}, {name: "error", form: formString}, aEncrypted, aMetadata, aOwner},
 	"reasoning": {aID, aText, aEncrypted, aMetadata, aOwner},
 	"activity": {aID, {name: "activityType", form: formString, need: required},
-		{name: "content", form: formOpen, need: required}, aMetadata, aOwner},
+		{name: "content", form: formAnyObject, need: required}, aMetadata, aOwner},
 }}
 
-var toolCall = one(aID, attribute{name: "type", form: formWord, need: required, word: []string{"function"}},
-	attribute{name: "function", form: formObject, need: required, of: one(
+var toolCall = singleKind(aID, attribute{name: "type", form: formEnum, need: required, values: []string{"function"}},
+	attribute{name: "function", form: formObject, need: required, of: singleKind(
 		attribute{name: "name", form: formString, need: required}, attribute{name: "arguments", form: formString, need: required})},
 	aEncrypted, aMetadata)
 

@@ -3,7 +3,8 @@ package event
 import "github.com/tidwall/gjson"
 
 // MarksFailure reports whether the metadata of a tool's result says that the call has failed. runlog's adapters write
-// "failed": true. Chunks of TanStack AI that are stored as they are have its own mark, which denied calls also have.
+// "failed": true. TanStack AI's chunks, if they are stored unchanged, have the state "output-error" instead. A denied call
+// has that state too, but has not failed.
 func MarksFailure(metadata []byte) bool {
 	if len(metadata) == 0 {
 		return false

@@ -10,15 +10,19 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// UntrustedKey is a member of the metadata of a system or developer message. With the value true, the message comes
-// from a caller that may create runs but not write to them, such as a web page. It must not become an instruction to a
+// A caller that may only create runs must not be able to instruct the model. So a node marks the system and developer
+// messages of such a caller as untrusted. The mark must hold for every JSON parser, so this file also rejects events that
+// parsers could read differently, such as those with a repeated field.
+
+// UntrustedKey is a field of the metadata of a system or developer message. With the value true, the message comes
+// from a caller that may create runs but not write to them, such as a frontend. It must not become an instruction to a
 // model.
 const UntrustedKey = "runlog.untrusted"
 
-const untrustedMember = `"` + UntrustedKey + `":true`
+const untrustedField = `"` + UntrustedKey + `":true`
 
 // MarkUntrusted returns the first events of a run with [UntrustedKey] in each system and developer message of an input
-// or a snapshot. All other bytes stay, and events is not changed. The events can be bare or wrapped.
+// or a snapshot. All other bytes stay, and events is not changed. The events can be bare, or wrapped in records: see [Wrap].
 //
 // The error is an *[InvalidEvent] if JSON parsers could disagree about such a message, or if an event could write to one
 // or remove its mark. It is a *[TooLarge] if the marks do not fit into their event.
@@ -26,10 +30,10 @@ func MarkUntrusted(events []Event) ([]Event, error) {
 	marked := slices.Clone(events)
 	started := map[string]bool{} // the messages of these events
 	for i, e := range events {
-		m := marker{shape{raw: e.Raw}}
+		m := marker{validator{raw: e.Raw}}
 		bare := e.Raw
 		if _, _, wrapped := Unwrap(e.Raw); wrapped {
-			chunks := spellings(e.Raw, "chunk")
+			chunks := matchingFields(e.Raw, "chunk")
 			if isAmbiguous(chunks) {
 				return nil, &InvalidEvent{i, "the record has more than one chunk"}
 			}
@@ -44,7 +48,7 @@ func MarkUntrusted(events []Event) ([]Event, error) {
 		if m.size() > MaxEventBytes {
 			return nil, &TooLarge{What: "bytes of an event with its marks", Limit: MaxEventBytes}
 		}
-		marked[i].Raw = m.mended()
+		marked[i].Raw = m.corrected()
 	}
 	return marked, nil
 }
@@ -53,34 +57,34 @@ func MarkUntrusted(events []Event) ([]Event, error) {
 func HasResult(events []Event) bool {
 	return slices.ContainsFunc(events, func(e Event) bool {
 		return e.Header.Type == TypeToolCallResult || e.Header.Type == TypeRunFinished &&
-			slices.ContainsFunc(spellings(bareOf(e.Raw), "result"), func(s spelling) bool { return !scan.IsNull(s.value) })
+			slices.ContainsFunc(matchingFields(bareOf(e.Raw), "result"), func(s fieldMatch) bool { return !scan.IsNull(s.value) })
 	})
 }
 
-// spelling is a member that some parser finds under a name.
-type spelling struct {
+// fieldMatch is a field that some parser finds under a name.
+type fieldMatch struct {
 	value []byte
 	exact bool
 }
 
-// spellings returns all members with a name. Parsers differ in which one they keep, and Go's ignores the case.
-func spellings(object []byte, name string) (found []spelling) {
-	members := scan.Members(object)
-	for n, value, ok := members.Next(); ok; n, value, ok = members.Next() {
+// matchingFields returns all fields with a name. Parsers differ in which one they keep, and Go's ignores the case.
+func matchingFields(object []byte, name string) (found []fieldMatch) {
+	fields := scan.Members(object)
+	for n, value, ok := fields.Next(); ok; n, value, ok = fields.Next() {
 		if n = scan.Text(n); bytes.EqualFold(n, []byte(name)) {
-			found = append(found, spelling{value, string(n) == name})
+			found = append(found, fieldMatch{value, string(n) == name})
 		}
 	}
 	return found
 }
 
-// isAmbiguous reports whether parsers can disagree about a member.
-func isAmbiguous(member []spelling) bool {
-	return len(member) > 1 || len(member) == 1 && !member[0].exact
+// isAmbiguous reports whether parsers can disagree about a field.
+func isAmbiguous(field []fieldMatch) bool {
+	return len(field) > 1 || len(field) == 1 && !field[0].exact
 }
 
-// instructs reports whether a role is system or developer, also for a program that is lax about its form.
-func instructs(role spelling) bool {
+// isInstructionRole reports whether a role is system or developer, also for a program that is lax about its form.
+func isInstructionRole(role fieldMatch) bool {
 	if !scan.IsString(role.value) {
 		return false
 	}
@@ -89,13 +93,13 @@ func instructs(role spelling) bool {
 }
 
 // marker collects the edits that mark the messages of one event.
-type marker struct{ shape }
+type marker struct{ validator }
 
-// event marks the messages of an input and of a snapshot. It does not ask for the event's type, which can be repeated too.
+// event marks the messages of an input and of a snapshot. It ignores the event's type, because that field can be repeated, too.
 func (m *marker) event(e []byte) error {
-	lists := spellings(e, "messages")
-	for _, input := range spellings(e, "input") {
-		lists = append(lists, spellings(input.value, "messages")...)
+	lists := matchingFields(e, "messages")
+	for _, input := range matchingFields(e, "input") {
+		lists = append(lists, matchingFields(input.value, "messages")...)
 	}
 	for _, list := range lists {
 		messages := scan.Elements(list.value)
@@ -113,28 +117,28 @@ func (m *marker) event(e []byte) error {
 }
 
 func (m *marker) message(message []byte) error {
-	roles, metadata := spellings(message, "role"), spellings(message, "metadata")
+	roles, metadata := matchingFields(message, "role"), matchingFields(message, "metadata")
 	switch {
-	case slices.ContainsFunc(roles, func(r spelling) bool { return scan.IsArray(r.value) }): // JavaScript turns it into text
+	case slices.ContainsFunc(roles, func(r fieldMatch) bool { return scan.IsArray(r.value) }): // JavaScript turns it into text
 		return errors.New("role is not a string")
-	case !slices.ContainsFunc(roles, instructs):
+	case !slices.ContainsFunc(roles, isInstructionRole):
 	case isAmbiguous(roles):
 		return errors.New("role must appear once, in lower case")
 	case isAmbiguous(metadata):
 		return errors.New("metadata must appear at most once, in lower case")
 	case len(metadata) == 0:
-		m.add(message, `"metadata":{`+untrustedMember+`}`)
+		m.add(message, `"metadata":{`+untrustedField+`}`)
 	case scan.IsNull(metadata[0].value):
-		m.replace(metadata[0].value, `{`+untrustedMember+`}`)
+		m.replace(metadata[0].value, `{`+untrustedField+`}`)
 	case !scan.IsObject(metadata[0].value):
 		return errors.New("metadata is not an object")
 	default:
-		marks := spellings(metadata[0].value, UntrustedKey)
+		marks := matchingFields(metadata[0].value, UntrustedKey)
 		for _, mark := range marks {
 			m.replace(mark.value, "true")
 		}
-		if !slices.ContainsFunc(marks, func(s spelling) bool { return s.exact }) {
-			m.add(metadata[0].value, untrustedMember)
+		if !slices.ContainsFunc(marks, func(s fieldMatch) bool { return s.exact }) {
+			m.add(metadata[0].value, untrustedField)
 		}
 	}
 	return nil
@@ -142,29 +146,29 @@ func (m *marker) message(message []byte) error {
 
 func (m *marker) replace(value []byte, with string) {
 	from := scan.Offset(m.raw, value)
-	m.edits = append(m.edits, edit{extent{from, from + len(value)}, with})
+	m.edits = append(m.edits, edit{byteRange{from, from + len(value)}, with})
 }
 
-// add makes a member the last one of an object.
-func (m *marker) add(object []byte, member string) {
+// add makes a field the last one of an object.
+func (m *marker) add(object []byte, field string) {
 	if scan.SkipSpace(object, 1) < len(object)-1 {
-		member = "," + member
+		field = "," + field
 	}
 	end := len(object) - 1
-	m.replace(object[end:end], member)
+	m.replace(object[end:end], field)
 }
 
 // checkText rejects an event that could write to a system or developer message, or remove its mark. So text can go only
 // to messages that the same events have started. checkText adds those to started.
 func checkText(e []byte, h *Header, started map[string]bool) error {
-	if slices.ContainsFunc(spellings(e, "role"), instructs) {
+	if slices.ContainsFunc(matchingFields(e, "role"), isInstructionRole) {
 		return errors.New("a system or developer message must be in input.messages")
 	}
-	if slices.ContainsFunc(spellings(e, "name"), func(name spelling) bool { return isText(name.value, TakenEventName) }) {
+	if slices.ContainsFunc(matchingFields(e, "name"), func(name fieldMatch) bool { return isText(name.value, TakenEventName) }) {
 		return errors.New("only a host can write " + TakenEventName)
 	}
-	for _, metadata := range spellings(e, "metadata") {
-		if len(spellings(metadata.value, UntrustedKey)) > 0 {
+	for _, metadata := range matchingFields(e, "metadata") {
+		if len(matchingFields(metadata.value, UntrustedKey)) > 0 {
 			return errors.New("metadata must not have " + UntrustedKey)
 		}
 	}

@@ -39,7 +39,7 @@ var untrustedMessages = [][2]string{
 
 func TestMarkUntrusted(t *testing.T) {
 	t.Parallel()
-	long := strings.NewReplacer("M}", untrustedMember+"}", "M,", untrustedMember+",").Replace
+	long := strings.NewReplacer("M}", untrustedField+"}", "M,", untrustedField+",").Replace
 	for _, c := range untrustedMessages {
 		got, err := markInput(long(c[0]))
 		if _, invalid := errors.AsType[*InvalidEvent](err); got != long(c[1]) || invalid != (c[1] == "") {
@@ -74,7 +74,7 @@ func TestMarkUntrustedEvents(t *testing.T) {
 		}
 		got := -1
 		if events, err = MarkUntrusted(events); err == nil {
-			got = strings.Count(string(events[0].Raw), untrustedMember)
+			got = strings.Count(string(events[0].Raw), untrustedField)
 		}
 		if got != marks {
 			t.Errorf("%s: %d marks, %v", body, got, err)

@@ -12,51 +12,52 @@ import (
 )
 
 const (
-	// maxClientEntries is how many members and elements the published client reads in one event before it fails.
+	// maxClientEntries is how many fields and elements the published client reads in one event before it fails.
 	maxClientEntries = 1_000_000
 	// maxEdits limits the corrections in one event.
 	maxEdits = 1 << 16
 )
 
-// shape compares an event with what the published client accepts. It finds the first flaw, and the places that can be
-// corrected without a change of the event's meaning.
-type shape struct {
-	raw     []byte // valid JSON
-	flaw    string
-	edits   []edit
-	entries int
-	slots   [slotCount]extent // the attributes that the header needs
+// validator checks an event against the schemas in agui_schema.go, which describe what the published AG-UI client accepts.
+// It records the first validation error (the "flaw"). It also collects edits that make the event readable without changing
+// its meaning, such as the removal of an optional field that is null.
+type validator struct {
+	raw          []byte // valid JSON
+	flaw         string
+	edits        []edit
+	entries      int                         // the fields and elements seen so far: see maxClientEntries
+	headerValues [headerFieldCount]byteRange // the attributes that the header needs
 }
 
-// extent is a part of an event's bytes. An empty extent means an absent value.
-type extent struct{ from, to int }
+// byteRange is a part of an event's bytes. An empty range means an absent value.
+type byteRange struct{ from, to int }
 
 // edit replaces a part of an event's bytes.
 type edit struct {
-	extent
+	byteRange
 	put string
 }
 
-// entry is a member of an object.
-type entry struct {
-	start int // of its name
-	name  []byte
-	value extent
-	gone  bool // it must not be stored
+// objectField is a field of an object.
+type objectField struct {
+	start   int // of its name
+	name    []byte
+	value   byteRange
+	removed bool // it must not be stored
 }
 
-// fault records what is wrong with the current value. Only the first flaw counts. The callers add the place of the
-// value with [shape.within].
-func (s *shape) fault(reason string) {
+// reportFlaw records what is wrong with the current value. Only the first flaw counts. The callers add the path of the
+// value with [validator.prependPath].
+func (s *validator) reportFlaw(reason string) {
 	if s.flaw == "" {
 		s.flaw = " " + reason
 	}
 }
 
-// within adds the place of a new flaw before its text: a member's name or an element's index. It does nothing if there
-// was a flaw before.
-func (s *shape) within(sound bool, name string, index int) {
-	if !sound || s.flaw == "" {
+// prependPath puts a field's name or an element's index before the text of a new flaw. wasValid says that there was no flaw
+// before the value was checked. Otherwise the flaw belongs to another value, and prependPath does nothing.
+func (s *validator) prependPath(wasValid bool, name string, index int) {
+	if !wasValid || s.flaw == "" {
 		return
 	}
 	if name == "" {
@@ -68,57 +69,57 @@ func (s *shape) within(sound bool, name string, index int) {
 	s.flaw = name + s.flaw
 }
 
-// members appends the members of the object at v to list.
-func (s *shape) members(v extent, list []entry) []entry {
-	members := scan.Members(s.raw[v.from:])
+// fields appends the fields of the object at v to list.
+func (s *validator) fields(v byteRange, list []objectField) []objectField {
+	fields := scan.Members(s.raw[v.from:])
 	for {
-		name, value, ok := members.Next()
+		name, value, ok := fields.Next()
 		if !ok {
 			return list
 		}
 		from := scan.Offset(s.raw, value)
-		list = append(list, entry{start: scan.Offset(s.raw, name) - 1, name: scan.Text(name), value: extent{from, from + len(value)}})
+		list = append(list, objectField{start: scan.Offset(s.raw, name) - 1, name: scan.Text(name), value: byteRange{from, from + len(value)}})
 	}
 }
 
-// lookUp returns the value of a member. If a name appears more than once, the last one counts, as in JSON.parse.
-func lookUp(list []entry, name string) extent {
+// findField returns the value of a field. If a name appears more than once, the last one counts, as in JSON.parse.
+func findField(list []objectField, name string) byteRange {
 	for i := len(list) - 1; i >= 0; i-- {
 		if string(list[i].name) == name {
 			return list[i].value
 		}
 	}
-	return extent{}
+	return byteRange{}
 }
 
-func (s *shape) text(v extent) []byte { return s.raw[v.from:v.to] }
-func (s *shape) first(v extent) byte  { return s.raw[v.from] }
-func (s *shape) isNull(v extent) bool { return s.first(v) == 'n' }
+func (s *validator) text(v byteRange) []byte { return s.raw[v.from:v.to] }
+func (s *validator) first(v byteRange) byte  { return s.raw[v.from] }
+func (s *validator) isNull(v byteRange) bool { return s.first(v) == 'n' }
 
 // put replaces the bytes at e.
-func (s *shape) put(e extent, b string) {
+func (s *validator) put(e byteRange, b string) {
 	if len(s.edits) < maxEdits {
 		s.edits = append(s.edits, edit{e, b})
 	} else {
-		s.fault(fmt.Sprintf("is not what clients can read, like %d others before it", maxEdits))
+		s.reportFlaw(fmt.Sprintf("is not what clients can read, like %d others before it", maxEdits))
 	}
 }
 
 // object checks an object. It returns false if the client does not know this kind of object and ignores it.
-func (s *shape) object(v extent, u *union) bool {
+func (s *validator) object(v byteRange, u *union) bool {
 	if s.first(v) != '{' {
-		s.fault("is not an object")
+		s.reportFlaw("is not an object")
 		return true
 	}
-	var buf [12]entry
-	list := s.members(v, buf[:0])
+	var buf [12]objectField
+	list := s.fields(v, buf[:0])
 	kind := u.kinds[""]
 	if u.tag != "" {
-		tag := lookUp(list, u.tag)
+		tag := findField(list, u.tag)
 		if tag.to == 0 || s.first(tag) != '"' {
-			sound := s.flaw == ""
-			s.fault(reasonFor(tag))
-			s.within(sound, u.tag, 0)
+			wasValid := s.flaw == ""
+			s.reportFlaw(reasonFor(tag))
+			s.prependPath(wasValid, u.tag, 0)
 			return true
 		}
 		known := false
@@ -129,7 +130,7 @@ func (s *shape) object(v extent, u *union) bool {
 	s.entries += len(list)
 	flaw, edits := s.flaw, len(s.edits)
 	for i := range kind {
-		if !s.attribute(&kind[i], list, lookUp(list, kind[i].name)) {
+		if !s.attribute(&kind[i], list, findField(list, kind[i].name)) {
 			s.flaw, s.edits = flaw, s.edits[:edits]
 			return false
 		}
@@ -138,7 +139,7 @@ func (s *shape) object(v extent, u *union) bool {
 	return true
 }
 
-func reasonFor(v extent) string {
+func reasonFor(v byteRange) string {
 	if v.to == 0 {
 		return "is missing"
 	}
@@ -146,75 +147,75 @@ func reasonFor(v extent) string {
 }
 
 // attribute checks one attribute of an object. It returns false if the client ignores the whole object.
-func (s *shape) attribute(a *attribute, list []entry, v extent) bool {
-	sound, known := s.flaw == "", true
+func (s *validator) attribute(a *attribute, list []objectField, v byteRange) bool {
+	wasValid, known := s.flaw == "", true
 	switch {
 	case v.to == 0:
 		if a.need >= required {
-			s.fault("is missing")
+			s.reportFlaw("is missing")
 		}
 	case !s.isNull(v):
 		known = s.value(a, v)
 	case a.need == required:
-		s.fault("is null")
+		s.reportFlaw("is null")
 	case a.need == optional:
 		for i := range list {
-			list[i].gone = list[i].gone || string(list[i].name) == a.name
+			list[i].removed = list[i].removed || string(list[i].name) == a.name
 		}
 	}
-	s.within(sound, a.name, 0)
+	s.prependPath(wasValid, a.name, 0)
 	return known || a.need != required
 }
 
-// remove removes the members that must not be stored from the object at v, each with one of the commas next to it.
-func (s *shape) remove(v extent, list []entry) {
-	kept, cut := v.from+1, -1 // the end of the last member that stays; the start of the members to remove
+// remove removes the fields that must not be stored from the object at v, each with one of the commas next to it.
+func (s *validator) remove(v byteRange, list []objectField) {
+	kept, cut := v.from+1, -1 // the end of the last field that stays; the start of the fields to remove
 	for i := range list {
 		switch {
-		case list[i].gone && cut < 0:
+		case list[i].removed && cut < 0:
 			cut = list[i].start
-		case !list[i].gone:
+		case !list[i].removed:
 			if cut >= 0 {
-				s.put(extent{cut, list[i].start}, "")
+				s.put(byteRange{cut, list[i].start}, "")
 				cut = -1
 			}
 			kept = list[i].value.to
 		}
 	}
 	if cut >= 0 {
-		s.put(extent{kept, list[len(list)-1].value.to}, "")
+		s.put(byteRange{kept, list[len(list)-1].value.to}, "")
 	}
 }
 
 // value checks a value that is present and not null. It returns false if the client ignores the value.
-func (s *shape) value(a *attribute, v extent) bool {
+func (s *validator) value(a *attribute, v byteRange) bool {
 	c := s.first(v)
 	switch a.form {
-	case formString, formID, formWord, formPointer:
+	case formString, formID, formEnum, formPointer:
 		if c != '"' {
-			s.fault("is not a string")
+			s.reportFlaw("is not a string")
 		} else {
 			s.string(a, v)
 		}
 	case formInteger, formCount:
 		if n, ok := safeInteger(s.text(v)); !ok || a.form == formCount && n < 0 {
-			s.fault("is not a whole number that clients can read")
+			s.reportFlaw("is not a whole number that clients can read")
 		}
 	case formBool:
 		if c != 't' && c != 'f' {
-			s.fault("is neither true nor false")
+			s.reportFlaw("is neither true nor false")
 		}
-	case formOpen:
+	case formAnyObject:
 		if c != '{' {
-			s.fault("is not an object")
+			s.reportFlaw("is not an object")
 		}
 	case formObject:
 		return s.object(v, a.of)
 	case formList, formStrings:
 		if c != '[' {
-			s.fault("is not an array")
-		} else if s.list(a, v) == 0 && a.of != nil && a.of.least > 0 {
-			s.fault("is empty")
+			s.reportFlaw("is not an array")
+		} else if s.list(a, v) == 0 && a.of != nil && a.of.minElements > 0 {
+			s.reportFlaw("is empty")
 		}
 	case formContent, formToolOutput:
 		switch c {
@@ -222,14 +223,14 @@ func (s *shape) value(a *attribute, v extent) bool {
 		case '[':
 			s.list(a, v)
 		default:
-			s.fault("is neither a string nor an array")
+			s.reportFlaw("is neither a string nor an array")
 		}
 	}
 	return true
 }
 
 // list checks the elements of an array and counts them.
-func (s *shape) list(a *attribute, v extent) int {
+func (s *validator) list(a *attribute, v byteRange) int {
 	n := 0
 	elements := scan.Elements(s.raw[v.from:])
 	for {
@@ -238,49 +239,49 @@ func (s *shape) list(a *attribute, v extent) int {
 			break
 		}
 		from := scan.Offset(s.raw, value)
-		e := extent{from, from + len(value)}
-		sound := s.flaw == ""
+		e := byteRange{from, from + len(value)}
+		wasValid := s.flaw == ""
 		switch a.form {
 		case formList:
 			s.object(e, a.of)
 		case formStrings:
 			if s.first(e) != '"' {
-				s.fault("is not a string")
+				s.reportFlaw("is not a string")
 			}
 		default:
 			s.part(a, e)
 		}
-		s.within(sound, "", n)
+		s.prependPath(wasValid, "", n)
 		n++
 	}
 	s.entries += n
 	return n
 }
 
-func (s *shape) string(a *attribute, v extent) {
+func (s *validator) string(a *attribute, v byteRange) {
 	switch a.form {
 	case formID:
 		text := s.text(v)
 		switch {
 		case len(text) == 2 && a.need == required:
-			s.fault("is empty")
+			s.reportFlaw("is empty")
 		case bytes.IndexByte(text, '\\') >= 0 && HalfSurrogate(string(text)):
-			s.fault("holds half of a surrogate pair")
+			s.reportFlaw("holds half of a surrogate pair")
 		case len(text)-2 > maxHeaderID && len(s.stringAt(v)) > maxHeaderID:
-			s.fault(fmt.Sprintf("has over %d bytes", maxHeaderID))
+			s.reportFlaw(fmt.Sprintf("has over %d bytes", maxHeaderID))
 		}
-	case formWord:
-		if !slices.Contains(a.word, s.stringAt(v)) {
-			s.fault("is none of " + words(a.word))
+	case formEnum:
+		if !slices.Contains(a.values, s.stringAt(v)) {
+			s.reportFlaw("is none of " + quotedList(a.values))
 		}
 	case formPointer:
 		if !isPointer(s.stringAt(v)) {
-			s.fault("is not a JSON Pointer")
+			s.reportFlaw("is not a JSON Pointer")
 		}
 	}
 }
 
-func words(list []string) string {
+func quotedList(list []string) string {
 	var b []byte
 	for i, w := range list {
 		if i > 0 {
@@ -315,7 +316,7 @@ func safeInteger(raw []byte) (int64, bool) {
 }
 
 // stringAt returns the decoded text of a JSON string.
-func (s *shape) stringAt(v extent) string {
+func (s *validator) stringAt(v byteRange) string {
 	if v.to == 0 || s.first(v) != '"' {
 		return ""
 	}
@@ -327,7 +328,7 @@ func (s *shape) stringAt(v extent) string {
 }
 
 // size returns the size of the event after the edits.
-func (s *shape) size() int {
+func (s *validator) size() int {
 	size := len(s.raw)
 	for _, e := range s.edits {
 		size += len(e.put) - (e.to - e.from)
@@ -335,8 +336,8 @@ func (s *shape) size() int {
 	return size
 }
 
-// mended returns the event's bytes after the edits. The bytes between the edits are unchanged.
-func (s *shape) mended() []byte {
+// corrected returns the event's bytes after the edits. The bytes between the edits are unchanged.
+func (s *validator) corrected() []byte {
 	slices.SortStableFunc(s.edits, func(a, b edit) int { return a.from - b.from })
 	out, at := make([]byte, 0, s.size()), 0
 	for _, e := range s.edits {

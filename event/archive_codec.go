@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of the commands in archive_command.go.
+
 // encode writes: enabled flag [flag]; keep-local in ms flag [varint], −1: for ever; take over flag. A field without a value
 // stays as it is.
 func (c SetArchive) encode(dst []byte) []byte {
@@ -15,7 +17,7 @@ func (c SetArchive) encode(dst []byte) []byte {
 	return encoding.AppendFlag(appendOptionalMs(dst, c.KeepLocalMs), c.TakeOver)
 }
 
-func decodeSetArchive(w *wire) Command {
+func decodeSetArchive(w *wireDecoder) Command {
 	var c SetArchive
 	if w.Flag() {
 		c.Enabled = new(w.Flag())
@@ -29,13 +31,15 @@ func (c ClaimArchive) encode(dst []byte) []byte {
 	return encoding.AppendBytes(encoding.AppendBytes(dst, c.Token), c.Found)
 }
 
-func decodeClaimArchive(w *wire) Command { return ClaimArchive{Token: w.Text(), Found: w.Text()} }
+func decodeClaimArchive(w *wireDecoder) Command {
+	return ClaimArchive{Token: w.Text(), Found: w.Text()}
+}
 
 func appendPackID(dst []byte, id PackID) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(encoding.AppendBytes(dst, id.Cluster), id.Term), id.Number)
 }
 
-func (w *wire) packID() PackID {
+func (w *wireDecoder) packID() PackID {
 	return PackID{Cluster: w.Text(), Term: w.Uvarint(), Number: w.Uvarint()}
 }
 
@@ -63,7 +67,7 @@ func (c *ArchiveRuns) encode(dst []byte) []byte {
 	return e.B
 }
 
-func decodeArchiveRuns(w *wire) Command {
+func decodeArchiveRuns(w *wireDecoder) Command {
 	c := &ArchiveRuns{Pack: w.packID(), Size: w.Uvarint()}
 	copy(c.SHA256[:], w.Take(32))
 	c.LastEnd = Time(w.Varint())
@@ -90,7 +94,7 @@ func (c *ForgetPacks) encode(dst []byte) []byte {
 	return binary.AppendUvarint(dst, c.ErasedThrough)
 }
 
-func decodeForgetPacks(w *wire) Command {
+func decodeForgetPacks(w *wireDecoder) Command {
 	c := &ForgetPacks{Packs: make([]PackID, w.Count(3))}
 	for i := range c.Packs {
 		c.Packs[i] = w.packID()

@@ -2,6 +2,9 @@ package event
 
 import "fmt"
 
+// The leader moves ended runs to the archive, a bucket, in objects that are called packs. The commands in this file record
+// the archive's setting, its owner, and which run is in which pack.
+
 // MaxPackRuns is the maximum number of runs in a pack.
 const MaxPackRuns = 2000
 
@@ -21,7 +24,7 @@ type SID [16]byte
 // PackedRun says where a run is in a pack.
 type PackedRun struct {
 	SID   SID
-	Chain uint64 // after the run's last record
+	Chain uint64 // the rolling hash of the run's records, after the last one
 	// Offset is the position of the first block in the pack. The other blocks follow without gaps.
 	Offset uint64
 	Blocks []PackBlock
@@ -45,7 +48,8 @@ type SetArchive struct {
 	TakeOver bool
 }
 
-// ClaimArchive adds a token to those that the cluster knows. After that, the leader writes it to the archive.
+// ClaimArchive adds an owner token to those that the cluster knows. After that, the leader writes it to the archive. The token
+// shows whether another cluster has written to the same folder.
 type ClaimArchive struct {
 	Token string
 	// Found is the token that is in the archive now, or empty. If the cluster knows it, it is not forgotten.

@@ -39,10 +39,10 @@ func (s ArchiveSetting) With(c ArchiveChange) ArchiveSetting {
 	return s
 }
 
-// ArchiveStatus is the answer of GET /v1/cluster/archive.
+// ArchiveStatus is the response of GET /v1/cluster/archive.
 type ArchiveStatus struct {
 	ArchiveSetting
-	// URL is the place of the archive. It is empty if the node was started without one.
+	// URL is the location of the archive. It is empty if the node was started without one.
 	URL string `json:"url"`
 	// BackedUpIndex is the last log entry that a restore reaches. It falls if the bucket loses objects.
 	BackedUpIndex uint64 `json:"backedUpIndex"`
@@ -80,7 +80,7 @@ const (
 
 // Errors of the archive, for errors.Is. They are not refusals, because Apply does not decide them.
 var (
-	// ErrArchiveUnavailable means that the archive did not answer in time, or rejected the node. A retry can succeed.
+	// ErrArchiveUnavailable means that the archive did not respond in time, or rejected the node. A retry can succeed.
 	ErrArchiveUnavailable = errors.New("the archive is not available")
 	// ErrArchiveMisplaced means that a node does not find the folder with a pack. It matches [ErrArchiveUnavailable].
 	ErrArchiveMisplaced = fmt.Errorf("%w: this node does not find the cluster's folder, so its --archive may name the wrong location", ErrArchiveUnavailable)

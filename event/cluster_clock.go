@@ -4,8 +4,8 @@ import "encoding/binary"
 
 // Clock relates the log's time to the time of day.
 //
-// The cluster counts all waits in the log's time, which cannot go back. So that time stays ahead after the clocks of the
-// nodes were wrong once. People and programs name times of day, and the cluster converts them.
+// The cluster counts all waits in the log's time, which cannot go back. If the clocks of the nodes were once too fast, the
+// log's time therefore stays ahead. People and programs name times of day, and the cluster converts them.
 type Clock struct {
 	// Now is the log's time.
 	Now Time
@@ -16,16 +16,16 @@ type Clock struct {
 	LeapsMs int64
 }
 
-// TimeOfDay returns the time by which questions expire.
+// TimeOfDay returns the time by which interrupts expire.
 func (c Clock) TimeOfDay() Time { return c.Now - Time(c.AheadMs) }
 
-// requestMs is how long a request can be on its way. A smaller difference between two clocks proves nothing.
-const requestMs = 2000
+// maxTransitMs is how long a request can take to arrive. A smaller difference between two clocks proves nothing.
+const maxTransitMs = 2000
 
 // LogTime converts a time that a caller has named. sentAt is the caller's clock at its request, or 0. If the clocks differ,
 // either can be wrong, so the later time counts. Apply uses this rule, so it must stay stable.
 func (c Clock) LogTime(at, sentAt Time) Time {
-	if sentAt != 0 && c.TimeOfDay()-sentAt > requestMs {
+	if sentAt != 0 && c.TimeOfDay()-sentAt > maxTransitMs {
 		return at + c.Now - sentAt
 	}
 	return at + Time(c.AheadMs)
@@ -40,4 +40,4 @@ func (SetClock) Kind() Kind { return KindSetClock }
 
 // encode writes: ms by which the log time is ahead of the time of day varint.
 func (c SetClock) encode(dst []byte) []byte { return binary.AppendVarint(dst, c.AheadMs) }
-func decodeSetClock(w *wire) Command        { return SetClock{AheadMs: w.Varint()} }
+func decodeSetClock(w *wireDecoder) Command { return SetClock{AheadMs: w.Varint()} }

@@ -22,8 +22,9 @@ func (r *Roster) Era() Era {
 	return r.Eras[len(r.Eras)-1]
 }
 
-// LostCount returns a number above all epochs of locks and generations of wakes that the restore has lost. It assumes less than a
-// million of them a second, and is exact in JavaScript until the year 2255. Apply uses it, so it must stay stable.
+// LostCount returns a number above all lock epochs and wake generations that were given out after the backup, and that the
+// restore has therefore lost. It assumes less than a million of them a second, and is exact in JavaScript until the year 2255.
+// Apply uses it, so it must stay stable.
 func (e Era) LostCount() uint64 { return uint64(e.Began) * 1000 }
 
 const (
@@ -33,9 +34,11 @@ const (
 	lastRestoredCycle = 9_000_000
 )
 
-// CycleOf returns the cycle in which a run from the backup gets its next epochs: see [EpochsPerCycle]. A later restore gives a higher
-// one, whichever backup it uses. There are too few cycles to count seconds, so they follow the root of the run's age. The next cycle
-// comes after 2.4 s for a run that is a day old, and after 45 s for one that is a year old. Apply uses it, so it must stay stable.
+// CycleOf returns the cycle in which a restored run gets its next epochs: see [EpochsPerCycle]. These epochs must fence the hosts
+// from before the restore. So a later restore gives a higher cycle, whichever backup it uses.
+//
+// There are too few cycles to count seconds, so they follow the square root of the run's age. The next cycle comes after 2.4 s
+// for a run that is a day old, and after 45 s for one that is a year old. Apply uses it, so it must stay stable.
 func (e Era) CycleOf(startedAt Time) uint64 {
 	root := math.Sqrt(float64(64 * max(0, e.Began-startedAt))) // IEEE 754 gives the same result on each machine
 	return min(firstRestoredCycle+uint64(root), lastRestoredCycle)
@@ -54,15 +57,15 @@ func (r *Roster) EraAt(index uint64) (number uint64) {
 	return number
 }
 
-// placeBits is how many bits of a cursor's [Ordinal] count the runs. The era is above them, and has no member of its own,
+// positionBits is how many bits of a cursor's [Ordinal] count the runs. The era is above them, and has no field of its own,
 // because earlier clients parse and compare cursors.
-const placeBits = 40
+const positionBits = 40
 
-// In returns the ordinal as a cursor has it, for a run of that era.
-func (n Ordinal) In(era uint64) Ordinal { return n.Place() | Ordinal(era)<<placeBits }
+// In returns the ordinal with an era in its high bits, as a cursor has it.
+func (n Ordinal) In(era uint64) Ordinal { return n.Place() | Ordinal(era)<<positionBits }
 
-// Place returns the ordinal of a cursor without its era.
-func (n Ordinal) Place() Ordinal { return n & (1<<placeBits - 1) }
+// Place returns the position of the run in its thread, which is the ordinal of a cursor without its era.
+func (n Ordinal) Place() Ordinal { return n & (1<<positionBits - 1) }
 
 // Era returns the era in the ordinal of a cursor.
-func (n Ordinal) Era() uint64 { return uint64(n >> placeBits) }
+func (n Ordinal) Era() uint64 { return uint64(n >> positionBits) }

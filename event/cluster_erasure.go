@@ -1,8 +1,8 @@
 package event
 
-// Erasure says where the content of deleted runs and streams can still be. It is the answer of /v1/cluster/erasure.
+// Erasure says where the content of deleted runs and streams can still be. It is the response of /v1/cluster/erasure.
 type Erasure struct {
-	// Index is a log index. The answer is about everything that was deleted up to this entry.
+	// Index is a log index. The response is about everything that was deleted up to this entry.
 	Index uint64 `json:"index"`
 	// Nodes has one element for each member of the cluster.
 	Nodes []NodeErasure `json:"nodes"`
@@ -25,13 +25,13 @@ const (
 	ErasureRunning ErasureState = "running"
 	// ErasureFailing means that the last attempt has failed. It is repeated.
 	ErasureFailing ErasureState = "failing"
-	// ErasureUnreachable means that a node did not answer.
+	// ErasureUnreachable means that a node did not respond.
 	ErasureUnreachable ErasureState = "unreachable"
 	// ErasureBlocked means that an operator must act first, for example upgrade a node.
 	ErasureBlocked ErasureState = "blocked"
 )
 
-// ErasureProgress is the state of an erasure in one place.
+// ErasureProgress is the state of an erasure on one node, or in the archive.
 type ErasureProgress struct {
 	State ErasureState `json:"state"`
 	// Detail names the present step, or the cause of a problem. It is for people.

@@ -1,5 +1,7 @@
 package event
 
+// This file has what the cluster replicates about itself: its level, its members, and the commands that change them.
+
 // Level is a version of the rules by which a build can apply commands. The leader proposes a command only when all
 // members have reached the command's level. So the nodes of a cluster can be upgraded one by one. Levels are persisted
 // and only increase.
@@ -13,11 +15,11 @@ const (
 	LevelMembers Level = 2
 	// LevelRetention adds the kinds from 60 on: how long ended runs are kept.
 	LevelRetention Level = 3
-	// LevelAgentStreams accepts events as agents really send them: with repeated ids, members that are null, and large
+	// LevelAgentStreams accepts events as agents really send them: with repeated ids, fields that are null, and large
 	// attachments. It adds no kind. Apply uses these rules only when the roster has reached this level.
 	LevelAgentStreams Level = 4
 	// LevelAccess adds the kinds from 70 on: access keys, and subscriptions that belong to one. From this level on, runs
-	// remember their earlier holders.
+	// store their earlier holders.
 	LevelAccess Level = 5
 	// LevelSteps hides the content of step records. They are accepted only from this level on.
 	LevelSteps Level = 6
@@ -27,22 +29,22 @@ const (
 	// cancel ends a waiting run at once.
 	LevelClaims Level = 8
 	// LevelRetries adds the kinds from 100 on: retries, the metadata of threads, and who has created a run. From this level
-	// on, questions can expire or need write.
+	// on, interrupts can expire or need write.
 	LevelRetries Level = 9
 	// LevelEndings adds the kinds from 120 on: timeouts, deferred children, and names that belong to a tenant. From this level
-	// on, a cancel reaches all descendants of a run, and retention keeps what a question or a caller still needs.
+	// on, a cancel reaches all descendants of a run, and retention keeps what an interrupt or a caller still needs.
 	LevelEndings Level = 10
 	// LevelJobs adds the kinds from 140 on: priorities, runs that keep waiting, the settings of agents, and schedules. From this
 	// level on, a run that is lost before its first host says so.
 	LevelJobs Level = 11
-	// LevelChanges adds the kinds from 170 on: conditions, forgotten ids, and cancels of questions. From this level on,
+	// LevelChanges adds the kinds from 170 on: conditions, forgotten ids, and cancels of interrupts. From this level on,
 	// the changes of runs include deletions, purges and patches.
 	LevelChanges Level = 12
 	// LevelLifetimes adds the kinds from 200 on: writes that only create. From this level on, an [Era] has a time, so that epochs,
-	// wakes and ETags differ from those that its restore has lost. A call goes on or ends when its child's question is replaced.
-	// A question can expect an approval. A run can exceed the concurrency of its agent to free its limit.
+	// wakes and ETags differ from those that its restore has lost. A call goes on or ends when its child's interrupt is replaced.
+	// An interrupt can expect an approval. A run can exceed the concurrency of its agent to free its limit.
 	LevelLifetimes Level = 13
-	// LevelConversations adds the [Review] of answers. From this level on, an open run cannot replace a call that is approved.
+	// LevelConversations adds the [Review] of decisions. From this level on, an open run cannot replace a call that is approved.
 	// The prompts and summaries of runs that begin at this level weigh files and reasoning.
 	// An interrupt that an edit has cancelled does not open again.
 	// It also adds the kind 210, a [CompressedAppend].
@@ -76,7 +78,7 @@ type Roster struct {
 	Level   Level
 	Members []ClusterMember // in order of ID
 	Eras    []Era           // one for each restore, the oldest first
-	// Refounded says that the next leader begins an era.
+	// Refounded says that the cluster was just created from a restored state ([Refound]), so the next leader begins an era.
 	Refounded bool
 	// UpgradedAt is when the cluster has reached LevelLifetimes. It is zero if the cluster has never had step records before.
 	UpgradedAt Time
@@ -118,8 +120,9 @@ type DropMember struct{ ID string }
 // RaiseLevel sets the level, unless the current one is higher.
 type RaiseLevel struct{ Level Level }
 
-// Refound gives the cluster a new id and an empty roster. It is used when a cluster continues with the state of one
-// node, so that the two clusters cannot be confused. From [LevelChanges] on, its first leader then begins an [Era].
+// Refound creates a new cluster from a restored state: it sets a new id and an empty roster. It is used when a cluster continues
+// with the state of one node, so that the two clusters cannot be confused. From [LevelChanges] on, its first leader then begins
+// an [Era].
 type Refound struct{ ClusterID string }
 
 // Kind returns the command's number.

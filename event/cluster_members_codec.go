@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of the commands in cluster_members.go.
+
 // encode writes: id; data directory's id; HTTP address; to vote flag.
 func (c SetMember) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
@@ -15,7 +17,7 @@ func (c SetMember) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeSetMember(w *wire) Command {
+func decodeSetMember(w *wireDecoder) Command {
 	return SetMember{ClusterMember{ID: w.Text(), DirID: w.Text(), HTTP: w.Text(), Voter: w.Byte() != 0}}
 }
 
@@ -23,7 +25,7 @@ func (c DropMember) encode(dst []byte) []byte {
 	return encoding.AppendBytes(dst, c.ID)
 }
 
-func decodeDropMember(w *wire) Command {
+func decodeDropMember(w *wireDecoder) Command {
 	return DropMember{w.Text()}
 }
 
@@ -35,7 +37,7 @@ func (c RaiseLevel) encode(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(c.Level))
 }
 
-func decodeRaiseLevel(w *wire) Command {
+func decodeRaiseLevel(w *wireDecoder) Command {
 	return RaiseLevel{Level(w.Uvarint())}
 }
 
@@ -44,6 +46,6 @@ func (c Refound) encode(dst []byte) []byte {
 	return encoding.AppendBytes(dst, c.ClusterID)
 }
 
-func decodeRefound(w *wire) Command {
+func decodeRefound(w *wireDecoder) Command {
 	return Refound{w.Text()}
 }

@@ -1,6 +1,7 @@
 package event
 
-// Command is one change proposed to the state machine. One Raft entry carries many.
+// Command is one change proposed to the state machine. One Raft [Entry] carries many, and each gets a [Result]. This file has
+// the basic commands about runs. command_kinds.go lists all commands.
 type Command interface {
 	Kind() Kind
 }
@@ -28,7 +29,7 @@ type CreateRun struct {
 	LeaseMs int64
 	// TakeoverMs is the takeover window. If it is nil and the run has no lease, the run never ends by itself.
 	TakeoverMs *int64
-	// RejectBusy refuses the command if the thread has an open run.
+	// RejectBusy rejects the command if the thread has an open run.
 	RejectBusy bool
 	// Metadata is a JSON object from the creator, or nil.
 	Metadata []byte
@@ -38,7 +39,7 @@ type CreateRun struct {
 	// applies.
 	RetainMs *int64
 
-	// The members below are for a run that a claim will get. They need Started, and no Holder.
+	// The fields below are for a run that a claim will get. They need Started, and no Holder.
 
 	// Agent is the name of the claims that can get the run.
 	Agent AgentName
@@ -60,7 +61,7 @@ type CreateRun struct {
 
 	// Sender is nil in an open cluster.
 	Sender *Sender
-	// KnowsRetries lets Holder acquire an existing run that is a retry.
+	// KnowsRetries says that Holder supports retries. Only then can it acquire an existing run that is a retry.
 	KnowsRetries bool
 
 	// TimeoutMs is the time that a new run may take, or 0. With a Caller, it is the time of the call.
@@ -161,24 +162,24 @@ const (
 	MaxEntryBytes    = 1 << 20 // the [Size] of its commands; a command that would exceed this goes into the next entry
 )
 
-// Result is Apply's answer to one command.
+// Result is what Apply returns for one command.
 type Result struct {
 	// Refusal is set if nothing was written.
 	Refusal Refusal
-	// Appended answers an Append.
+	// Appended is the result of an Append.
 	Appended Appended
-	// Created reports that a CreateRun created the run. It is also set for a repetition of that request.
+	// Created reports that a CreateRun created the run. It is also set for a retry of that request.
 	Created bool
 	// Run is the run directly after a CreateRun or PatchRun. Its Error, Outcome, Usage and Result are not set, because
 	// they are read from the terminal event.
 	Run *Run
-	// Claim answers a ClaimRuns.
+	// Claim is the result of a ClaimRuns.
 	Claim *ClaimResult
-	// Metadata answers a PatchThread.
+	// Metadata is the result of a PatchThread.
 	Metadata string
-	// LockEpoch answers an AcquireLock.
+	// LockEpoch is the result of an AcquireLock.
 	LockEpoch Epoch
-	// Stream answers a command about a plain stream.
+	// Stream is the result of a command about a plain stream.
 	Stream *StreamResult
 	// Subscription is the subscription after a command that changes one. NextWake says that an AckWake ended one wake
 	// and started another.
@@ -188,7 +189,7 @@ type Result struct {
 	Index uint64
 }
 
-// Appended is the answer to an append that was accepted, now or earlier.
+// Appended is the result of an append that was accepted, now or earlier.
 type Appended struct {
 	FirstOffset Offset
 	// Tail is the tail after the append. For a duplicate, it is the tail after the first write.

@@ -7,7 +7,10 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// encodable is also implemented by every command. encode appends the command's body.
+// This file has the binary frame of a command (kind, length, body), and the bodies of the commands in command.go.
+// docs/internals/storage.md explains the notation of the layouts.
+
+// encodable is implemented by every [Command]. encode appends the command's body.
 type encodable interface{ encode(dst []byte) []byte }
 
 // AppendCommand appends kind, length and body of c to dst. Entries and forwarded groups consist of such commands.
@@ -30,7 +33,7 @@ func AppendCommand(dst []byte, c Command) []byte {
 
 // DecodeCommand decodes a command that [AppendCommand] wrote. Its byte slices alias b.
 func DecodeCommand(b []byte) (Command, error) {
-	w := wire{encoding.Read(b)}
+	w := wireDecoder{encoding.Read(b)}
 	c, err := w.command()
 	if err != nil {
 		return nil, err
@@ -38,17 +41,17 @@ func DecodeCommand(b []byte) (Command, error) {
 	return c, w.done("command")
 }
 
-func (w *wire) command() (Command, error) {
+func (w *wireDecoder) command() (Command, error) {
 	kind := Kind(w.Byte())
-	body := wire{encoding.Read(w.Bytes())}
+	body := wireDecoder{encoding.Read(w.Bytes())}
 	if w.Err() != nil {
 		return nil, w.Err()
 	}
-	of := kind.known()
-	if of == nil {
+	info := kind.info()
+	if info == nil {
 		return nil, fmt.Errorf("command kind %d is not known to this build", uint8(kind))
 	}
-	c := of.decode(&body)
+	c := info.decode(&body)
 	return c, body.done(kind.String())
 }
 
@@ -59,7 +62,7 @@ func appendOptional(dst []byte, v *uint64) []byte {
 	return binary.AppendUvarint(append(dst, 1), *v)
 }
 
-func (w *wire) optional() *uint64 {
+func (w *wireDecoder) optional() *uint64 {
 	if w.Byte() == 0 {
 		return nil
 	}
@@ -77,7 +80,7 @@ func appendProducer(dst []byte, p *Producer) []byte {
 	return binary.AppendUvarint(dst, p.Seq)
 }
 
-func (w *wire) producer() *Producer {
+func (w *wireDecoder) producer() *Producer {
 	if w.Byte() == 0 {
 		return nil
 	}
@@ -113,7 +116,7 @@ func appendBatch(dst []byte, b *Batch) []byte {
 	return dst
 }
 
-func decodeAppend(w *wire) Command {
+func decodeAppend(w *wireDecoder) Command {
 	a := &Append{Batch{Run: RunID(w.Text())}}
 	a.Epoch = (*Epoch)(w.optional())
 	a.Expect = (*Offset)(w.optional())
@@ -172,7 +175,7 @@ func (c CreateRun) encode(dst []byte) []byte {
 	return dst
 }
 
-// appendSigned appends the members of [KindCreateSignedRun].
+// appendSigned appends the fields of [KindCreateSignedRun].
 func (c *CreateRun) appendSigned(dst []byte) []byte {
 	return encoding.AppendFlag(encoding.AppendFlag(appendSender(c.appendWaiting(dst), c.Sender), c.Retry), c.KnowsRetries)
 }
@@ -192,31 +195,31 @@ func (c PatchRun) encode(dst []byte) []byte {
 	return dst
 }
 
-func (w *wire) patchRun() PatchRun {
+func (w *wireDecoder) patchRun() PatchRun {
 	return PatchRun{Run: RunID(w.Text()), Epoch: (*Epoch)(w.optional()), Patch: w.Bytes()}
 }
 
-func decodePatchRun(w *wire) Command { return w.patchRun() }
+func decodePatchRun(w *wireDecoder) Command { return w.patchRun() }
 
-func decodePatchRetainedRun(w *wire) Command {
+func decodePatchRetainedRun(w *wireDecoder) Command {
 	c := w.patchRun()
 	c.Retain = &RetainPatch{Ms: w.optionalMs()}
 	return c
 }
 
 func (c DeleteRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
-func decodeDeleteRun(w *wire) Command        { return DeleteRun{Run: RunID(w.Text())} }
+func decodeDeleteRun(w *wireDecoder) Command { return DeleteRun{Run: RunID(w.Text())} }
 
 // encode writes: term uvarint; cluster id.
 func (c LeaderStart) encode(dst []byte) []byte {
 	return encoding.AppendBytes(binary.AppendUvarint(dst, c.Term), c.ClusterID)
 }
 
-func decodeLeaderStart(w *wire) Command {
+func decodeLeaderStart(w *wireDecoder) Command {
 	return LeaderStart{Term: w.Uvarint(), ClusterID: w.Text()}
 }
 
-func (w *wire) createRun() CreateRun {
+func (w *wireDecoder) createRun() CreateRun {
 	c := CreateRun{
 		Run: RunID(w.Text()), Thread: ThreadID(w.Text()), Parent: RunID(w.Text()),
 		Grammar: Grammar(w.Text()),
@@ -234,9 +237,9 @@ func (w *wire) createRun() CreateRun {
 	return c
 }
 
-func decodeCreateRun(w *wire) Command { return w.createRun() }
+func decodeCreateRun(w *wireDecoder) Command { return w.createRun() }
 
-func decodeCreateRetainedRun(w *wire) Command {
+func decodeCreateRetainedRun(w *wireDecoder) Command {
 	c := w.createRun()
 	ms := w.Varint()
 	c.RetainMs = &ms

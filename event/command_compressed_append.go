@@ -11,7 +11,7 @@ import (
 // CompressedAppend is the form that an [Append] with large events has in the log, from [LevelConversations] on. The node that
 // proposes it compresses these events, so that the other nodes need not. It is decompressed before any rule sees it.
 //
-// Callers bring the compressor, because clients import this package and must not depend on one.
+// Callers pass in the compressor, because clients import this package and must not depend on one.
 type CompressedAppend struct {
 	batch Batch // the Raw of a compressed event is one frame of zstd
 	sizes []int // for each event, the size of its JSON, or 0 if it is not compressed
@@ -69,7 +69,7 @@ func (c *CompressedAppend) saved() (bytes int64) {
 	return bytes
 }
 
-// encode writes: bytes that compression has saved varint; as Append, with a zstd frame in the place of the JSON of each
+// encode writes: bytes that compression has saved varint; as Append, with a zstd frame instead of the JSON of each
 // compressed event; sender; for each event the size of its JSON uvarint, 0 if it is not compressed.
 func (c *CompressedAppend) encode(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, c.saved()) // first, so that Size decodes nothing else
@@ -80,7 +80,7 @@ func (c *CompressedAppend) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeCompressedAppend(w *wire) Command {
+func decodeCompressedAppend(w *wireDecoder) Command {
 	saved := w.Varint()
 	c := &CompressedAppend{batch: decodeSignedAppend(w).(*Append).Batch}
 	c.sizes = make([]int, len(c.batch.Events))
@@ -108,13 +108,13 @@ func Size(encoded []byte) int {
 	if len(encoded) == 0 || Kind(encoded[0]) != KindCompressedAppend {
 		return len(encoded)
 	}
-	w := wire{encoding.Read(encoded)}
+	w := wireDecoder{encoding.Read(encoded)}
 	return len(encoded) + w.skipCommand()
 }
 
 // EntrySize is [Size] for an entry that has passed [CheckEntry].
 func EntrySize(entry []byte) int {
-	w, size := wire{encoding.Read(entry)}, len(entry)
+	w, size := wireDecoder{encoding.Read(entry)}, len(entry)
 	w.Take(entryHeaderBytes)
 	for range w.Count(2) {
 		size += w.skipCommand()
@@ -123,7 +123,7 @@ func EntrySize(entry []byte) int {
 }
 
 // skipCommand reads past a command, and returns how many of its bytes compression has saved.
-func (w *wire) skipCommand() (saved int) {
+func (w *wireDecoder) skipCommand() (saved int) {
 	kind, body := Kind(w.Byte()), w.Bytes()
 	if kind != KindCompressedAppend {
 		return 0

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var padding = []byte(strings.Repeat("x", 2*lastWordBytes))
+var padding = []byte(strings.Repeat("x", 2*maxFinalCommandBytes))
 
 // squeeze stands for a compressor. It knows only padding.
 func squeeze(e Event) []byte {

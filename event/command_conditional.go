@@ -7,13 +7,15 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// Conditional applies a command only if a condition holds. A producer's repeated append gets its usual answer.
+// Conditional applies a command only if a condition holds, such as If-Match or an expected tail. If a producer retries an
+// append, it gets the usual result for a duplicate.
 type Conditional struct {
 	If      Condition
 	Command Command // not a Conditional
 }
 
-// Condition is what a writer expects of a run or of a plain stream. Without both, it is about the schedule of its command.
+// Condition is what a writer expects of a run or of a plain stream. If Run and Stream are both empty, the condition is about
+// the schedule that the command names.
 type Condition struct {
 	Run    RunID
 	Stream StreamName // only without Run
@@ -83,14 +85,14 @@ func appendVersions(dst []byte, versions []StreamVersion) []byte {
 	return dst
 }
 
-func decodeVersions(w *wire) (versions []StreamVersion) {
+func decodeVersions(w *wireDecoder) (versions []StreamVersion) {
 	for n := w.Uvarint(); n > 0 && w.Err() == nil; n-- {
 		versions = append(versions, StreamVersion{Generation(w.Text()), Offset(w.Uvarint()), w.Flag()})
 	}
 	return versions
 }
 
-func decodeExcluding(w *wire) Command {
+func decodeExcluding(w *wireDecoder) Command {
 	c, ok := decodeConditional(w).(*Conditional)
 	if !ok {
 		return nil
@@ -99,7 +101,7 @@ func decodeExcluding(w *wire) Command {
 	return c
 }
 
-func decodeConditional(w *wire) Command {
+func decodeConditional(w *wireDecoder) Command {
 	c := &Conditional{If: Condition{Run: RunID(w.Text()), Stream: StreamName(w.Text()), Tail: (*Offset)(w.optional()), Exists: w.Flag()}}
 	c.If.Versions = decodeVersions(w)
 	inner := w.Bytes()
@@ -115,12 +117,13 @@ func decodeConditional(w *wire) Command {
 	return c
 }
 
-// These functions use the table of kinds, so its initializer cannot name them.
+// init completes the rows of both conditional kinds. Their functions read the table of kinds, so naming them in the table
+// would be an initialization cycle.
 func init() {
 	row := &kinds[KindConditional]
 	row.decode = decodeConditional
 	row.finishes = func(c Command) bool { return !Grows(AppendCommand(nil, c.(*Conditional).Command)) }
-	row.repeatable = func(c Command) bool { // with a producer, the condition does not apply to the repetition
+	row.repeatable = func(c Command) bool { // with a producer, the condition does not apply to the retry
 		inner := c.(*Conditional).Command
 		return (inner.Kind() == KindAppendStream || inner.Kind() == KindAppendRunStream) && Repeatable(inner)
 	}
@@ -134,7 +137,7 @@ func init() {
 	}
 	excluding := &kinds[KindExcluding]
 	excluding.decode, excluding.finishes, excluding.cost = decodeExcluding, row.finishes, row.cost
-	// If a repetition is refused, the log reports an unknown outcome.
+	// If a retry is rejected, the log reports an unknown outcome.
 	excluding.repeatable = func(c Command) bool { return Repeatable(c.(*Conditional).Command) }
 }
 

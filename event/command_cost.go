@@ -1,11 +1,14 @@
 package event
 
+// The leader must limit the work of one log entry before it is applied. So each command has a cost: an upper limit for the
+// bytes that Apply can write for it. The table in command_kinds.go names the cost function of each kind.
+
 // MaxEntryCost is the limit for the sum of [Cost] over the commands of one entry. It limits the memory and the time that
 // the state machine needs for an entry. A single command can exceed it, such as the deletion of a large thread.
 const MaxEntryCost = 5 << 20
 
 // costFixed is what each command can write in addition to its own content: a head, a producer's record, the thread's
-// head and its places in lists, and messages of the stream of changes.
+// head and its positions in lists, and messages of the stream of changes.
 const costFixed = 2560
 
 // Cost returns an upper limit for the bytes that applying a command can write to the state. encoded is the result of
@@ -15,8 +18,8 @@ func Cost(encoded []byte) int {
 	if len(encoded) == 0 {
 		return cost
 	}
-	if of := Kind(encoded[0]).known(); of != nil && of.cost != nil {
-		cost += of.cost(len(encoded), func() Command {
+	if info := Kind(encoded[0]).info(); info != nil && info.cost != nil {
+		cost += info.cost(len(encoded), func() Command {
 			c, _ := DecodeCommand(encoded)
 			return c
 		})
@@ -41,7 +44,7 @@ func closingCost(_ int, decode func() Command) int {
 // divergenceCost is the additional cost of a command that can end a run that was given back. The head has the instances and
 // the message, and the terminal event has the message with escapes.
 func divergenceCost(_ int, decode func() Command) int {
-	const givenBackCost = maxRefusers*len(Instance{}) + 7*MaxDivergenceBytes
+	const givenBackCost = maxGiveBackInstances*len(Instance{}) + 7*MaxDivergenceBytes
 	if c, ok := decode().(FailGivenBack); ok {
 		return givenBackCost + 2*int(min(c.MaxBytes, MaxEntryCost))
 	}
@@ -90,9 +93,9 @@ const (
 	wakeCost = MaxSubscriptionBytes + 3<<10
 )
 
-// noticeCost is the additional cost of a change to a stream: it can change every subscription of its tenant, and every one
+// streamChangeCost is the additional cost of a change to a stream: it can change every subscription of its tenant, and every one
 // without a tenant.
-func noticeCost(size int, _ func() Command) int {
+func streamChangeCost(size int, _ func() Command) int {
 	return 2 * MaxSubscriptions * (linkCost + min(size, MaxStreamNameBytes))
 }
 

@@ -6,11 +6,11 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// wire reads commands, results and what they consist of.
-type wire struct{ encoding.Reader }
+// wireDecoder reads the binary form of commands, results and their parts. The _codec files add its other methods.
+type wireDecoder struct{ encoding.Reader }
 
 // done returns the error of the first failed read, or an error if bytes are left.
-func (w *wire) done(what string) error {
+func (w *wireDecoder) done(what string) error {
 	if w.Err() != nil {
 		return fmt.Errorf("%s: %w", what, w.Err())
 	}

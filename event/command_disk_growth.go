@@ -1,8 +1,8 @@
 package event
 
-// lastWordBytes is the maximum size of a command that ends something and is therefore accepted when the cluster has no
+// maxFinalCommandBytes is the maximum size of a command that ends something and is therefore accepted when the cluster has no
 // space.
-const lastWordBytes = 16 << 10
+const maxFinalCommandBytes = 16 << 10
 
 // Grows reports whether an encoded command adds client data to the state. Other commands keep the state in order:
 // leases, cancels, ends, deletions, membership. A cluster with full disks rejects the first kind, and needs the second
@@ -12,16 +12,18 @@ func Grows(encoded []byte) bool {
 	if len(encoded) == 0 {
 		return false
 	}
-	of := Kind(encoded[0]).known()
-	if of == nil || !of.grows {
+	info := Kind(encoded[0]).info()
+	if info == nil || !info.grows {
 		return false
 	}
-	if of.finishes == nil || Size(encoded) > lastWordBytes {
+	if info.finishes == nil || Size(encoded) > maxFinalCommandBytes {
 		return true
 	}
 	c, err := DecodeCommand(encoded)
-	return err != nil || !of.finishes(c)
+	return err != nil || !info.finishes(c)
 }
+
+// The functions below report whether a command is the last one of its run or stream. The table of kinds names them.
 
 func lastAppend(c Command) bool      { return ends(c.(*Append).Events) }
 func lastRunMessages(c Command) bool { return ends(c.(*AppendRunStream).Messages.Events) }

@@ -15,7 +15,7 @@ func TestGrows(t *testing.T) {
 		return list
 	}
 	const said, ended = `{"type":"CUSTOM","name":"n","value":1}`, `{"type":"RUN_FINISHED"}`
-	long := `{"type":"CUSTOM","name":"n","value":"` + strings.Repeat("x", lastWordBytes) + `"}`
+	long := `{"type":"CUSTOM","name":"n","value":"` + strings.Repeat("x", maxFinalCommandBytes) + `"}`
 	for name, c := range map[string]struct {
 		command Command
 		grows   bool

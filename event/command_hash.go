@@ -8,7 +8,7 @@ import (
 )
 
 // HashBody returns a hash of the events of one append. It shows whether a request with a known sequence number is a
-// repetition or has another body. The result is persisted, so it must stay stable.
+// retry or has another body. The result is persisted, so it must stay stable.
 func HashBody(events []Event) uint64 {
 	d := xxhash.New()
 	var n [8]byte

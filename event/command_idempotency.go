@@ -1,9 +1,9 @@
 package event
 
-// Repeatable reports whether a command can be proposed again although the earlier proposal can still take effect,
-// before or after the second one:
+// Repeatable reports whether a command is safe to retry after an unknown outcome. The earlier proposal can still take effect,
+// before or after the second one. These commands are safe:
 //
-//   - an append with producer headers: the state machine answers a repeated sequence number as it answered the first;
+//   - an append with producer headers: a repeated sequence number gets the same result as the first;
 //   - an append with an expected offset and events: at most one of the two is written;
 //   - a creation, a subscription, a claim, or the acquisition of a lease or lock with an idempotency key, likewise. A
 //     creation without a key and without a holder changes nothing the second time;
@@ -14,8 +14,8 @@ package event
 // acquisition without a key would get another epoch. A second metadata patch could undo another patch that came in
 // between. A verdict is not repeated, because the next leader decides again.
 func Repeatable(c Command) bool {
-	of := c.Kind().known()
-	return of != nil && of.repeatable != nil && of.repeatable(c)
+	info := c.Kind().info()
+	return info != nil && info.repeatable != nil && info.repeatable(c)
 }
 
 func always(Command) bool { return true }

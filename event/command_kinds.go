@@ -129,12 +129,12 @@ const (
 	KindCompressedAppend Kind = 210
 )
 
-// kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
+// kindInfo describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
 // type with the methods Kind and encode, and its rule in fsm/internal/rules.
-type kind struct {
+type kindInfo struct {
 	name   string
 	level  Level // the first level that applies it
-	decode func(*wire) Command
+	decode func(*wireDecoder) Command
 
 	// grows says that the command adds client data to the state: see [Grows]. finishes is called for small commands of
 	// this sort. It reports whether the command is the last one of its run or stream. nil means never.
@@ -149,7 +149,7 @@ type kind struct {
 	repeatable func(Command) bool
 }
 
-var kinds = [...]kind{
+var kinds = [...]kindInfo{
 	KindLeaderStart: {name: "LeaderStart", level: LevelRuns, decode: decodeLeaderStart},
 
 	KindAppend:            {name: "Append", level: LevelRuns, decode: decodeAppend, grows: true, finishes: lastAppend, repeatable: numberedAppend},
@@ -174,11 +174,11 @@ var kinds = [...]kind{
 	KindReleaseLock: {name: "ReleaseLock", level: LevelRuns, decode: decodeReleaseLock, repeatable: always},
 	KindLapseLock:   {name: "LapseLock", level: LevelRuns, decode: decodeLapseLock},
 
-	KindCreateStream:    {name: "CreateStream", level: LevelMembers, decode: decodeCreateStream, grows: true, cost: noticeCost, repeatable: keyedStream},
-	KindAppendStream:    {name: "AppendStream", level: LevelMembers, decode: decodeAppendStream, grows: true, finishes: lastMessages, cost: noticeCost, repeatable: numberedMessages},
-	KindDeleteStream:    {name: "DeleteStream", level: LevelMembers, decode: decodeDeleteStream, cost: noticeCost, repeatable: always},
+	KindCreateStream:    {name: "CreateStream", level: LevelMembers, decode: decodeCreateStream, grows: true, cost: streamChangeCost, repeatable: keyedStream},
+	KindAppendStream:    {name: "AppendStream", level: LevelMembers, decode: decodeAppendStream, grows: true, finishes: lastMessages, cost: streamChangeCost, repeatable: numberedMessages},
+	KindDeleteStream:    {name: "DeleteStream", level: LevelMembers, decode: decodeDeleteStream, cost: streamChangeCost, repeatable: always},
 	KindTouchStream:     {name: "TouchStream", level: LevelMembers, decode: decodeTouchStream, repeatable: always},
-	KindExpireStream:    {name: "ExpireStream", level: LevelMembers, decode: decodeExpireStream, cost: noticeCost},
+	KindExpireStream:    {name: "ExpireStream", level: LevelMembers, decode: decodeExpireStream, cost: streamChangeCost},
 	KindOpenRunStream:   {name: "OpenRunStream", level: LevelMembers, decode: decodeOpenRunStream, grows: true, repeatable: keyedOpening},
 	KindAppendRunStream: {name: "AppendRunStream", level: LevelMembers, decode: decodeAppendRunStream, grows: true, finishes: lastRunMessages, repeatable: numberedRunMessages},
 
@@ -258,8 +258,8 @@ var kinds = [...]kind{
 	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: lastCompressedAppend, repeatable: numberedCompressedAppend},
 }
 
-// known returns the row of a kind, or nil if this build does not know it.
-func (k Kind) known() *kind {
+// info returns the row of a kind, or nil if this build does not know it.
+func (k Kind) info() *kindInfo {
 	if int(k) >= len(kinds) || kinds[k].decode == nil {
 		return nil
 	}
@@ -268,8 +268,8 @@ func (k Kind) known() *kind {
 
 // String returns the command's name.
 func (k Kind) String() string {
-	if of := k.known(); of != nil {
-		return of.name
+	if info := k.info(); info != nil {
+		return info.name
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -277,8 +277,8 @@ func (k Kind) String() string {
 // Level returns the first level that applies the command. For a kind that this build does not know, this is the build's
 // own level plus one.
 func (k Kind) Level() Level {
-	if of := k.known(); of != nil {
-		return of.level
+	if info := k.info(); info != nil {
+		return info.level
 	}
 	return LevelCurrent + 1
 }
@@ -287,7 +287,7 @@ func (k Kind) Level() Level {
 func Kinds() []Kind {
 	var all []Kind
 	for k := range kinds {
-		if Kind(k).known() != nil {
+		if Kind(k).info() != nil {
 			all = append(all, Kind(k))
 		}
 	}

@@ -73,7 +73,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 	if err := CheckEntry(b); err != nil {
 		return Entry{}, err
 	}
-	w := wire{encoding.Read(b[5:])}
+	w := wireDecoder{encoding.Read(b[5:])}
 	e := Entry{Time: Time(w.Uint64())}
 	n := w.Count(2)
 	e.Commands = make([]Command, 0, n)

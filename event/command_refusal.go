@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Refusal is a negative answer that Apply decided. Nothing was written, and every node decided the same. The answer is
+// Refusal is an error that Apply has decided. Nothing was written, and every node decided the same. The refusal is
 // final for that request. Its JSON fields are those of the problem that the gateway sends. Package client converts the
 // problem back into the same value.
 type Refusal interface {
@@ -45,13 +45,13 @@ var (
 	ErrTooLarge   error = &TooLarge{}
 )
 
-// ErrStaleVerdict is the answer to a verdict of the lessor that came too late. Clients never see it.
+// ErrStaleVerdict is the refusal of a verdict of the lessor that came too late. Clients never see it.
 var ErrStaleVerdict error = &StaleVerdict{}
 
-// ErrStaleReview is the answer to events whose [Review] is outdated or missing.
+// ErrStaleReview is the refusal of events whose [Review] is outdated or missing.
 var ErrStaleReview error = &StaleReview{}
 
-// ErrDiverged is the answer to a replay that differs from the log.
+// ErrDiverged is the refusal of a replay that differs from the log.
 var ErrDiverged error = &Diverged{}
 
 // For reads:
@@ -104,7 +104,7 @@ type ProducerConflict struct {
 	Seq uint64 `json:"seq"`
 }
 
-// TooManyProducers: the stream remembers the maximum number of producers, and none of them is old enough to be
+// TooManyProducers: the stream stores the maximum number of producers, and none of them is old enough to be
 // forgotten.
 type TooManyProducers struct {
 	Limit int `json:"limit"`
@@ -148,8 +148,8 @@ type StaleReview struct{}
 type Diverged struct {
 	Offset   Offset          `json:"offset"`   // of the first stored event that was not reproduced
 	Stored   json.RawMessage `json:"stored"`   // that event
-	Replayed json.RawMessage `json:"replayed"` // the replayed event at this place
-	Field    string          `json:"field"`    // the first member that differs
+	Replayed json.RawMessage `json:"replayed"` // the replayed event at this position
+	Field    string          `json:"field"`    // the first field that differs
 	Hint     string          `json:"hint,omitempty"`
 }
 

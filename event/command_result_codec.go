@@ -87,7 +87,7 @@ func AppendResult(dst []byte, r Result) []byte {
 
 // DecodeResult decodes what [AppendResult] wrote.
 func DecodeResult(b []byte) (Result, error) {
-	w := wire{encoding.Read(b)}
+	w := wireDecoder{encoding.Read(b)}
 	mask := w.Byte()
 	r := Result{Index: w.Uvarint(), Created: mask&resultCreated != 0}
 	if mask&resultRefused != 0 {

@@ -2,12 +2,14 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// This file finds out which run an encoded command is about, without the cost of decoding the events of an append.
+
 // AppendTarget returns the run and the epoch of an append that [AppendCommand] encoded, without decoding its events.
 // For other commands and for an append without an epoch, ok is false.
 func AppendTarget(encoded []byte) (run RunID, epoch Epoch, ok bool) {
-	w := wire{encoding.Read(encoded)}
+	w := wireDecoder{encoding.Read(encoded)}
 	kind := Kind(w.Byte())
-	body := wire{encoding.Read(w.Bytes())}
+	body := wireDecoder{encoding.Read(w.Bytes())}
 	switch kind {
 	case KindAppend, KindSignedAppend, KindAppendRunStream:
 	case KindCompressedAppend:

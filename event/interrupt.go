@@ -5,7 +5,7 @@ import "encoding/json"
 // InterruptStatus is the status of an interrupt.
 type InterruptStatus string
 
-// The statuses of an interrupt. The RUN_STARTED of a later run answers a pending interrupt. If that run fails, is
+// The statuses of an interrupt. The RUN_STARTED of a later run resumes a pending interrupt. If that run fails, is
 // cancelled or is lost, the interrupt is pending again.
 const (
 	InterruptPending   InterruptStatus = "pending"
@@ -17,29 +17,30 @@ const (
 	InterruptReplaced InterruptStatus = "replaced"
 )
 
-// Interrupt is a question that a run asked when it ended, as readers see it. Its JSON is part of the API.
+// Interrupt is a request for a person's decision, with which a run has ended. This is how readers see it. Its JSON is part of
+// the API.
 type Interrupt struct {
 	InterruptID string          `json:"interruptId"`
-	RunID       RunID           `json:"runId"` // the run that asked
+	RunID       RunID           `json:"runId"` // the interrupted run
 	Status      InterruptStatus `json:"status"`
 	Interrupt   json.RawMessage `json:"interrupt"`          // as in RUN_FINISHED's outcome
-	Response    json.RawMessage `json:"response,omitempty"` // the payload of the answer; absent while pending
-	ByRunID     RunID           `json:"byRunId,omitempty"`  // the run that answered; absent while pending
-	// AnsweredBy is the credential that has answered, in a secure cluster.
+	Response    json.RawMessage `json:"response,omitempty"` // the payload of the decision; absent while pending
+	ByRunID     RunID           `json:"byRunId,omitempty"`  // the run that resumed it; absent while pending
+	// AnsweredBy is the credential that has sent the decision, in a secure cluster.
 	AnsweredBy Creator `json:"answeredBy,omitzero"`
 	// ToolCall is the call as the approver saw it, without any edit. A thread has it while the run that has resolved the interrupt is open.
 	ToolCall *AskedCall `json:"toolCall,omitempty"`
 }
 
-// NeedsKey is a member of an interrupt's metadata. With the value "write", or any other except null, only a credential with write on the thread
-// can answer. Others can only cancel the interrupt, without a payload.
+// NeedsKey is a field of an interrupt's metadata. With the value "write", or any other except null, only a credential with
+// write on the thread can resume the interrupt. Others can only cancel the interrupt, without a payload.
 const NeedsKey = "runlog.needs"
 
-// ExpectsKey is a member of an interrupt's metadata. With the value "approval", or any other except null, a resolved answer needs
-// a payload whose member approved is a boolean. It needs [LevelLifetimes].
+// ExpectsKey is a field of an interrupt's metadata. With the value "approval", or any other except null, a resolved decision needs
+// a payload whose field approved is a boolean. It needs [LevelLifetimes].
 const ExpectsKey = "runlog.expects"
 
-// IndependentKey is a member of the metadata of RUN_STARTED. A node sets it to true for a run with newBranch whose request does not
+// IndependentKey is a field of the metadata of RUN_STARTED. A node sets it to true for a run with newBranch whose request does not
 // come from an edit or a regeneration through the packages. In a thread of jobs, such a run replaces no interrupt.
 const IndependentKey = "runlog.independent"
 
@@ -51,7 +52,7 @@ type InterruptQuery struct {
 	Cursor string          // InterruptPage.NextCursor of the previous page
 
 	ThreadID ThreadID  // empty: all threads
-	Agent    AgentName // of the run that asked; empty: all agents
+	Agent    AgentName // of the interrupted run; empty: all agents
 }
 
 // InterruptPage is one page of interrupts. NextCursor is empty on the last page.
@@ -60,7 +61,7 @@ type InterruptPage struct {
 	NextCursor string            `json:"nextCursor,omitempty"`
 }
 
-// ListedInterrupt is an interrupt with what a person needs to answer it. Its JSON is part of the API.
+// ListedInterrupt is an interrupt with what a person needs to decide on it. Its JSON is part of the API.
 type ListedInterrupt struct {
 	Interrupt
 	ThreadID ThreadID   `json:"threadId"`
@@ -69,7 +70,7 @@ type ListedInterrupt struct {
 	ToolCall *AskedCall `json:"toolCall,omitempty"`
 }
 
-// AskedCall is the tool call that an interrupt names, as the run that asked has stored it.
+// AskedCall is the tool call that an interrupt names, as the interrupted run has stored it.
 type AskedCall struct {
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`

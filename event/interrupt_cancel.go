@@ -1,8 +1,8 @@
 package event
 
-// CancelWithQuestions is a [CancelRun] after which no approval can continue the run's work. For a run that has ended with
-// questions, it cancels those that are pending. For an open run, the questions that it has answered do not open again. Any other
-// run is refused with [RunEnded].
+// CancelWithQuestions is a [CancelRun] that also cancels interrupts, so that no approval can continue the run's work. For a run
+// that has ended with interrupts, it cancels those that are pending. For an open run, the interrupts that it has resumed do not
+// open again. Any other run is rejected with [RunEnded].
 type CancelWithQuestions CancelRun
 
 // Kind implements [Command].
@@ -11,6 +11,6 @@ func (CancelWithQuestions) Kind() Kind { return KindCancelWithQuestions }
 // encode writes: as CancelRun.
 func (c CancelWithQuestions) encode(dst []byte) []byte { return CancelRun(c).encode(dst) }
 
-func decodeCancelWithQuestions(w *wire) Command {
+func decodeCancelWithQuestions(w *wireDecoder) Command {
 	return CancelWithQuestions(decodeCancelRun(w).(CancelRun))
 }

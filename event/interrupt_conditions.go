@@ -9,24 +9,27 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Terms says until when, by whom and how an interrupt can be answered.
+// An interrupt can set conditions for its decision: an expiry time, a permission, and the form of the payload. This file reads
+// these conditions from RUN_FINISHED, and checks the decisions in the RUN_STARTED of the resuming run.
+
+// Terms are the conditions of an interrupt: until when, by whom and how it can be resumed.
 type Terms struct {
 	ExpiresAt       Time // 0: never
 	NeedsWrite      bool // see [NeedsKey]
 	ExpectsApproval bool // see [ExpectsKey]
 }
 
-// Expired reports whether the time for an answer is over.
+// Expired reports whether the time for a decision is over.
 func (t Terms) Expired(now Time) bool { return t.ExpiresAt != 0 && now >= t.ExpiresAt }
 
 // TermsOf reads the terms of one interrupt. Apply stores the result, so the rules must not change.
 func TermsOf(interrupt []byte) Terms {
 	metadata := scan.Member(interrupt, "metadata")
-	has := func(key string) bool { // a misspelled value must not open the question
+	has := func(key string) bool { // any value counts, so that a misspelled one does not lift the condition
 		value := scan.Member(metadata, key)
 		return value != nil && !scan.IsNull(value)
 	}
-	return Terms{ExpiresAt: parseMoment(textIn(interrupt, "expiresAt")), NeedsWrite: has(NeedsKey), ExpectsApproval: has(ExpectsKey)}
+	return Terms{ExpiresAt: parseISOTime(textIn(interrupt, "expiresAt")), NeedsWrite: has(NeedsKey), ExpectsApproval: has(ExpectsKey)}
 }
 
 // InterruptsOf returns the JSON array with the interrupts of a RUN_FINISHED, bare or wrapped, or nil.
@@ -48,14 +51,15 @@ func AskedTerms(raw []byte) map[string]Terms {
 	return terms
 }
 
-// AnswerHasPayload reports whether a RUN_STARTED, bare or wrapped, has a payload for an interrupt.
+// AnswerHasPayload reports whether a RUN_STARTED, bare or wrapped, has a payload in its decision on an interrupt.
 func AnswerHasPayload(raw []byte, id string) bool { return payloadFor(raw, id) != nil }
 
-// AnswerDecides reports whether every JSON parser finds the same boolean approved in the payload for an interrupt.
+// AnswerDecides reports whether the decision on an interrupt clearly approves or denies: every JSON parser finds the same
+// boolean field approved in its payload.
 func AnswerDecides(started *Event, id string) bool {
 	payload := payloadFor(started.Raw, id)
 	approved := string(scan.Member(payload, "approved"))
-	return (approved == "true" || approved == "false") && namesOnce(payload, "approved") && HasPlainAnswers(started)
+	return (approved == "true" || approved == "false") && isUnambiguousField(payload, "approved") && HasPlainAnswers(started)
 }
 
 // payloadFor returns the first payload for an interrupt that is not null, or nil.
@@ -69,13 +73,13 @@ func payloadFor(raw []byte, id string) []byte {
 	return nil
 }
 
-// HasPlainAnswers reports whether every JSON parser finds the same answers in an event, and whether the cluster checks
+// HasPlainAnswers reports whether every JSON parser finds the same decisions in an event, and whether the cluster checks
 // all of them. Parsers differ in which of two equal names they keep, and some ignore the case of names.
 func HasPlainAnswers(e *Event) bool {
 	raw := bareOf(e.Raw)
 	input := scan.Member(raw, "input")
 	resume := scan.Member(input, "resume")
-	if !namesOnce(raw, "input") || !namesOnce(input, "resume") {
+	if !isUnambiguousField(raw, "input") || !isUnambiguousField(input, "resume") {
 		return false
 	}
 	if resume == nil || scan.IsNull(resume) {
@@ -89,17 +93,17 @@ func HasPlainAnswers(e *Event) bool {
 		}
 		id, status := textIn(v, "interruptId"), InterruptStatus(textIn(v, "status"))
 		if n == MaxInterrupts || id == "" || len(id) > maxHeaderID || status != InterruptResolved && status != InterruptCancelled ||
-			!namesOnce(v, "interruptId") || !namesOnce(v, "status") || !namesOnce(v, "payload") {
+			!isUnambiguousField(v, "interruptId") || !isUnambiguousField(v, "status") || !isUnambiguousField(v, "payload") {
 			break
 		}
 	}
 	return false
 }
 
-// namesOnce reports whether an object has a member at most once, and no other spelling of its name.
-func namesOnce(object []byte, want string) bool {
-	seen, members := false, scan.Members(object)
-	for raw, _, ok := members.Next(); ok; raw, _, ok = members.Next() {
+// isUnambiguousField reports whether an object has a field at most once, and no other spelling of its name.
+func isUnambiguousField(object []byte, want string) bool {
+	seen, fields := false, scan.Members(object)
+	for raw, _, ok := fields.Next(); ok; raw, _, ok = fields.Next() {
 		if name := string(scan.Text(raw)); strings.EqualFold(name, want) {
 			if seen || name != want {
 				return false
@@ -110,6 +114,7 @@ func namesOnce(object []byte, want string) bool {
 	return true
 }
 
+// bareOf returns the event inside a record (see [Wrap]), or raw itself if it is no record.
 func bareOf(raw []byte) []byte {
 	if _, bare, ok := Unwrap(raw); ok {
 		return bare
@@ -117,7 +122,7 @@ func bareOf(raw []byte) []byte {
 	return raw
 }
 
-// textIn returns the text of a member, or "" if it is no string.
+// textIn returns the text of a field, or "" if it is no string.
 func textIn(object []byte, name string) string {
 	v := scan.Member(object, name)
 	if !scan.IsString(v) {
@@ -126,12 +131,14 @@ func textIn(object []byte, name string) string {
 	return string(scan.Text(v[1 : len(v)-1]))
 }
 
-// moment matches the forms of ISO 8601 that programs write. What time.Parse accepts differs between versions of Go.
-var moment = regexp.MustCompile(`^(\d{4})-?(\d\d)-?(\d\d)(?:[Tt ](\d\d):?(\d\d)(?::?(\d\d)(?:[.,](\d{1,3})\d*)?)? ?(?:[Zz]|UTC|([+-])(\d\d)(?::?(\d\d))?)?)?$`)
+// isoTime matches the forms of ISO 8601 that programs write. What time.Parse accepts differs between versions of Go.
+//
+// Its groups are: 1 year, 2 month, 3 day, 4 hour, 5 minute, 6 second, 7 fraction, and for the zone 8 sign, 9 hours, 10 minutes.
+var isoTime = regexp.MustCompile(`^(\d{4})-?(\d\d)-?(\d\d)(?:[Tt ](\d\d):?(\d\d)(?::?(\d\d)(?:[.,](\d{1,3})\d*)?)? ?(?:[Zz]|UTC|([+-])(\d\d)(?::?(\d\d))?)?)?$`)
 
-// IsMoment reports whether [TermsOf] reads a text as the time that it names. A day that does not exist is no such time.
+// IsMoment reports whether a text is a valid time, which [TermsOf] reads correctly. A day that does not exist is not valid.
 func IsMoment(text string) bool {
-	m := moment.FindStringSubmatch(text)
+	m := isoTime.FindStringSubmatch(text)
 	if m == nil {
 		return false
 	}
@@ -139,9 +146,9 @@ func IsMoment(text string) bool {
 	return err == nil && m[4] <= "24" && m[5] <= "59" && m[6] <= "60" && m[9] <= "23" && m[10] <= "59"
 }
 
-// parseMoment returns 0 for a text that is no time. A time without a zone is in UTC.
-func parseMoment(text string) Time {
-	m := moment.FindStringSubmatch(text)
+// parseISOTime returns 0 for a text that is no time. A time without a zone is in UTC.
+func parseISOTime(text string) Time {
+	m := isoTime.FindStringSubmatch(text)
 	if m == nil {
 		return 0
 	}

@@ -21,8 +21,8 @@ func TestExpiresAt(t *testing.T) {
 	}
 }
 
-// If the answers are plain, the cluster checks the same ones that a host in Go reads. Its parser ignores the case of names, and
-// keeps the last of two members.
+// If the decisions are unambiguous, the cluster checks the same ones that a host in Go reads. Its parser ignores the case of names, and
+// keeps the last of two fields.
 func FuzzPlainAnswers(f *testing.F) {
 	const yes = `{"interruptId":"q","status":"resolved"}`
 	for _, input := range []string{

@@ -9,28 +9,28 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// MaxInterrupts limits the interrupts that one event can ask or answer.
+// MaxInterrupts limits the interrupts that one event can raise or resume.
 const MaxInterrupts = 100
 
-// Dialogue lists the interrupts that an event asks or answers. It contains only ids, so the state machine needs no JSON
+// Dialogue lists the interrupts that an event raises or resumes. It contains only ids, so the state machine needs no JSON
 // to decide about them.
 type Dialogue struct {
 	// Asked lists the interrupts of a RUN_FINISHED with an interrupt outcome.
 	Asked []string
-	// Answers lists RUN_STARTED's input.resume.
+	// Answers lists the decisions in RUN_STARTED's input.resume.
 	Answers []Answer
-	// Review is set by the node that proposes the answers, from [LevelConversations] on.
+	// Review is set by the node that proposes the decisions, from [LevelConversations] on.
 	Review Review
 }
 
-// Answer is one entry of a resume.
+// Answer is one entry of input.resume: the decision on one interrupt.
 type Answer struct {
 	InterruptID string
 	Cancelled   bool // status cancelled; otherwise resolved
 }
 
-// asked returns the ids of an outcome's interrupts.
-func (h *Header) asked(outcome gjson.Result) *Dialogue {
+// raisedInterrupts returns the ids of an outcome's interrupts.
+func (h *Header) raisedInterrupts(outcome gjson.Result) *Dialogue {
 	var d Dialogue
 	for i, v := range outcome.Get("interrupts").Array() {
 		if id, ok := h.interruptID(i, v.Get("id")); ok {
@@ -43,8 +43,8 @@ func (h *Header) asked(outcome gjson.Result) *Dialogue {
 	return &d
 }
 
-// answers returns the entries of resume in a RunAgentInput.
-func (h *Header) answers(input gjson.Result) *Dialogue {
+// resumeEntries returns the entries of resume in a RunAgentInput.
+func (h *Header) resumeEntries(input gjson.Result) *Dialogue {
 	resume := input.Get("resume")
 	if !input.IsObject() || !resume.Exists() {
 		return nil
@@ -84,7 +84,7 @@ func (h *Header) interruptID(i int, v gjson.Result) (string, bool) {
 	return "", false
 }
 
-// A dialogue in a command: count and ids asked, then count and, per answer, id and cancelled (uint8).
+// appendDialogue writes: count and ids of the raised interrupts; count and, per decision, id and cancelled (uint8).
 func appendDialogue(dst []byte, d *Dialogue) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(d.Asked)))
 	for _, id := range d.Asked {
@@ -97,7 +97,7 @@ func appendDialogue(dst []byte, d *Dialogue) []byte {
 	return dst
 }
 
-func (w *wire) dialogue() *Dialogue {
+func (w *wireDecoder) dialogue() *Dialogue {
 	var d Dialogue
 	for range w.Count(1) {
 		d.Asked = append(d.Asked, w.Text())

@@ -8,15 +8,15 @@ const CodeInterruptNotPending = "interrupt_not_pending"
 // ErrInterruptNotPending is an [InterruptNotPending] for errors.Is.
 var ErrInterruptNotPending error = &InterruptNotPending{}
 
-// InterruptNotPending: a resume answers an interrupt that was already answered or replaced, or that its thread does not know.
+// InterruptNotPending: a decision is for an interrupt that was already resumed or replaced, or that its thread does not know.
 // Nothing of the batch was written.
 type InterruptNotPending struct {
 	InterruptID string `json:"interruptId"`
-	// Status is the status of the interrupt. It is empty if no run of the thread asked it.
+	// Status is the status of the interrupt. It is empty if no run of the thread raised it.
 	//
 	// In JSON its name is not status, because a problem has a status of its own (RFC 9457).
 	Status InterruptStatus `json:"interruptStatus,omitempty"`
-	// ByRunID is the run that answered or replaced it.
+	// ByRunID is the run that resumed or replaced it.
 	ByRunID RunID `json:"byRunId,omitempty"`
 	// ToolCallID is set if only the call of the interrupt was replaced.
 	ToolCallID string `json:"toolCallId,omitempty"`
@@ -52,11 +52,11 @@ func (e *InterruptNotPending) Is(t error) bool { return sameCode(e, t) }
 // CodeForbidden is the code of [AnswerForbidden]. The gateway uses it for its own checks of credentials, too.
 const CodeForbidden = "forbidden"
 
-// AnswerForbidden: an answer needs write, and its credential lacks it. See [NeedsKey].
+// AnswerForbidden: a decision on an interrupt needs the permission write, and its credential lacks it. See [NeedsKey].
 type AnswerForbidden struct {
 	InterruptID string `json:"interruptId,omitempty"`
 	Needs       Grant  `json:"needs"`
-	// Member is set if only this member of the request needs write.
+	// Field is set if only this field of the request needs write.
 	Member string `json:"member,omitempty"`
 }
 

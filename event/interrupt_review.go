@@ -6,15 +6,19 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// AskedByKey is a field in the metadata of an entry of resume. It names the run that asked. The answer is rejected if the
+// A person approves one tool call with its arguments. Later events could replace that call, or reuse its id, so that the
+// approval would count for another call. This file has what nodes and Apply need to prevent that.
+
+// AskedByKey is a field in the metadata of an entry of resume. It names the interrupted run. The decision is rejected if the
 // interrupt with that id now comes from another run.
 const AskedByKey = "runlog.askedBy"
 
-// Review says at which moment a node has found that an event leaves each approval with the call that its approver saw. That takes
-// transcripts, which Apply cannot read. So Apply only checks that the review is not outdated. 0 means no review.
+// Review is a version number for an optimistic check. Before a node proposes an event, it checks that each approval still
+// refers to the call that its approver saw. That needs transcripts, which Apply cannot read. So the node sends the version of
+// the thread at its check, and Apply only verifies that this version is not outdated. 0 means no review.
 //
-// Answers and events that [ListsCalls] reports can conflict. So the review of each kind counts the other kind in its thread. The
-// review of answers also counts the runs that have ended.
+// Two kinds of events can conflict: decisions, and events for which [ListsCalls] is true. So the version for each kind counts
+// the other kind in its thread. The version for decisions also counts the runs that have ended.
 type Review uint64
 
 // ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, a RUN_STARTED whose messages
@@ -23,7 +27,7 @@ func ListsCalls(e *Event) bool {
 	return ListsMessages(e) && (e.Header.Type != TypeRunStarted || inputHasCalls(e.Raw))
 }
 
-// ListsMessages is the part of [ListsCalls] that reads no large event.
+// ListsMessages is the cheap part of [ListsCalls]: it reads no large event.
 func ListsMessages(e *Event) bool {
 	switch e.Header.Type {
 	case TypeMessagesSnapshot, TypeRunStarted:
@@ -48,9 +52,9 @@ func inputHasCalls(started []byte) bool {
 
 // Decision is what an entry of resume says about its interrupt.
 type Decision struct {
-	// AskedBy is empty if the entry does not name the run that asked. See [AskedByKey].
+	// AskedBy is empty if the entry does not name the interrupted run. See [AskedByKey].
 	AskedBy RunID
-	// Permits is true unless the entry is a cancellation or a plain no. A host can take any other payload for a yes.
+	// Permits is true unless the entry is a cancellation or a plain no. A host can treat any other payload as a yes.
 	Permits bool
 }
 
@@ -65,7 +69,7 @@ func DecisionsOf(started []byte) map[string]Decision {
 	return decisions
 }
 
-// askedByIn returns the JSON of a value that is no string, so that a mistake does not switch the check off.
+// askedByIn reads [AskedByKey]. If the value is no string, it returns its JSON, so that a mistake does not switch the check off.
 func askedByIn(metadata []byte) RunID {
 	if value := scan.Member(metadata, AskedByKey); !scan.IsString(value) && !scan.IsNull(value) {
 		return RunID(value)
@@ -75,13 +79,13 @@ func askedByIn(metadata []byte) RunID {
 
 func permits(entry []byte) bool {
 	payload := scan.Member(entry, "payload")
-	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && namesOnce(payload, "approved")
+	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && isUnambiguousField(payload, "approved")
 	return InterruptStatus(textIn(entry, "status")) == InterruptResolved && !denies
 }
 
 // Fits reports whether the decision can be meant for an interrupt of this run. Packages with a tenant show ids without it.
-func (d Decision) Fits(asker RunID) bool {
-	return d.AskedBy == "" || d.AskedBy == asker || RunID(Tenant(asker))+d.AskedBy == asker
+func (d Decision) Fits(interrupted RunID) bool {
+	return d.AskedBy == "" || d.AskedBy == interrupted || RunID(Tenant(interrupted))+d.AskedBy == interrupted
 }
 
 // AskedCalls returns the ids of the calls that the interrupts of a RUN_FINISHED name, by the ids of the interrupts. Apply stores

@@ -5,7 +5,7 @@ const MaxAgents = 1000
 
 // AgentSettings is what an operator has set for all runs of an agent. The zero value sets nothing. Its JSON is part of the API.
 type AgentSettings struct {
-	// Paused keeps the runs from new hosts, and stops their takeover windows. Runs that have a host go on.
+	// Paused says that no host gets the agent's runs, and stops their takeover windows. Runs that have a host go on.
 	Paused bool `json:"paused,omitempty"`
 	// Concurrency is the most runs on hosts, over all tenants. With 0 there is no limit.
 	Concurrency int `json:"concurrency,omitempty"`

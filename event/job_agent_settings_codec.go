@@ -2,6 +2,8 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// This file has the binary encoding of the commands in job_agent_settings.go.
+
 // encode writes: agent; paused flag [flag]; concurrency flag [uvarint]; keepWaiting flag [flag]. A field without a value
 // stays as it is.
 func (c SetAgent) encode(dst []byte) []byte {
@@ -19,7 +21,7 @@ func (c SetAgent) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeSetAgent(w *wire) Command {
+func decodeSetAgent(w *wireDecoder) Command {
 	c := SetAgent{Agent: AgentName(w.Text())}
 	if w.Flag() {
 		c.Paused = new(w.Flag())
@@ -35,4 +37,4 @@ func decodeSetAgent(w *wire) Command {
 
 // encode writes: paused flag.
 func (c PauseAgents) encode(dst []byte) []byte { return encoding.AppendFlag(dst, c.Paused) }
-func decodePauseAgents(w *wire) Command        { return PauseAgents{Paused: w.Flag()} }
+func decodePauseAgents(w *wireDecoder) Command { return PauseAgents{Paused: w.Flag()} }

@@ -5,21 +5,24 @@ import (
 	"strings"
 )
 
+// A host gets work with a claim. The leader picks ready runs for the claim, and proposes a command that gives the host their
+// leases. This file has the request, these commands, and their result.
+
 // MaxClaimedRuns is the number of runs that one claim can get.
 const MaxClaimedRuns = 1000
 
-// Claim is the request of a host for ready runs. The leader answers it with picks, and [ClaimRuns] acquires those.
+// Claim is the request of a host for ready runs. The leader chooses a [Pick] for each run, and [ClaimRuns] acquires those.
 type Claim struct {
 	Holder HolderID
 	Agent  AgentName
-	// Instance does not get the runs that it has given back.
+	// Instance is the host's process. It does not get the runs that it has given back: see [GiveBack].
 	Instance Instance
 	// Reach lists the runs that the host wants and may write.
 	Reach []Reach
 	// Max is the number of runs that the host can take. With 0, the claim only shows that the host is alive.
 	Max     int
 	LeaseMs int64
-	// Key identifies the claim and its repetitions. It is never zero.
+	// Key identifies the claim and its retries. It is never zero.
 	Key IdempotencyKey
 	// TakeoverMs is the takeover window of runs that have none.
 	TakeoverMs int64
@@ -35,7 +38,7 @@ func (c *Claim) Covers(thread ThreadID, run RunID) bool {
 	return slices.ContainsFunc(c.Reach, func(r Reach) bool { return r.Covers(thread, run) })
 }
 
-// Reach is a set of runs.
+// Reach is a set of runs, given by prefixes of their ids and of their threads' ids.
 type Reach struct {
 	// Threads is the beginning of the ids of their threads, or the whole id if OneThread is set.
 	Threads   string
@@ -53,12 +56,12 @@ func (r Reach) Covers(thread ThreadID, run RunID) bool {
 type Pick struct {
 	Run   RunID
 	Epoch Epoch // before the claim
-	// Company is set if the run's host has died: see [Suspicion.AfterDeath].
+	// Company is set if the run's host has died. It counts the equally suspect runs on that host: see [Suspicion.AfterDeath].
 	Company int
 }
 
-// ClaimRuns gives runs to a holder, each with a new lease. Apply passes over a run that has changed since it was picked, or
-// whose limit is reached. Result.Claim lists the others. A repetition with the same key gets the same leases.
+// ClaimRuns gives runs to a holder, each with a new lease. Apply skips a run that has changed since it was picked, or
+// whose limit is reached. Result.Claim lists the others. A retry with the same key gets the same leases.
 type ClaimRuns struct {
 	Holder  HolderID
 	Agent   AgentName
@@ -72,7 +75,7 @@ type ClaimRuns struct {
 }
 
 // ClaimNewRuns is [ClaimRuns] for runs that are created by earlier commands of the same entry. The leader adds it for a
-// claim that waits, so that creation and claim need only one commit. Apply passes over a run that its command has not
+// claim that waits, so that creation and claim need only one commit. Apply skips a run that its command has not
 // created, or that is not ready.
 type ClaimNewRuns struct {
 	Holder     HolderID
@@ -92,7 +95,7 @@ type NewRun struct {
 // Kind returns the command's number.
 func (*ClaimNewRuns) Kind() Kind { return KindClaimNewRuns }
 
-// ClaimResult is the answer to [ClaimRuns] and [ClaimNewRuns].
+// ClaimResult is the result of [ClaimRuns] and [ClaimNewRuns].
 type ClaimResult struct {
 	Runs []Claimed
 	Now  Time // the log's time

@@ -7,6 +7,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of claims and their results, and of the fields with which a new run waits for a claim.
+
 // encode writes: holder; agent; leaseMs varint; takeoverMs varint; maxTakeovers varint; idempotency key; count uvarint; per
 // run: run, epoch uvarint, runs that died with it and were as suspect uvarint.
 func (c *ClaimRuns) encode(dst []byte) []byte {
@@ -19,12 +21,12 @@ func (c *ClaimRuns) encode(dst []byte) []byte {
 	w.Raw(c.Key[:])
 	w.Uvarint(uint64(len(c.Picks)))
 	for _, p := range c.Picks {
-		w.B = appendVerdict(w.B, p.Run, p.Epoch, uint64(p.Company))
+		w.B = appendNameAndEpoch(w.B, p.Run, p.Epoch, uint64(p.Company))
 	}
 	return w.B
 }
 
-func decodeClaimRuns(w *wire) Command {
+func decodeClaimRuns(w *wireDecoder) Command {
 	c := &ClaimRuns{Holder: HolderID(w.Text()), Agent: AgentName(w.Text()), LeaseMs: w.Varint(), TakeoverMs: w.Varint(), MaxTakeovers: int(w.Varint())}
 	copy(c.Key[:], w.Take(16))
 	c.Picks = make([]Pick, w.Count(3))
@@ -51,7 +53,7 @@ func (c *ClaimNewRuns) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeClaimNewRuns(w *wire) Command {
+func decodeClaimNewRuns(w *wireDecoder) Command {
 	c := &ClaimNewRuns{Holder: HolderID(w.Text()), Agent: AgentName(w.Text()), LeaseMs: w.Varint(), TakeoverMs: w.Varint()}
 	copy(c.Key[:], w.Take(16))
 	c.Runs = make([]NewRun, w.Count(2))
@@ -62,9 +64,9 @@ func decodeClaimNewRuns(w *wire) Command {
 }
 
 func (c StartRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
-func decodeStartRun(w *wire) Command        { return StartRun{Run: RunID(w.Text())} }
+func decodeStartRun(w *wireDecoder) Command { return StartRun{Run: RunID(w.Text())} }
 
-// appendWaiting appends the members that only [KindCreateWaitingRun] has.
+// appendWaiting appends the fields that only [KindCreateWaitingRun] has.
 func (c *CreateRun) appendWaiting(dst []byte) []byte {
 	dst = appendOptionalMs(dst, c.RetainMs)
 	dst = encoding.AppendBytes(dst, c.Agent)
@@ -74,7 +76,7 @@ func (c *CreateRun) appendWaiting(dst []byte) []byte {
 	return binary.AppendUvarint(encoding.AppendBytes(dst, c.Caller), uint64(c.CallerEpoch))
 }
 
-func decodeCreateWaitingRun(w *wire) Command {
+func decodeCreateWaitingRun(w *wireDecoder) Command {
 	c := w.createRun()
 	c.RetainMs = w.optionalMs()
 	c.Agent, c.Enqueue, c.Interrupt = AgentName(w.Text()), w.Flag(), w.Flag()
@@ -83,7 +85,7 @@ func decodeCreateWaitingRun(w *wire) Command {
 	return c
 }
 
-func decodeAcquireNamedLease(w *wire) Command {
+func decodeAcquireNamedLease(w *wireDecoder) Command {
 	c := decodeAcquireLease(w).(AcquireLease)
 	c.Agent = AgentName(w.Text())
 	return c
@@ -108,7 +110,7 @@ func appendClaimed(dst []byte, c *ClaimResult) []byte {
 	return w.B
 }
 
-func (w *wire) claimed() *ClaimResult {
+func (w *wireDecoder) claimed() *ClaimResult {
 	runs := make([]Claimed, w.Count(10))
 	for i := range runs {
 		runs[i] = Claimed{
@@ -124,6 +126,7 @@ func (c *ClaimResult) hasOrigins() bool {
 	return slices.ContainsFunc(c.Runs, func(r Claimed) bool { return r.RetryOf != "" || r.CreatedBy.Key != "" })
 }
 
+// appendOrigins appends, for each claimed run, which run it retries and who has created it.
 func appendOrigins(dst []byte, c *ClaimResult) []byte {
 	w := encoding.Writer{B: dst}
 	for _, r := range c.Runs {
@@ -134,7 +137,7 @@ func appendOrigins(dst []byte, c *ClaimResult) []byte {
 	return w.B
 }
 
-func (w *wire) origins(c *ClaimResult) *ClaimResult {
+func (w *wireDecoder) origins(c *ClaimResult) *ClaimResult {
 	for i := range c.Runs {
 		r := &c.Runs[i]
 		r.RetryOf, r.FirstRunID, r.CreatedBy = RunID(w.Text()), RunID(w.Text()), Creator{KeyID(w.Text()), w.Text()}

@@ -2,6 +2,9 @@ package event
 
 import "github.com/runlog/runlog/event/scan"
 
+// A run can crash each host that takes it over, for example by using up its memory. This file detects such crash loops, so
+// that the cluster can end the guilty run, and spare the other runs that were on the same hosts.
+
 // DefaultMaxTakeovers is how many deaths of hosts can count against a run in a row.
 const DefaultMaxTakeovers = 5
 
@@ -22,10 +25,10 @@ type Suspicion struct {
 
 	// Only clusters of [LevelEndings] have the rest.
 
-	// LateDeaths is the number of those deaths for which the company is not known. Most of them came after the leader had let
-	// other suspects join the run, so each one makes the leader wait longer with that.
+	// LateDeaths counts the deaths for which the number of other suspects on the host is not known. Most of them came after the
+	// leader had given the host further suspects. So after each one, the leader waits longer before it does that again.
 	LateDeaths int
-	// Owed is how many steps must finish before the next one clears the suspicion.
+	// Owed is how many steps must still finish. The step after them clears the suspicion.
 	Owed   int
 	Streak Streak
 }
@@ -34,15 +37,15 @@ type Suspicion struct {
 // a loop that finishes some steps on each host, and then crashes it.
 type Streak struct {
 	Deaths int
-	Last   Time // of the takeover after the last one
+	Last   Time // of the takeover after the last death
 }
 
 const (
 	streakGapMs = 60 * 60 * 1000
 	// streakGrace times maxTakeovers is the length up to which a streak counts as bad luck.
 	streakGrace = 8
-	// owedAfterInterruption is Owed after a death in a step that must not repeat. An agent that learns of it often calls the
-	// step again, and asks its model before that.
+	// owedAfterInterruption is Owed after a death in a step that must not repeat. An agent that learns of the interruption often
+	// calls its model and then the step again. Those steps must not count as progress.
 	owedAfterInterruption = 3
 	// maxDoublings keeps doubled numbers from overflowing.
 	maxDoublings = 30
@@ -112,8 +115,8 @@ func (d *Dispatch) countProgress(events []Event) (finished, interrupted int) {
 			continue
 		}
 		switch d.HasSteps = true; {
-		case !scan.IsString(recordMember(e.Raw, "step")):
-		case string(recordMember(e.Raw, "interrupted")) == "true":
+		case !scan.IsString(recordField(e.Raw, "step")):
+		case string(recordField(e.Raw, "interrupted")) == "true":
 			interrupted++
 		default:
 			finished++

@@ -2,10 +2,13 @@ package event
 
 import "encoding/json"
 
+// This file has the [Dispatch], the scheduler's state of one run, and the types of its fields: agent, concurrency limit,
+// position in the thread's queue, and what the run waits for.
+
 // AgentName says which hosts may get a run. It has the same form as a [RunID].
 type AgentName string
 
-// Limit bounds how many runs have a host at the same time. Its JSON is part of the API.
+// Limit is a concurrency limit: it bounds how many runs have a host at the same time. Its JSON is part of the API.
 type Limit struct {
 	// Key names the runs that count. It has the same form as a [RunID], and belongs to the tenant of the run's thread.
 	Key string `json:"key"`
@@ -47,14 +50,14 @@ type Wait struct {
 	Until Time       `json:"until,omitempty"` // when the wait ends at the latest
 }
 
-// Turn is the place of a run in the queue of its thread. The numbers are stored.
+// Turn is the state of a run in the queue of its thread. The numbers are stored.
 type Turn uint8
 
-// The places.
+// The values of a [Turn].
 const (
 	TurnCome    Turn = 0 // the run has had its turn, or was never queued
 	TurnQueued  Turn = 1 // it waits for older runs
-	TurnSkipped Turn = 2 // it was cancelled before its turn, another run has taken its messages, or it was deferred in vain
+	TurnSkipped Turn = 2 // it was cancelled before its turn, another run has taken its messages, or it is a deferred child that was not needed
 	TurnPassed  Turn = 3 // it has had its turn, and is one of [RetryNote.Passed]
 )
 
@@ -70,15 +73,15 @@ type Dispatch struct {
 	Turn  Turn
 	// TakenBy is the run whose inbox has taken the messages of this one.
 	TakenBy RunID
-	// Caller is the run that has called this one, or that has called the run whose question this one answers.
+	// Caller is the run that has called this one, or that has called the run whose interrupt this one resumes.
 	Caller RunID
 	// NewestChild is the order of creation of the last run that this one has called, or 0.
 	NewestChild uint64
-	// NewestAsker is set while the run is queued. It is the stream id of the newest run whose question was open when this
+	// NewestAsker is set while the run is queued. It is the stream id of the newest run whose interrupt was open when this
 	// run was created.
 	NewestAsker [16]byte
-	// Hosted says that a host has written the run's first event under a lease that came after the creation. Such a run is
-	// the host's own, and no claim gets it.
+	// Hosted says that a host has acquired the run after its creation, and has written the first event. Such a run belongs to
+	// that host, and no claim gets it.
 	Hosted bool
 	// TakenOver says that a claim has got the run after the death of a host. From then on, Apply looks for progress in its
 	// events. HasSteps says that it has seen a step record there.
@@ -103,12 +106,12 @@ func (d *Dispatch) Limited() bool { return d != nil && d.Limit.Key != "" }
 // Deferred reports whether the run waits for its thread, or for what Await names.
 func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Await != Await{}) }
 
-// PlacedWith reports whether a run with that lease has a [Place]. Otherwise it must wait for one before it gets a host.
+// PlacedWith reports whether a run with that lease has a concurrency slot. Otherwise it must wait for one before it gets a host.
 func (d *Dispatch) PlacedWith(lease LeaseState) bool {
 	return lease == LeaseStateHeld || lease == LeaseStateLapsed && (d == nil || d.Place != PlaceLeft)
 }
 
-// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. An expired lease keeps a place for
+// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. An expired lease keeps a slot for
 // the next host, unless the run has left it.
 func (d *Dispatch) PlaceWith(lease LeaseState) Place {
 	switch {
@@ -131,7 +134,7 @@ func (d *Dispatch) AwaitStart(now Time) Await {
 	return Await{}
 }
 
-// Unheard reports whether the run is queued or was skipped. Then its messages are in no history.
+// Unheard reports whether the run is queued or was skipped. Then no agent has seen its messages, and they are in no history.
 func (d *Dispatch) Unheard() bool { return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped) }
 
 // Passed reports whether the retry of an earlier run has passed this one. Then its messages are not on the retry's branch.

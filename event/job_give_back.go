@@ -7,16 +7,19 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// After a deploy, a host's code may no longer match the step records of a run. The host then gives the run back, so that
+// another host can try it. If no host can follow the records, the cluster fails the run.
+
 // CodeStepsDiverged is the code of the RUN_ERROR for a run whose step records no host can follow.
 const CodeStepsDiverged = "steps_diverged"
 
 const (
 	// MaxDivergenceBytes is the length of the longest [GiveBack.Message].
 	MaxDivergenceBytes = 1024
-	// maxRefusers is how many instances a run remembers. An earlier one can get the run again.
-	maxRefusers = 128
-	// refusalsMs is how long hosts can give a run back in a row.
-	refusalsMs = 10 * 60 * 1000
+	// maxGiveBackInstances is how many instances a run stores. An earlier one can get the run again.
+	maxGiveBackInstances = 128
+	// giveBackWindowMs is how long hosts can give a run back in a row.
+	giveBackWindowMs = 10 * 60 * 1000
 )
 
 // Instance identifies one process of a host, whatever name it has as a holder. With the zero value, a host does not say it.
@@ -31,7 +34,8 @@ func InstanceOf(id string) Instance {
 	return Instance(sum[:])
 }
 
-// Refusers is a list of instances, one after the other. It is a string, so that a [Dispatch] can be compared.
+// Refusers lists the instances that have given a run back, one after the other. It is a string, so that a [Dispatch] can be
+// compared.
 type Refusers string
 
 // Has reports whether the instance is in the list.
@@ -51,26 +55,26 @@ type GivenBack struct {
 	// Epoch and Message are those of the last [GiveBack].
 	Epoch   Epoch
 	Message string
-	// Since is the time of the first one in a row. An epoch that ends in another way breaks the row.
+	// Since is the time of the first GiveBack of an unbroken series. An epoch that ends in another way breaks the series.
 	Since Time
 	// Failed says that the cluster has ended the run for this reason.
 	Failed bool
 }
 
-// After returns g with one more refusal. Apply uses this rule, so it must stay stable.
+// After returns g with one more [GiveBack]. Apply uses this rule, so it must stay stable.
 func (g GivenBack) After(c *GiveBack, now Time) GivenBack {
 	if g.By == "" || c.Epoch != g.Epoch+1 {
 		g.Since = now
 	}
 	if !g.By.Has(c.Instance) {
-		g.By = g.By[max(0, len(g.By)-(maxRefusers-1)*len(c.Instance)):] + Refusers(c.Instance[:])
+		g.By = g.By[max(0, len(g.By)-(maxGiveBackInstances-1)*len(c.Instance)):] + Refusers(c.Instance[:])
 	}
 	g.Epoch, g.Message = c.Epoch, c.Message
 	return g
 }
 
-// TooLong reports whether the row of refusals must end the run.
-func (g GivenBack) TooLong(now Time) bool { return now-g.Since >= refusalsMs }
+// TooLong reports whether hosts have given the run back for so long that it must end.
+func (g GivenBack) TooLong(now Time) bool { return now-g.Since >= giveBackWindowMs }
 
 // GiveBack releases a run whose step records the host cannot follow. Claims of that instance do not get the run again. If hosts
 // have given it back for ten minutes in a row, the run fails with [CodeStepsDiverged].
@@ -102,7 +106,7 @@ func (c GiveBack) encode(dst []byte) []byte {
 	return encoding.AppendBytes(append(dst, c.Instance[:]...), c.Message)
 }
 
-func decodeGiveBack(w *wire) Command {
+func decodeGiveBack(w *wireDecoder) Command {
 	c := GiveBack{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint())}
 	copy(c.Instance[:], w.Take(uint64(len(c.Instance))))
 	c.Message = w.Text()
@@ -111,4 +115,6 @@ func decodeGiveBack(w *wire) Command {
 
 // encode writes: as ExpireRun.
 func (c FailGivenBack) encode(dst []byte) []byte { return ExpireRun(c).encode(dst) }
-func decodeFailGivenBack(w *wire) Command        { return FailGivenBack(decodeExpireRun(w).(ExpireRun)) }
+func decodeFailGivenBack(w *wireDecoder) Command {
+	return FailGivenBack(decodeExpireRun(w).(ExpireRun))
+}

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Job is what a run passes on to its children, answers and retries, so that the queue treats them alike. Only clusters of
-// [LevelJobs] have it. Its JSON is part of the API.
+// Job is what a run passes on to its children, its retries and the runs that resume it, so that the queue treats them alike.
+// Only clusters of [LevelJobs] have it. Its JSON is part of the API.
 type Job struct {
 	// KeepWaiting takes the takeover window away, so the run never ends as lost.
 	KeepWaiting bool     `json:"keepWaiting,omitempty"`

@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of a [Job], in the command that creates a run and in the result of a claim.
+
 func appendJob(dst []byte, j Job) []byte {
 	w := encoding.Writer{B: dst}
 	w.Flag(j.KeepWaiting)
@@ -14,11 +16,11 @@ func appendJob(dst []byte, j Job) []byte {
 	return w.B
 }
 
-func (w *wire) job() Job {
+func (w *wireDecoder) job() Job {
 	return Job{KeepWaiting: w.Flag(), Priority: w.priority(), ScheduledAt: Time(w.Varint())}
 }
 
-func (w *wire) priority() Priority {
+func (w *wireDecoder) priority() Priority {
 	p := Priority(w.Text())
 	if !p.Valid() {
 		w.Fail()
@@ -26,7 +28,7 @@ func (w *wire) priority() Priority {
 	return p
 }
 
-func decodeCreateJobRun(w *wire) Command {
+func decodeCreateJobRun(w *wireDecoder) Command {
 	c := decodeCreateEndingRun(w).(CreateRun)
 	c.Job = w.job()
 	return c
@@ -43,7 +45,7 @@ func appendJobs(dst []byte, c *ClaimResult) []byte {
 	return dst
 }
 
-func (w *wire) jobs(c *ClaimResult) *ClaimResult {
+func (w *wireDecoder) jobs(c *ClaimResult) *ClaimResult {
 	for i := range c.Runs {
 		c.Runs[i].Job = w.job()
 	}

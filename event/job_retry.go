@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A retry is a new run that continues a failed one: finished steps keep their results, and the failed step runs again. This
+// file has what a retry inherits, and the reasons why a run cannot be retried.
+
 // RetriedSteps is what a retry continues from the failed runs before it. Its host treats the records as those of an earlier
 // host of its own run. The JSON is part of the API.
 type RetriedSteps struct {
@@ -146,7 +149,7 @@ func (e *NotRetryable) explanation() string {
 // Is matches any [NotRetryable].
 func (e *NotRetryable) Is(t error) bool { return sameCode(e, t) }
 
-// RetryKey is a member of the metadata of a retry's RUN_STARTED. Its value is a [RetryNote].
+// RetryKey is a field of the metadata of a retry's RUN_STARTED. Its value is a [RetryNote].
 const RetryKey = "runlog.retry"
 
 // RetryNote says how a retry continues the failed run. Its JSON is stored.
@@ -205,14 +208,14 @@ type RetryPlan struct {
 	Leftover Leftover
 	Passed   []RunID
 
-	// Doubts are the steps that the retry leaves as they are only by a guess.
+	// Doubts are the steps whose outcome the retry keeps, although it can only guess that this is right.
 	Doubts RetryDoubts
 	// Continued has the steps that run again or go on. The retry continues their children.
 	Continued []string
 }
 
-// RetryDoubts has steps of which the log cannot tell whether the agent has gone on without them, or has run them beside
-// other work.
+// RetryDoubts lists the ambiguous steps of a failed run. The log does not show whether the agent has gone on without them,
+// or has run them in parallel with other work.
 type RetryDoubts struct {
 	// Failed have a failure, which the retry keeps. The name of a step in a child begins with that of its call and a slash.
 	Failed []string
@@ -220,7 +223,7 @@ type RetryDoubts struct {
 	Open []string
 }
 
-func decodeAcquireAnyLease(w *wire) Command {
+func decodeAcquireAnyLease(w *wireDecoder) Command {
 	c := decodeAcquireNamedLease(w).(AcquireLease)
 	c.KnowsRetries = true
 	return c

@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// A schedule creates a run at each time of a cron expression. This file has its settings, its view in the API, and the
+// commands that set, delete and fire it.
+
 // ScheduleID identifies a schedule. It has the form of a [RunID], with at most [MaxScheduleIDBytes].
 type ScheduleID string
 
@@ -36,7 +39,7 @@ type SchedulePlan struct {
 	// Zone is a name such as Europe/Berlin. The default is UTC.
 	Zone string `json:"zone,omitempty"`
 
-	// The members below are those of each run. Input and Metadata are JSON objects.
+	// The fields below are those of each run. Input and Metadata are JSON objects.
 	Input     json.RawMessage `json:"input,omitempty"`
 	Agent     AgentName       `json:"agent,omitempty"`
 	Limit     Limit           `json:"limit,omitzero"`

@@ -2,6 +2,8 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// This file has the binary encoding of a [SchedulePlan], and of the commands in job_schedule.go.
+
 // Append appends the form that the plan has in commands and in the state. It leaves out RetainMs, which ends both.
 func (p *SchedulePlan) Append(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
@@ -44,13 +46,13 @@ func (c *PutSchedule) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodePutRetainedSchedule(w *wire) Command {
+func decodePutRetainedSchedule(w *wireDecoder) Command {
 	c := decodePutSchedule(w).(*PutSchedule)
 	c.Plan.RetainMs = new(w.Varint())
 	return c
 }
 
-func decodePutSchedule(w *wire) Command {
+func decodePutSchedule(w *wireDecoder) Command {
 	c := &PutSchedule{ID: ScheduleID(w.Text()), Plan: ReadSchedulePlan(&w.Reader), Owner: ScheduleOwner{KeyID(w.Text()), w.Flag()}}
 	if w.Flag() {
 		c.Paused = new(w.Flag())
@@ -59,7 +61,7 @@ func decodePutSchedule(w *wire) Command {
 }
 
 func (c DeleteSchedule) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.ID) }
-func decodeDeleteSchedule(w *wire) Command        { return DeleteSchedule{ID: ScheduleID(w.Text())} }
+func decodeDeleteSchedule(w *wireDecoder) Command { return DeleteSchedule{ID: ScheduleID(w.Text())} }
 
 // encode writes: id; index of its last change uvarint; next time varint; flag [as CreateJobRun].
 func (c *FireSchedule) encode(dst []byte) []byte {
@@ -73,7 +75,7 @@ func (c *FireSchedule) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeFireSchedule(w *wire) Command {
+func decodeFireSchedule(w *wireDecoder) Command {
 	c := &FireSchedule{ID: ScheduleID(w.Text()), Version: w.Uvarint(), Next: Time(w.Varint())}
 	if w.Flag() {
 		c.Run = new(decodeCreateJobRun(w).(CreateRun))

@@ -6,6 +6,8 @@ import (
 	"slices"
 )
 
+// This file has the state for the end of a run: timeouts, which stop it, and deferred children, which start after it has ended.
+
 // Limits for timeouts and deferred children.
 const (
 	MaxTimeoutMs = MaxStartMs
@@ -19,7 +21,7 @@ const (
 const (
 	CodeRunTimeout      = "run_timeout"      // of a RUN_ERROR
 	CodeStepTimeout     = "step_timeout"     // of a [Call] whose child has timed out
-	CodeQuestionExpired = "question_expired" // of a [Call] whose child has got no answer in time
+	CodeQuestionExpired = "question_expired" // of a [Call] whose child has got no decision in time
 )
 
 // CodeResultNotStored is the code in the record of a step whose function has returned, but whose result or events could not be
@@ -30,13 +32,13 @@ const CodeResultNotStored = "result_not_stored"
 type Ending struct {
 	// Timeout is the run's own. It begins when the first host gets the run.
 	Timeout Timeout
-	// CallTimeout is that of the call. It begins with the call, and passes to the runs that answer the child's questions.
+	// CallTimeout is that of the call. It begins with the call, and passes to the runs that resume the child's interrupts.
 	CallTimeout Timeout
 	Stop        Stop
-	// Work is set if the run answers a question or is a retry. It is the run with which this chain of answers and retries
+	// Work is set if the run resumes an interrupt or is a retry. It is the run with which this chain of resumes and retries
 	// began. The runs of a chain share their children.
 	Work RunID
-	// Asks says that the run is a child, and has pending questions. The first of them expires at ExpiresAt, or never if that is 0.
+	// Asks says that the run is a child, and has pending interrupts. The first of them expires at ExpiresAt, or never if that is 0.
 	Asks      bool
 	ExpiresAt Time
 	// DeferOn is set for a deferred child, and for the runs that continue it. CallerStatus is set when its caller has ended.
@@ -71,7 +73,7 @@ func (e *Ending) FirstTimeout() Timeout {
 	return call
 }
 
-// Stop says why the cluster has stopped a run, or has closed the questions of a child. The numbers are stored.
+// Stop says why the cluster has stopped a run, or has closed the interrupts of a child. The numbers are stored.
 type Stop uint8
 
 // The reasons. A cancel of the run itself has none.
@@ -79,7 +81,7 @@ const (
 	StopNone    Stop = 0
 	StopCaller  Stop = 1 // a run above it was cancelled
 	StopTimeout Stop = 2 // the run, its call or a run above it has timed out
-	StopExpiry  Stop = 3 // one of its questions has expired
+	StopExpiry  Stop = 3 // one of its interrupts has expired
 )
 
 var stopNames = [...]string{StopCaller: "caller", StopTimeout: "timeout", StopExpiry: "expiry"}
@@ -101,7 +103,7 @@ func (s Stop) String() string {
 	return stopNames[s]
 }
 
-// TimeOut is the leader's verdict that a run or its call has timed out, or that a question of a child has expired. Apply
+// TimeOut is the leader's verdict that a run or its call has timed out, or that an interrupt of a child has expired. Apply
 // refuses it (StaleVerdict) if the log's time is earlier.
 type TimeOut struct{ Run RunID }
 

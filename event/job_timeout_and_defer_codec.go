@@ -6,10 +6,12 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-func (c TimeOut) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
-func decodeTimeOut(w *wire) Command        { return TimeOut{Run: RunID(w.Text())} }
+// This file has the binary encoding of timeouts and deferred children, in commands and in the result of a claim.
 
-// appendEnding appends the members that only [KindCreateEndingRun] has.
+func (c TimeOut) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
+func decodeTimeOut(w *wireDecoder) Command { return TimeOut{Run: RunID(w.Text())} }
+
+// appendEnding appends the fields that only [KindCreateEndingRun] has.
 func (c *CreateRun) appendEnding(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Varint(int64(c.SentAt))
@@ -29,7 +31,7 @@ func (c *CreateRun) appendEnding(dst []byte) []byte {
 	return w.B
 }
 
-func decodeCreateEndingRun(w *wire) Command {
+func decodeCreateEndingRun(w *wireDecoder) Command {
 	c := decodeCreateSignedRun(w).(CreateRun)
 	c.SentAt, c.TimeoutMs, c.DeferOn, c.Force = Time(w.Varint()), w.Varint(), StatusSet(w.Byte()), w.Flag()
 	for range w.Count(9) {
@@ -53,7 +55,7 @@ func appendCallerStatuses(dst []byte, c *ClaimResult) []byte {
 	return dst
 }
 
-func (w *wire) callerStatuses(c *ClaimResult) *ClaimResult {
+func (w *wireDecoder) callerStatuses(c *ClaimResult) *ClaimResult {
 	for i := range c.Runs {
 		c.Runs[i].CallerStatus = Status(w.Text())
 	}

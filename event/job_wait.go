@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A run can wait for three things: a time (sleep), a message (inbox), or its children (calls). It can give up its host or
+// its concurrency slot meanwhile. This file has the commands for that, the ids and results of calls, and the inbox's records.
+
 // Await says what ends the wait of a run. The first of these things is enough. The zero value waits for nothing.
 type Await struct {
 	Until   Time // 0: no time
@@ -46,7 +49,7 @@ type ReleaseToWait struct {
 	Calls   []CallID
 }
 
-// SetPlace gives up the place of a held run in its [Limit], or takes it back. If the run must wait for a place, Result.Run
+// SetPlace gives up the slot of a held run in its [Limit], or takes it back. If the run must wait for a slot, Result.Run
 // has a Wait.
 type SetPlace struct {
 	Run   RunID
@@ -60,15 +63,15 @@ func (*ReleaseToWait) Kind() Kind { return KindReleaseToWait }
 // Kind returns the command's number.
 func (SetPlace) Kind() Kind { return KindSetPlace }
 
-// Place says how a run with a host counts in its [Limit]. The numbers are stored.
+// Place is the state of a run's concurrency slot: how a run with a host counts in its [Limit]. The numbers are stored.
 type Place uint8
 
-// The states of a place.
+// The states of a slot.
 const (
 	PlaceTaken   Place = 0
 	PlaceYielded Place = 1 // the run only waits for its children, and does not count
-	PlaceWanted  Place = 2 // the run gets the next free place
-	PlaceLeft    Place = 3 // its lease has expired while it had no place, so its next host must wait for one
+	PlaceWanted  Place = 2 // the run gets the next free slot
+	PlaceLeft    Place = 3 // its lease has expired while it had no slot, so its next host must wait for one
 )
 
 // WaitingEventName is the name of the CUSTOM event that [ReleaseToWait] appends. Its value is a [Wait].
@@ -138,16 +141,16 @@ type Call struct {
 // CauseOfFailure returns the cause in a step record with the failure of an agent, or nil for any other event. If the failure
 // has no cause, it is the cause itself, without its stack.
 func CauseOfFailure(raw []byte) json.RawMessage {
-	failure := recordMember(raw, "failure")
+	failure := recordField(raw, "failure")
 	if !scan.IsObject(failure) {
 		return nil
 	}
-	if cause := member(failure, "cause"); scan.IsObject(cause) {
+	if cause := lastField(failure, "cause"); scan.IsObject(cause) {
 		return cause
 	}
 	var kept [][]byte
-	members := scan.Members(failure)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	fields := scan.Members(failure)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if text := string(scan.Text(name)); text != "stack" && text != "cause" {
 			kept = append(kept, slices.Concat([]byte(`"`), name, []byte(`":`), value))
 		}
@@ -156,14 +159,14 @@ func CauseOfFailure(raw []byte) json.RawMessage {
 }
 
 // Returned returns the value in a step record with the result of an agent, or nil for any other event.
-func Returned(raw []byte) json.RawMessage { return recordMember(raw, "returned") }
+func Returned(raw []byte) json.RawMessage { return recordField(raw, "returned") }
 
-// UnsetKey is the member of a run's metadata in which a package describes the fields of a typed input that were not set. A
+// UnsetKey is the field of a run's metadata in which a package describes the fields of a typed input that were not set. A
 // deferred child has it in the metadata of its RUN_STARTED. runlog does not read the description.
 const UnsetKey = "runlog.unset"
 
 // UnsetOfResult returns that description for the result of an agent from its last step record, or nil for any other event.
-func UnsetOfResult(raw []byte) json.RawMessage { return recordMember(raw, "unset") }
+func UnsetOfResult(raw []byte) json.RawMessage { return recordField(raw, "unset") }
 
 // TakenEventName is the name of the CUSTOM event that brings the messages of a queued run into the run that takes them. Its
 // value is {"runId", "messages"}.
@@ -172,7 +175,7 @@ const TakenEventName = "runlog.taken"
 // MaxInboxBytes is how many bytes of RUN_STARTED events one inbox takes. The append that takes them has each input twice.
 const MaxInboxBytes = MaxEventBytes/2 - MaxBatchBytes
 
-// TakeRecord returns the step record that takes the queued run at that place of the thread.
+// TakeRecord returns the step record that takes the queued run at that position of the thread.
 func TakeRecord(n Ordinal) []byte {
 	return []byte(`{"type":"RAW","source":"` + StepRecordSource + `","event":{"takes":` + strconv.FormatUint(uint64(n), 10) + "}}")
 }
@@ -180,7 +183,7 @@ func TakeRecord(n Ordinal) []byte {
 // maxTakeRecordBytes is the size above which an event is no [TakeRecord]. It leaves room for a host that formats its JSON.
 const maxTakeRecordBytes = 256
 
-// Takes returns the place that a [TakeRecord] names, bare or wrapped. ok is false for any other event.
+// Takes returns the position that a [TakeRecord] names, bare or wrapped. ok is false for any other event.
 func Takes(e *Event) (n Ordinal, ok bool) {
 	if e.Header.Type != TypeRaw || len(e.Raw) > maxTakeRecordBytes || !bytes.Contains(e.Raw, []byte(`"takes"`)) {
 		return 0, false
@@ -189,7 +192,7 @@ func Takes(e *Event) (n Ordinal, ok bool) {
 	if _, bare, wrapped := Unwrap(raw); wrapped {
 		raw = bare
 	}
-	number, err := strconv.ParseUint(string(recordMember(raw, "takes")), 10, 64)
+	number, err := strconv.ParseUint(string(recordField(raw, "takes")), 10, 64)
 	return Ordinal(number), err == nil
 }
 

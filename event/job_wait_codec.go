@@ -2,6 +2,8 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// This file has the binary encoding of the commands in job_wait.go.
+
 // encode writes: run; epoch uvarint; until varint; message flag; count uvarint; per call: 8 bytes of the SHA-256 of its
 // key.
 func (c *ReleaseToWait) encode(dst []byte) []byte {
@@ -17,7 +19,7 @@ func (c *ReleaseToWait) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeReleaseToWait(w *wire) Command {
+func decodeReleaseToWait(w *wireDecoder) Command {
 	c := &ReleaseToWait{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Until: Time(w.Varint()), Message: w.Flag()}
 	for range w.Count(uint64(len(CallID{}))) {
 		var id CallID
@@ -36,6 +38,6 @@ func (c SetPlace) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeSetPlace(w *wire) Command {
+func decodeSetPlace(w *wireDecoder) Command {
 	return SetPlace{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Yield: w.Flag()}
 }

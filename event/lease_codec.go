@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of the commands in lease_command.go.
+
 // encode writes one of these kinds:
 //
 //   - AcquireLease: run; holder; leaseMs varint; if epoch flag [uvarint]; steal flag; idempotency key
@@ -24,7 +26,7 @@ func (c AcquireLease) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeAcquireLease(w *wire) Command {
+func decodeAcquireLease(w *wireDecoder) Command {
 	c := AcquireLease{Run: RunID(w.Text()), Holder: HolderID(w.Text()), LeaseMs: w.Varint(),
 		IfEpoch: (*Epoch)(w.optional()), Steal: w.Byte() != 0}
 	copy(c.Key[:], w.Take(16))
@@ -33,39 +35,39 @@ func decodeAcquireLease(w *wire) Command {
 
 // encode writes: run; epoch uvarint; leaseMs uvarint, 0: unchanged.
 func (c ReviveLease) encode(dst []byte) []byte {
-	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.LeaseMs))
+	return appendNameAndEpoch(dst, c.Run, c.Epoch, uint64(c.LeaseMs))
 }
 
-func decodeReviveLease(w *wire) Command {
+func decodeReviveLease(w *wireDecoder) Command {
 	return ReviveLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), LeaseMs: int64(w.Uvarint())}
 }
 
 // encode writes: run; epoch uvarint; takeoverMs flag [varint].
 func (c ReleaseLease) encode(dst []byte) []byte {
-	dst = appendVerdict(dst, c.Run, c.Epoch)
+	dst = appendNameAndEpoch(dst, c.Run, c.Epoch)
 	dst = appendOptionalMs(dst, c.TakeoverMs)
 	return dst
 }
 
-func decodeReleaseLease(w *wire) Command {
+func decodeReleaseLease(w *wireDecoder) Command {
 	return ReleaseLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), TakeoverMs: w.optionalMs()}
 }
 
 // encode writes: run; epoch uvarint; tail uvarint.
 func (c LapseLease) encode(dst []byte) []byte {
-	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.Tail))
+	return appendNameAndEpoch(dst, c.Run, c.Epoch, uint64(c.Tail))
 }
 
-func decodeLapseLease(w *wire) Command {
+func decodeLapseLease(w *wireDecoder) Command {
 	return LapseLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint())}
 }
 
 // encode writes: run; epoch uvarint; tail uvarint; most bytes uvarint.
 func (c ExpireRun) encode(dst []byte) []byte {
-	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.Tail), c.MaxBytes)
+	return appendNameAndEpoch(dst, c.Run, c.Epoch, uint64(c.Tail), c.MaxBytes)
 }
 
-func decodeExpireRun(w *wire) Command {
+func decodeExpireRun(w *wireDecoder) Command {
 	return ExpireRun{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint()), MaxBytes: w.Uvarint()}
 }
 
@@ -77,16 +79,16 @@ func (c CancelRun) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeCancelRun(w *wire) Command {
+func decodeCancelRun(w *wireDecoder) Command {
 	return CancelRun{Run: RunID(w.Text()), Reason: w.Text(), WithinMs: w.Varint()}
 }
 
 // encode writes: run; epoch uvarint; tail uvarint; most bytes uvarint.
 func (c EnforceCancel) encode(dst []byte) []byte {
-	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.Tail), c.MaxBytes)
+	return appendNameAndEpoch(dst, c.Run, c.Epoch, uint64(c.Tail), c.MaxBytes)
 }
 
-func decodeEnforceCancel(w *wire) Command {
+func decodeEnforceCancel(w *wireDecoder) Command {
 	return EnforceCancel{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint()), MaxBytes: w.Uvarint()}
 }
 
@@ -99,7 +101,7 @@ func (c AcquireLock) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeAcquireLock(w *wire) Command {
+func decodeAcquireLock(w *wireDecoder) Command {
 	c := AcquireLock{Name: LockName(w.Text()), Holder: HolderID(w.Text()), LeaseMs: w.Varint()}
 	copy(c.Key[:], w.Take(16))
 	return c
@@ -107,23 +109,24 @@ func decodeAcquireLock(w *wire) Command {
 
 // encode writes: name; epoch uvarint.
 func (c ReleaseLock) encode(dst []byte) []byte {
-	return appendVerdict(dst, c.Name, c.Epoch)
+	return appendNameAndEpoch(dst, c.Name, c.Epoch)
 }
 
-func decodeReleaseLock(w *wire) Command {
+func decodeReleaseLock(w *wireDecoder) Command {
 	return ReleaseLock{Name: LockName(w.Text()), Epoch: Epoch(w.Uvarint())}
 }
 
 // encode writes: name; epoch uvarint.
 func (c LapseLock) encode(dst []byte) []byte {
-	return appendVerdict(dst, c.Name, c.Epoch)
+	return appendNameAndEpoch(dst, c.Name, c.Epoch)
 }
 
-func decodeLapseLock(w *wire) Command {
+func decodeLapseLock(w *wireDecoder) Command {
 	return LapseLock{Name: LockName(w.Text()), Epoch: Epoch(w.Uvarint())}
 }
 
-func appendVerdict[T ~string](dst []byte, name T, epoch Epoch, numbers ...uint64) []byte {
+// appendNameAndEpoch appends the id of a run or the name of a lock, an epoch, and further numbers as uvarints.
+func appendNameAndEpoch[T ~string](dst []byte, name T, epoch Epoch, numbers ...uint64) []byte {
 	dst = encoding.AppendBytes(dst, name)
 	dst = binary.AppendUvarint(dst, uint64(epoch))
 	for _, n := range numbers {
@@ -139,7 +142,7 @@ func appendOptionalMs(dst []byte, ms *int64) []byte {
 	return binary.AppendVarint(append(dst, 1), *ms)
 }
 
-func (w *wire) optionalMs() *int64 {
+func (w *wireDecoder) optionalMs() *int64 {
 	if w.Byte() == 0 {
 		return nil
 	}

@@ -1,5 +1,8 @@
 package event
 
+// This file has the commands about leases, cancels and locks. Hosts send some of them. The others are verdicts of the lessor,
+// the loop on the leader that decides when a lease or a takeover window has expired.
+
 // LockName is the name of a lock. It has the same form as a [RunID].
 type LockName string
 
@@ -9,19 +12,19 @@ type AcquireLease struct {
 	Run     RunID
 	Holder  HolderID
 	LeaseMs int64
-	// IfEpoch refuses the command (Fenced) if the run is at another epoch.
+	// IfEpoch rejects the command (Fenced) if the run is at another epoch.
 	IfEpoch *Epoch
 	// Steal also takes the run if another holder's lease is live. It needs IfEpoch.
 	Steal bool
 	// Key identifies a repeated request. It gets the same epoch as the first one. Zero means no key.
 	Key IdempotencyKey
-	// Agent must be the name of the run's agent. Otherwise the command is refused (NotReady).
+	// Agent must be the name of the run's agent. Otherwise the command is rejected (NotReady).
 	Agent AgentName
 	// KnowsRetries must be set to get a run that is a retry. An older host would run all its steps again.
 	KnowsRetries bool
 }
 
-// ReviveLease makes a lapsed lease live again, because its holder renewed it before another host acquired the run. It
+// ReviveLease makes an expired lease live again, because its holder renewed it before another host acquired the run. It
 // also records a longer lease time, because a new leader knows only what is in the log.
 type ReviveLease struct {
 	Run     RunID
@@ -29,7 +32,7 @@ type ReviveLease struct {
 	LeaseMs int64 // 0: unchanged
 }
 
-// ReleaseLease gives up a lease. TakeoverMs is the window for a successor. If it is nil, the window is the larger one
+// ReleaseLease gives up a lease. TakeoverMs is the window for a new host. If it is nil, the window is the larger one
 // of the run's window and [DefaultReleaseWindowMs].
 type ReleaseLease struct {
 	Run        RunID
@@ -37,10 +40,10 @@ type ReleaseLease struct {
 	TakeoverMs *int64
 }
 
-// DefaultReleaseWindowMs is the minimum time that a released run waits for a successor.
+// DefaultReleaseWindowMs is the minimum time that a released run waits for a new host.
 const DefaultReleaseWindowMs = 60_000
 
-// LapseLease is the lessor's verdict that a lease is no longer live. The run can still be taken over. Apply refuses a
+// LapseLease is the lessor's verdict that a lease has expired. The run can still be taken over. Apply refuses a
 // verdict (StaleVerdict) if the run's epoch or tail has changed, so an append that came first wins.
 type LapseLease struct {
 	Run   RunID
@@ -58,7 +61,7 @@ type ExpireRun struct {
 	MaxBytes uint64
 }
 
-// CancelRun is a request to end a run. The holder sees it in the answers to its next requests. The lessor enforces it
+// CancelRun is a request to end a run. The holder sees it in the responses to its next requests. The lessor enforces it
 // if the holder has not ended the run after WithinMs, or if no lease is live. From [LevelClaims] on, the command itself
 // ends a run that waits.
 type CancelRun struct {
@@ -95,7 +98,7 @@ type ReleaseLock struct {
 	Epoch Epoch
 }
 
-// LapseLock is the lessor's verdict that a lock's lease is no longer live.
+// LapseLock is the lessor's verdict that a lock's lease has expired.
 type LapseLock struct {
 	Name  LockName
 	Epoch Epoch
@@ -170,7 +173,7 @@ type LeaseView struct {
 	Level Level
 }
 
-// Judged reports whether the lessor may have to act on the run or lock.
+// Judged reports whether the lessor must watch the run or lock, because it may have to decide something about it.
 func (v *LeaseView) Judged() bool {
 	return !v.Ended && (v.State != "" || v.TakeoverMs != nil || v.CancelRequested || v.Offer.Order != 0)
 }

@@ -35,7 +35,8 @@ const (
 	LeaseStateReleased LeaseState = "released"
 )
 
-// Placed reports whether a run with this lease counts in its [Limit]. An expired lease does, because its host may still work.
+// Placed reports whether a run with this lease uses a concurrency slot of its [Limit]. A run with an expired lease does,
+// because its host may still work.
 func (s LeaseState) Placed() bool { return s == LeaseStateHeld || s == LeaseStateLapsed }
 
 // Lease is the right to write to a run, as readers see it.
@@ -100,7 +101,7 @@ type Run struct {
 	StartAt Time      `json:"startAt,omitempty"`
 	Limit   *Limit    `json:"limit,omitempty"`
 	Job
-	// Wait is set while the run was created for a host to answer, and has none.
+	// Wait is set if the run was created for a host to execute, and has no host now.
 	Wait *Wait `json:"wait,omitempty"`
 	// Skipped says that the run has ended before its turn. It is no part of a history. It was cancelled, or TakenBy is the
 	// run that has taken its messages, or it is a deferred child that was not needed.
@@ -115,7 +116,7 @@ type Run struct {
 	// TimeoutMs is the time that the run or its call may take. TimeoutAt is set when that time has begun.
 	TimeoutMs int64 `json:"timeoutMs,omitempty"`
 	TimeoutAt Time  `json:"timeoutAt,omitempty"`
-	// StoppedBy is set if the cluster has stopped the run, or has ended its call while it waited for an answer.
+	// StoppedBy is set if the cluster has stopped the run, or has ended its call while it waited for a decision.
 	StoppedBy Stop `json:"stoppedBy,omitempty"`
 	// CancelWaits is set while a cancel is requested, if the end of the run lets other work begin: it has a deferred child, a
 	// limit or a schedule, or its agent has a concurrency. Its host should end it only when its own work has stopped.
@@ -131,7 +132,7 @@ type Run struct {
 	FirstRunID RunID `json:"firstRunId,omitempty"`
 	// CreatedBy is set only in a secure cluster.
 	CreatedBy *Creator `json:"createdBy,omitempty"`
-	// PendingInterrupts is set if the status is waiting. It is the number of the run's questions that are still pending.
+	// PendingInterrupts is set if the status is waiting. It is the number of the run's interrupts that are still pending.
 	PendingInterrupts *int `json:"pendingInterrupts,omitempty"`
 	// Summary is set only in a list that was requested with summaries.
 	Summary *Summary `json:"summary,omitempty"`

@@ -2,6 +2,9 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// A deleted run leaves a tombstone, so that its id stays in use. With [Retention.ForgetAfterMs], the cluster removes
+// ("forgets") old tombstones, and the id can be used again. This file has the commands for that.
+
 // EpochsPerCycle is the distance between the first epochs of two cycles. A cluster that forgets ids begins new cycles, so that a
 // new run with an old id has none of the old run's epochs. The first lease of a run has the epoch 1 in cycle 0, and
 // 1,000,000,001 in cycle 1. Only a restore moves a run to another cycle: see [Era.CycleOf].
@@ -17,14 +20,14 @@ func (e Epoch) InCycle(cycle uint64) Epoch { return Epoch(cycle)*EpochsPerCycle 
 // unless [Retention.ForgetAfterMs] is over.
 type ForgetRun struct{ Run RunID }
 
-// ForgetPlaces is the leader's verdict that [Retention.ForgetAfterMs] is over for the first places of a thread. With its last
-// place, the thread is forgotten. Apply refuses it (StaleVerdict) if no place can go.
+// ForgetPlaces is the leader's verdict that [Retention.ForgetAfterMs] is over for the first positions of a thread, whose runs
+// are deleted. With its last position, the thread is forgotten. Apply refuses it (StaleVerdict) if no position can be removed.
 type ForgetPlaces struct {
 	// Thread is the first half of the SHA-256 of the id. The cluster has nothing else of the id of an empty thread.
 	Thread [16]byte
 }
 
-// MaxForgottenPlaces is how many places one [ForgetPlaces] looks at. Apply uses it, so it must stay stable.
+// MaxForgottenPlaces is how many positions one [ForgetPlaces] checks. Apply uses it, so it must stay stable.
 const MaxForgottenPlaces = 16
 
 // Kind returns the command's number.
@@ -34,12 +37,12 @@ func (ForgetRun) Kind() Kind { return KindForgetRun }
 func (ForgetPlaces) Kind() Kind { return KindForgetPlaces }
 
 func (c ForgetRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
-func decodeForgetRun(w *wire) Command        { return ForgetRun{Run: RunID(w.Text())} }
+func decodeForgetRun(w *wireDecoder) Command { return ForgetRun{Run: RunID(w.Text())} }
 
 // encode writes: fp of the thread.
 func (c ForgetPlaces) encode(dst []byte) []byte { return append(dst, c.Thread[:]...) }
 
-func decodeForgetPlaces(w *wire) Command {
+func decodeForgetPlaces(w *wireDecoder) Command {
 	var c ForgetPlaces
 	copy(c.Thread[:], w.Take(16))
 	return c

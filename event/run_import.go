@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// Import describes the recording from which `runlog import` created a run. It is the member "import" of the run's
+// Import describes the recording from which `runlog import` created a run. It is the field "import" of the run's
 // metadata. The times in the log of such a run are those of the import, so they say nothing about durations.
 type Import struct {
 	// File is the name of the file, without its folder.
@@ -29,7 +29,7 @@ func ImportOf(metadata []byte) (Import, bool) {
 	return m.Import, true
 }
 
-// ParseTimestamp reads the JSON value of an event's timestamp member. AG-UI does not define its unit. Most producers
+// ParseTimestamp reads the JSON value of an event's timestamp field. AG-UI does not define its unit. Most producers
 // write milliseconds, and LlamaIndex writes seconds. So a number that is a date between 2001 and 2286 in seconds,
 // microseconds or nanoseconds has that unit, and all others are milliseconds. It returns false if the value is not a
 // number, is negative, or is too large.

@@ -10,13 +10,13 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Limits of a label. Longer members of metadata are no labels.
+// Limits of a label. Longer fields of metadata are no labels.
 const (
 	MaxLabelNameBytes  = 128
 	MaxLabelValueBytes = 256
 )
 
-// Labels selects runs or threads by members of their metadata. All of them must match. The zero value selects everything.
+// Labels selects runs or threads by fields of their metadata. All of them must match. The zero value selects everything.
 // Two values with the same labels are equal, so queries can be compared.
 type Labels struct{ encoded string }
 
@@ -58,12 +58,12 @@ func (l Labels) Match(metadata []byte) bool {
 	return true
 }
 
-// LabelsIn returns the members of a JSON object that filters can find: short texts, numbers and booleans. If a name is
-// repeated, the last member counts.
+// LabelsIn returns the fields of a JSON object that filters can find: short texts, numbers and booleans. If a name is
+// repeated, the last field counts.
 func LabelsIn(metadata []byte) map[string]string {
 	labels := make(map[string]string)
-	members := scan.Members(bytes.TrimSpace(metadata))
-	for rawName, value, ok := members.Next(); ok; rawName, value, ok = members.Next() {
+	fields := scan.Members(bytes.TrimSpace(metadata))
+	for rawName, value, ok := fields.Next(); ok; rawName, value, ok = fields.Next() {
 		name := string(scan.Text(rawName))
 		delete(labels, name)
 		switch {

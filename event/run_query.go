@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+// This file has the queries and results with which readers list runs and read their records, page by page.
+
 // ErrBadCursor says that a cursor does not come from a list.
 var ErrBadCursor = errors.New("not a cursor of a listing")
 

@@ -69,13 +69,13 @@ func (c SetRetention) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeSetForgetting(w *wire) Command {
+func decodeSetForgetting(w *wireDecoder) Command {
 	c := decodeSetRetention(w).(SetRetention)
 	c.ForgetAfterMs = new(w.Varint())
 	return c
 }
 
-func decodeSetRetention(w *wire) Command {
+func decodeSetRetention(w *wireDecoder) Command {
 	return SetRetention{Retention{MaxAgeMs: w.optionalMs(), MaxRuns: w.optionalMs()}}
 }
 
@@ -84,4 +84,6 @@ func (c PurgeRun) encode(dst []byte) []byte {
 	return binary.AppendUvarint(encoding.AppendBytes(dst, c.Run), c.Newer)
 }
 
-func decodePurgeRun(w *wire) Command { return PurgeRun{Run: RunID(w.Text()), Newer: w.Uvarint()} }
+func decodePurgeRun(w *wireDecoder) Command {
+	return PurgeRun{Run: RunID(w.Text()), Newer: w.Uvarint()}
+}

@@ -1,5 +1,7 @@
 package event
 
+// This file has the queries and results of the text search and of the statistics over runs.
+
 // RunFilter selects the runs of a search or of statistics. The zero value selects all runs.
 type RunFilter struct {
 	Prefix   string // of the run id

@@ -10,11 +10,11 @@ import (
 // step in such events, so that the next host does not repeat the step. Only writers of the run may read their content.
 const StepRecordSource = "runlog.record"
 
-// WithdrawnKey is a member of the metadata of a TEXT_MESSAGE_END, REASONING_MESSAGE_END or TOOL_CALL_END. With the value
+// WithdrawnKey is a field of the metadata of a TEXT_MESSAGE_END, REASONING_MESSAGE_END or TOOL_CALL_END. With the value
 // true, the event withdraws its message or call: from this offset on, transcripts and tool histories do not have it.
 const WithdrawnKey = "runlog.withdrawn"
 
-// hiddenStepRecord is what readers get in the place of a step record.
+// hiddenStepRecord is what readers get instead of a step record.
 const hiddenStepRecord = `{"type":"RAW","source":"` + StepRecordSource + `","event":null}`
 
 // IsStepRecord reports whether an event is a step record. raw must be valid JSON.
@@ -26,8 +26,8 @@ func IsStepRecord(raw []byte) bool {
 		return false
 	}
 	var isRaw, fromSteps bool
-	members := scan.Members(raw)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	fields := scan.Members(raw)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		switch string(scan.Text(name)) {
 		case "type":
 			isRaw = isText(value, "RAW")
@@ -47,20 +47,20 @@ func HideStepRecord(raw []byte) []byte {
 	if IsStepRecord(raw) {
 		return []byte(hiddenStepRecord)
 	}
-	var shown []byte
+	var visible []byte
 	done := 0
-	members := scan.Members(raw)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	fields := scan.Members(raw)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if string(scan.Text(name)) == "chunk" && IsStepRecord(value) {
 			at := scan.Offset(raw, value)
-			shown = append(append(shown, raw[done:at]...), hiddenStepRecord...)
+			visible = append(append(visible, raw[done:at]...), hiddenStepRecord...)
 			done = at + len(value)
 		}
 	}
-	if shown == nil {
+	if visible == nil {
 		return raw
 	}
-	return append(shown, raw[done:]...)
+	return append(visible, raw[done:]...)
 }
 
 // HasStepRecord reports whether one of the events is a step record, bare or wrapped.
@@ -71,18 +71,18 @@ func HasStepRecord(events []Event) bool {
 	})
 }
 
-// recordMember returns a member of a step record's content. It returns nil for other events.
-func recordMember(raw []byte, name string) []byte {
-	if content := member(raw, "event"); scan.IsObject(content) && IsStepRecord(raw) {
-		return member(content, name)
+// recordField returns a field of a step record's content. It returns nil for other events.
+func recordField(raw []byte, name string) []byte {
+	if content := lastField(raw, "event"); scan.IsObject(content) && IsStepRecord(raw) {
+		return lastField(content, name)
 	}
 	return nil
 }
 
-// member returns the value of the last member with that name, or nil.
-func member(object []byte, want string) (found []byte) {
-	members := scan.Members(object)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+// lastField returns the value of the last field with that name, or nil.
+func lastField(object []byte, want string) (found []byte) {
+	fields := scan.Members(object)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if string(scan.Text(name)) == want {
 			found = value
 		}

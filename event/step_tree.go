@@ -14,7 +14,7 @@ type StepTree struct {
 	StepsOmitted int `json:"stepsOmitted,omitempty"`
 	// Failure is the error with which the agent has ended.
 	Failure *AgentFailure `json:"failure,omitempty"`
-	// Told has what the models were told, by [Step.Told]. If that is more than 4 MiB, old entries are left out.
+	// Told has the instructions that were sent to the models, by [Step.Told]. Above 4 MiB, old entries are left out.
 	Told map[string]Told `json:"told,omitempty"`
 	// Returned is the beginning of the JSON that the agent of a child has returned, unless that is the run's Result.
 	Returned string `json:"returned,omitempty"`
@@ -67,18 +67,18 @@ type Step struct {
 	Usage []json.RawMessage `json:"usage,omitempty"`
 	// Told is a key of [StepTree.Told]. It is set for a model call whose host stores instructions.
 	Told string `json:"told,omitempty"`
-	// Answer is the result of a model call, if an adapter, the durable fetch or the durable transport has stored it.
+	// Answer is the reply of a model call, if an adapter, the durable fetch or the durable transport has stored it.
 	Answer *ModelAnswer `json:"answer,omitempty"`
 }
 
-// Told is what a model got beside the conversation. Only writers of the run may read it.
+// Told is what was sent to a model beside the conversation: instructions, tools and settings. Only writers of the run may read it.
 type Told struct {
 	Instructions string          `json:"instructions"`
 	Tools        []string        `json:"tools"`              // their names
 	Settings     json.RawMessage `json:"settings,omitempty"` // an object, with the names of the library or the provider
 }
 
-// ModelAnswer is the beginning of what a model has said. A text that was cut ends with "…".
+// ModelAnswer is the beginning of a model's reply. A text that was cut ends with "…".
 type ModelAnswer struct {
 	Text  string      `json:"text"`
 	Calls []ModelCall `json:"calls,omitempty"`

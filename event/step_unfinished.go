@@ -2,8 +2,9 @@ package event
 
 import "encoding/json"
 
-// EarlierStep is a step that an earlier run has begun for a question that is open again. The host of the present run
-// continues this step, so that its effect does not happen twice. Its JSON is part of the API.
+// EarlierStep is a step that an earlier run began after it had resumed an interrupt. That run did not succeed, so the interrupt
+// opened again. The host of the present run continues this step, so that its effect does not happen twice. Its JSON is part
+// of the API.
 type EarlierStep struct {
 	// ToolCallID is set only for a tool. It is the id of the call in the transcript of the branch.
 	ToolCallID string `json:"toolCallId,omitempty"`
@@ -14,7 +15,7 @@ type EarlierStep struct {
 	Name  string `json:"name"`
 	// Answered says that the branch before the present run has a result for the call. A denial does not count.
 	Answered bool `json:"answered"`
-	// Result is the TOOL_CALL_RESULT of a tool that has an outcome and is not answered.
+	// Result is the TOOL_CALL_RESULT of a tool that has an outcome, if Answered is false.
 	Result json.RawMessage `json:"result,omitempty"`
 	// Records are the step's records from all earlier runs, the oldest first. A tool also has those of the steps
 	// inside it. All their names begin with Name.

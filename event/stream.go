@@ -5,6 +5,8 @@ import (
 	"unicode/utf8"
 )
 
+// This file has the types of plain streams: logs of the Durable Streams protocol that are not runs, and can have any content.
+
 // MaxStreamNameBytes is the maximum size of a stream's name.
 const MaxStreamNameBytes = 512
 
@@ -93,7 +95,7 @@ func (p *StreamPage) After(from Offset) Offset {
 	return from + Offset(len(p.Messages))
 }
 
-// StreamResult is the answer to a command about a stream.
+// StreamResult is the result of a command about a stream.
 type StreamResult struct {
 	Stream Stream
 	// Duplicate says that the producer's request was already accepted before.

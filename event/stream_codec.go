@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of the commands in stream_command.go, and of their result.
+
 // encode writes: name; content type; TTL in seconds flag [varint]; expires at flag [varint]; closed flag; fork flag
 // [source; of a run flag; generation; at flag [uvarint]; requested flag [uvarint]; sub uvarint]; messages: count uvarint,
 // bytes each; idempotency key.
@@ -21,7 +23,7 @@ func (c *CreateStream) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeCreateStream(w *wire) Command {
+func decodeCreateStream(w *wireDecoder) Command {
 	c := &CreateStream{
 		Name: StreamName(w.Text()), ContentType: w.Text(), TTLSeconds: w.optionalMs(),
 		ExpiresAt: (*Time)(w.optionalMs()), Closed: w.Byte() != 0, Fork: w.fork(), Messages: w.messages(),
@@ -40,7 +42,7 @@ func (c *AppendStream) encode(dst []byte) []byte {
 	return appendProducer(dst, c.Producer)
 }
 
-func decodeAppendStream(w *wire) Command {
+func decodeAppendStream(w *wireDecoder) Command {
 	c := &AppendStream{
 		Name: StreamName(w.Text()), ContentType: w.Text(), Messages: w.messages(), Close: w.Byte() != 0, Seq: w.Text(),
 	}
@@ -52,7 +54,7 @@ func (c DeleteStream) encode(dst []byte) []byte {
 	return encoding.AppendBytes(dst, c.Name)
 }
 
-func decodeDeleteStream(w *wire) Command {
+func decodeDeleteStream(w *wireDecoder) Command {
 	return DeleteStream{Name: StreamName(w.Text())}
 }
 
@@ -63,7 +65,7 @@ func (c TouchStream) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeTouchStream(w *wire) Command {
+func decodeTouchStream(w *wireDecoder) Command {
 	return TouchStream{Name: StreamName(w.Text()), Generation: Generation(w.Text())}
 }
 
@@ -74,7 +76,7 @@ func (c ExpireStream) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeExpireStream(w *wire) Command {
+func decodeExpireStream(w *wireDecoder) Command {
 	return ExpireStream{Name: StreamName(w.Text()), Generation: Generation(w.Text())}
 }
 
@@ -86,7 +88,7 @@ func appendMessages(dst []byte, messages [][]byte) []byte {
 	return dst
 }
 
-func (w *wire) messages() [][]byte {
+func (w *wireDecoder) messages() [][]byte {
 	n := w.Count(1)
 	if n == 0 {
 		return nil
@@ -111,7 +113,7 @@ func appendFork(dst []byte, f *Fork) []byte {
 	return binary.AppendUvarint(dst, f.Sub)
 }
 
-func (w *wire) fork() *Fork {
+func (w *wireDecoder) fork() *Fork {
 	if w.Byte() == 0 {
 		return nil
 	}
@@ -139,7 +141,7 @@ func appendStreamResult(dst []byte, r *StreamResult) []byte {
 	return binary.AppendUvarint(dst, r.ProducerSeq)
 }
 
-func (w *wire) streamResult() *StreamResult {
+func (w *wireDecoder) streamResult() *StreamResult {
 	return &StreamResult{
 		Stream: Stream{
 			Name: StreamName(w.Text()), Generation: Generation(w.Text()), ContentType: w.Text(), LastSeq: w.Text(),

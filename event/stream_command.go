@@ -1,5 +1,7 @@
 package event
 
+// This file has the commands about plain streams of the Durable Streams protocol.
+
 // CreateStream creates a stream. If a stream with the same name and configuration exists, the result is that stream.
 // *CreateStream implements Command. Result.Created reports whether the stream is new.
 type CreateStream struct {
@@ -14,7 +16,7 @@ type CreateStream struct {
 	Fork *Fork
 	// Messages are the first own messages of a new stream. In a fork, they follow the messages of the source.
 	Messages [][]byte
-	// Key identifies a repeated request: [HashKey], or zero. A repeated request gets the answer of the first one.
+	// Key identifies a repeated request: [HashKey], or zero. A repeated request gets the result of the first one.
 	// Another request finds that the stream already exists.
 	Key IdempotencyKey
 }

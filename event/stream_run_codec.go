@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of the commands in stream_run_command.go.
+
 // encode writes one of these kinds:
 //
 //   - OpenRunStream: run; epoch flag [uvarint]; holder; leaseMs varint; takeoverMs flag [varint]; options u8 (1 closed, 2
@@ -29,7 +31,7 @@ func (c *OpenRunStream) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeOpenRunStream(w *wire) Command {
+func decodeOpenRunStream(w *wireDecoder) Command {
 	c := &OpenRunStream{
 		Run: RunID(w.Text()), Epoch: (*Epoch)(w.optional()), Holder: HolderID(w.Text()), LeaseMs: w.Varint(),
 		TakeoverMs: w.optionalMs(),
@@ -57,7 +59,7 @@ func (c *AppendRunStream) encode(dst []byte) []byte {
 	return appendProducer(dst, c.Producer)
 }
 
-func decodeAppendRunStream(w *wire) Command {
+func decodeAppendRunStream(w *wireDecoder) Command {
 	c := &AppendRunStream{
 		Run: RunID(w.Text()), Epoch: (*Epoch)(w.optional()), Holder: HolderID(w.Text()), LeaseMs: w.Varint(),
 		Messages: w.runMessages(), Close: w.Byte() != 0, Seq: w.Text(),
@@ -100,7 +102,7 @@ func appendRunMessages(dst []byte, m *RunMessages) []byte {
 	return dst
 }
 
-func (w *wire) runMessages() (m RunMessages) {
+func (w *wireDecoder) runMessages() (m RunMessages) {
 	n := w.Count(3)
 	framed := w.Byte() != 0
 	if n > 0 {

@@ -1,5 +1,7 @@
 package event
 
+// A client of the Durable Streams protocol can write to a run as if it were a stream. This file has the commands for that.
+
 // OpenRunStream is the command for PUT on a run. It creates the run or finds it, and acquires its lease for Holder.
 // *OpenRunStream implements Command. Result.Created reports whether the run is new.
 type OpenRunStream struct {
@@ -8,7 +10,7 @@ type OpenRunStream struct {
 	// thread. Then a new run gets the thread of its RUN_STARTED, if that is in Messages, or else a thread with the
 	// run's own id.
 	Thread ThreadID
-	// Epoch refuses the command (Fenced) if the run is at another epoch. It is nil if the request named none.
+	// Epoch rejects the command (Fenced) if the run is at another epoch. It is nil if the request named none.
 	Epoch *Epoch
 	// Holder acquires the lease for LeaseMs. If it is empty, there is no lease.
 	Holder     HolderID

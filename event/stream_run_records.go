@@ -32,11 +32,11 @@ func Wrap(dst []byte, seq uint64, event []byte) []byte {
 // raw must be valid JSON.
 func Unwrap(raw []byte) (seq uint64, event []byte, ok bool) {
 	var version, number []byte
-	members := scan.Members(raw)
+	fields := scan.Members(raw)
 	for seen := 0; ; seen++ {
-		name, value, more := members.Next()
+		name, value, more := fields.Next()
 		if !more {
-			if members.Broken || seen != 3 || event == nil || event[0] != '{' || string(version) != "1" {
+			if fields.Broken || seen != 3 || event == nil || event[0] != '{' || string(version) != "1" {
 				return 0, nil, false
 			}
 			break
@@ -49,7 +49,7 @@ func Unwrap(raw []byte) (seq uint64, event []byte, ok bool) {
 		case "chunk":
 			event = slices.Clip(value)
 		default:
-			seen-- // other members do not count
+			seen-- // other fields do not count
 		}
 	}
 	seq, err := strconv.ParseUint(string(number), 10, 53)
@@ -58,8 +58,8 @@ func Unwrap(raw []byte) (seq uint64, event []byte, ok bool) {
 
 // rewrapped returns the record with another event in it.
 func rewrapped(record, event []byte) []byte {
-	s := shape{raw: record}
-	chunk := lookUp(s.members(extent{0, len(record)}, nil), "chunk")
+	s := validator{raw: record}
+	chunk := findField(s.fields(byteRange{0, len(record)}, nil), "chunk")
 	return slices.Concat(record[:chunk.from], event, record[chunk.to:])
 }
 
@@ -89,7 +89,7 @@ func ParseMessages(messages [][]byte) (events []Event, seqs []uint64, err error)
 		}
 		switch {
 		case !record:
-		case &events[i].Raw[0] == &chunk[0]:
+		case &events[i].Raw[0] == &chunk[0]: // ParseEvent has corrected nothing
 			events[i].Raw = m
 		default:
 			events[i].Raw = rewrapped(m, events[i].Raw)

@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// A subscription of the Durable Streams protocol watches streams, and tracks how far its consumer has processed them. When
+// there are new messages, it notifies the consumer. One such notification, with the consumer's lease, is called a wake.
+
 // SubscriptionID is the id of a subscription. Subscriptions use the control routes that the Durable Streams protocol
 // reserves. The id has the same form as a [RunID].
 type SubscriptionID string
@@ -45,11 +48,11 @@ type SubscriptionConfig struct {
 	WakeStream  StreamName
 	LeaseMs     int64
 	Description string
-	// Ready is set for a webhook that watches runs in the place of streams.
+	// Ready is set for a webhook that watches runs instead of streams.
 	Ready *ReadyRuns `json:",omitempty"`
 }
 
-// ReadyRuns selects the runs that a claim with the same members would get. Its JSON is part of the API.
+// ReadyRuns selects the runs that a claim with the same fields would get. Its JSON is part of the API.
 type ReadyRuns struct {
 	Agent  AgentName `json:"agent,omitempty"`
 	Prefix string    `json:"prefix,omitempty"` // of the ids of their threads

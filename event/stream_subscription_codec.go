@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the binary encoding of the commands in stream_subscription_command.go, and of a subscription's configuration.
+
 // encode writes one of these kinds:
 //
 //   - Subscribe: id; configuration; base URL; signing keys, 64 bytes; idempotency key
@@ -20,7 +22,7 @@ func (c *Subscribe) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeSubscribe(w *wire) Command {
+func decodeSubscribe(w *wireDecoder) Command {
 	c := &Subscribe{ID: SubscriptionID(w.Text()), Config: w.subscriptionConfig(), Base: w.Text()}
 	copy(c.Keys.Seed[:], w.Take(32))
 	copy(c.Keys.Token[:], w.Take(32))
@@ -32,7 +34,7 @@ func (c Unsubscribe) encode(dst []byte) []byte {
 	return encoding.AppendBytes(dst, c.ID)
 }
 
-func decodeUnsubscribe(w *wire) Command {
+func decodeUnsubscribe(w *wireDecoder) Command {
 	return Unsubscribe{ID: SubscriptionID(w.Text())}
 }
 
@@ -44,7 +46,7 @@ func (c *LinkStreams) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeLinkStreams(w *wire) Command {
+func decodeLinkStreams(w *wireDecoder) Command {
 	return &LinkStreams{ID: SubscriptionID(w.Text()), Add: w.names(), Remove: w.names()}
 }
 
@@ -55,7 +57,7 @@ func (c ClaimWake) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeClaimWake(w *wire) Command {
+func decodeClaimWake(w *wireDecoder) Command {
 	return ClaimWake{ID: SubscriptionID(w.Text()), Worker: w.Text()}
 }
 
@@ -73,7 +75,7 @@ func (c *AckWake) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeAckWake(w *wire) Command {
+func decodeAckWake(w *wireDecoder) Command {
 	c := &AckWake{ID: SubscriptionID(w.Text()), Generation: w.Uvarint(), WakeID: w.Text()}
 	for range w.Count(2) {
 		c.Acks = append(c.Acks, Ack{Stream: StreamName(w.Text()), Offset: Offset(w.Uvarint())})
@@ -89,7 +91,7 @@ func (c LapseWake) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeLapseWake(w *wire) Command {
+func decodeLapseWake(w *wireDecoder) Command {
 	return LapseWake{ID: SubscriptionID(w.Text()), Generation: w.Uvarint()}
 }
 
@@ -100,11 +102,11 @@ func (c NoteWebhook) encode(dst []byte) []byte {
 	return dst
 }
 
-func decodeNoteWebhook(w *wire) Command {
+func decodeNoteWebhook(w *wireDecoder) Command {
 	return NoteWebhook{ID: SubscriptionID(w.Text()), Failing: w.Byte() != 0}
 }
 
-// readyMark stands before the type of a subscription to ready runs. The members of [ReadyRuns] are between them.
+// readyMark stands before the type of a subscription to ready runs. The fields of [ReadyRuns] are between them.
 const readyMark = "ready"
 
 // AppendSubscriptionConfig appends the encoding of c. This encoding is also stored, so it must stay stable.
@@ -123,12 +125,12 @@ func AppendSubscriptionConfig(dst []byte, c *SubscriptionConfig) []byte {
 
 // DecodeSubscriptionConfig decodes what [AppendSubscriptionConfig] wrote.
 func DecodeSubscriptionConfig(b []byte) (SubscriptionConfig, error) {
-	w := wire{encoding.Read(b)}
+	w := wireDecoder{encoding.Read(b)}
 	c := w.subscriptionConfig()
 	return c, w.done("subscription")
 }
 
-func (w *wire) subscriptionConfig() SubscriptionConfig {
+func (w *wireDecoder) subscriptionConfig() SubscriptionConfig {
 	var ready *ReadyRuns
 	typ := w.Text()
 	if typ == readyMark {
@@ -149,7 +151,7 @@ func appendNames(dst []byte, names []StreamName) []byte {
 	return dst
 }
 
-func (w *wire) names() []StreamName {
+func (w *wireDecoder) names() []StreamName {
 	n := w.Count(1)
 	if n == 0 {
 		return nil

@@ -1,5 +1,7 @@
 package event
 
+// This file has the commands about subscriptions. stream_subscription.go explains subscriptions and wakes.
+
 // Subscribe creates a subscription. If one with the same name and configuration exists, the result is that
 // subscription. Result.Created reports whether it is new.
 type Subscribe struct {
@@ -46,7 +48,7 @@ type Ack struct {
 	Offset Offset
 }
 
-// LapseWake is the leader's verdict that the lease of a woken consumer is over. Apply checks this with the log's own
+// LapseWake is the leader's verdict that the lease of a woken consumer has expired. Apply checks this with the log's own
 // clock.
 type LapseWake struct {
 	ID         SubscriptionID

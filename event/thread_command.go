@@ -2,7 +2,7 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
-// DeleteThread deletes all runs of a thread and its interrupts. It is refused (RunActive) while a run of the thread is
+// DeleteThread deletes all runs of a thread and its interrupts. It is rejected (RunActive) while a run of the thread is
 // open. It is no error if the thread has no runs. The ids and ordinals of the runs stay used, and a later run of the
 // thread gets the next ordinal.
 type DeleteThread struct {
@@ -13,4 +13,4 @@ type DeleteThread struct {
 func (DeleteThread) Kind() Kind { return KindDeleteThread }
 
 func (c DeleteThread) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Thread) }
-func decodeDeleteThread(w *wire) Command        { return DeleteThread{Thread: ThreadID(w.Text())} }
+func decodeDeleteThread(w *wireDecoder) Command { return DeleteThread{Thread: ThreadID(w.Text())} }

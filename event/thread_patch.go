@@ -16,7 +16,7 @@ func (c PatchThread) encode(dst []byte) []byte {
 	return encoding.AppendBytes(encoding.AppendBytes(dst, c.Thread), c.Patch)
 }
 
-func decodePatchThread(w *wire) Command {
+func decodePatchThread(w *wireDecoder) Command {
 	return PatchThread{Thread: ThreadID(w.Text()), Patch: w.Bytes()}
 }
 

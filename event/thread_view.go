@@ -2,6 +2,8 @@ package event
 
 import "encoding/json"
 
+// This file has the queries and results with which readers get one thread, a list of threads, or a thread's events.
+
 // ThreadQuery selects a page of one thread's runs, the newest first. The zero value is the first page.
 type ThreadQuery struct {
 	Head   RunID  // only the chain of parents that ends at this run; empty: all runs

@@ -19,7 +19,7 @@ const (
 	VerdictRest
 	// VerdictAppend: the log does not have it.
 	VerdictAppend
-	// VerdictLacking: a CUSTOM or RAW event that is missing in the log, at a place before the log's end. It is counted
+	// VerdictLacking: a CUSTOM or RAW event that is missing in the log, at a position before the log's end. It is counted
 	// but not added, because nothing can be inserted between stored events.
 	VerdictLacking
 )
@@ -30,7 +30,7 @@ const (
 // Two streams are the same if two conditions hold. First, their strict events are the same, in the same order, in the
 // fields that a table lists. Strict are START, END, RESULT, STEP, state, snapshots, terminal events, and each type that
 // is not named here. Second, the joined deltas of each id are the same text in UTF-16 units. Deltas can be divided
-// differently and can have another place among events of other ids. But they cannot pass a strict event of their own
+// differently and can have another position among events of other ids. But they cannot pass a strict event of their own
 // id, a MESSAGES_SNAPSHOT or a terminal event. CUSTOM and RAW events can be missing on either side. Empty deltas,
 // timestamps and rawEvents are ignored. It does not matter who wrote the events in the log.
 //
@@ -40,9 +40,10 @@ const (
 // Both sides are read as streams. An Aligner does not keep the run in memory. It keeps only the events that one side
 // has and the other side has not reached yet, and their number and size are limited. Only one goroutine can use it.
 type Aligner struct {
-	ahead ahead
-	lanes chunkLanes // of the replay
-	own   map[string]string
+	ahead  readAhead
+	chunks chunkTracker // of the replay
+	// runIDs has the run's own "runId" and "threadId", for events that omit them.
+	runIDs map[string]string
 	// ready contains the replayed events to append, in order. While it is not empty, the log is not read.
 	ready      []*item
 	readyBytes int
@@ -53,14 +54,14 @@ type Aligner struct {
 
 // NewAligner returns an alignment with the log of a run. thread is the run's thread.
 func NewAligner(log Stored, run event.RunID, thread event.ThreadID) *Aligner {
-	a := &Aligner{own: map[string]string{}}
+	a := &Aligner{runIDs: map[string]string{}}
 	a.ahead.log = log
 	a.ahead.texts = make(map[string][]segment)
 	if run != "" {
-		a.own["runId"] = string(units([]byte(run)))
+		a.runIDs["runId"] = string(units([]byte(run)))
 	}
 	if thread != "" {
-		a.own["threadId"] = string(units([]byte(thread)))
+		a.runIDs["threadId"] = string(units([]byte(thread)))
 	}
 	return a
 }
@@ -89,13 +90,13 @@ func (a *Aligner) Through() int {
 	return a.taken
 }
 
-// Taken returns how many replayed events were taken without an error.
+// Taken returns how many replayed events [Aligner.Take] has accepted without an error.
 func (a *Aligner) Taken() int { return a.taken }
 
 // Ready returns the events to append at [Aligner.Tail], in order. It returns at most the given number of events and at
 // most maxBytes of JSON, but always at least one event if any is ready.
 func (a *Aligner) Ready(most, maxBytes int) []event.Event {
-	if len(a.ready) == 0 || !a.ended && !a.ahead.clear() {
+	if len(a.ready) == 0 || !a.ended && !a.ahead.caughtUp() {
 		return nil
 	}
 	var events []event.Event
@@ -113,8 +114,8 @@ func (a *Aligner) Ready(most, maxBytes int) []event.Event {
 // Confirm must be called when the first n events of [Aligner.Ready] were written to the log at Tail.
 func (a *Aligner) Confirm(n int) {
 	for _, it := range a.ready[:n] {
-		stored := item{typ: it.typ, members: it.members, lane: it.lane}
-		a.ahead.lanes.take(&stored)
+		stored := item{typ: it.typ, fields: it.fields, lane: it.lane}
+		a.ahead.chunks.take(&stored)
 		a.readyBytes -= len(it.event.Raw)
 	}
 	a.ready = a.ready[n:]
@@ -123,19 +124,19 @@ func (a *Aligner) Confirm(n int) {
 }
 
 // Again continues after a failed append of ready events: the tail had moved, or the outcome is unknown. It reads what
-// the log contains now, and removes the ready events that it finds there. Set mine if the outcome was unknown: then
+// the log contains now, and removes the ready events that it finds there. Set outcomeUnknown if the outcome was unknown: then
 // these events count as appended. The log must be read as it is after the failure.
 //
 // The errors are those of [Aligner.Take].
-func (a *Aligner) Again(ctx context.Context, mine bool) error {
+func (a *Aligner) Again(ctx context.Context, outcomeUnknown bool) error {
 	items, matched := a.ready, a.matched
 	a.ready, a.readyBytes = nil, 0
 	for _, it := range items {
-		if _, err := a.place(ctx, it); err != nil {
+		if _, err := a.match(ctx, it); err != nil {
 			return err
 		}
 	}
-	if mine {
+	if outcomeUnknown {
 		a.appended += a.matched - matched
 		a.matched = matched
 	}
@@ -145,7 +146,7 @@ func (a *Aligner) Again(ctx context.Context, mine bool) error {
 // End says that the replay has ended, which can be after any event. All waiting events are then ready.
 func (a *Aligner) End() {
 	a.ended = true
-	if a.ahead.clear() && (len(a.ready) > 0 || a.appended > 0) {
+	if a.ahead.caughtUp() && (len(a.ready) > 0 || a.appended > 0) {
 		a.passLive(math.MaxUint64)
 	}
 }
@@ -158,10 +159,10 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 	v := VerdictHeld
 	same, err := a.takeSame(ctx, e)
 	if err == nil && !same {
-		it := newItem(e, &a.lanes)
+		it := newItem(e, &a.chunks)
 		it.ordinal = a.taken
-		if v, err = a.place(ctx, it); err == nil {
-			err = a.closed(it)
+		if v, err = a.match(ctx, it); err == nil {
+			err = a.checkClosedStreams(it)
 		}
 	}
 	if err != nil {
@@ -175,8 +176,8 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 // neither side is ahead and no chunk stream is open.
 func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
 	s := &a.ahead
-	if len(a.ready) > 0 || !s.clear() || len(s.texts) > 0 || len(s.live) > 0 ||
-		len(s.lanes.open) > 0 || len(a.lanes.open) > 0 {
+	if len(a.ready) > 0 || !s.caughtUp() || len(s.texts) > 0 || len(s.live) > 0 ||
+		len(s.chunks.open) > 0 || len(a.chunks.open) > 0 {
 		return false, nil
 	}
 	switch e.Header.Type {
@@ -192,8 +193,8 @@ func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
 	return true, nil
 }
 
-// lost returns the error for streams whose order differs too much to compare them.
-func (a *Aligner) lost(it *item) error {
+// tooFarApart returns the error for streams whose order differs too much to compare them.
+func (a *Aligner) tooFarApart(it *item) error {
 	first := a.ahead.first()
 	if first == nil {
 		first = it

@@ -65,7 +65,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestTooFarAhead: if the log does not contain a replayed event, the replay is refused before memory runs out.
+// TestTooFarAhead: if the log does not contain a replayed event, the replay is rejected before memory runs out.
 func TestTooFarAhead(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -84,7 +84,7 @@ func TestTooFarAhead(t *testing.T) {
 	}
 }
 
-// TestReportedCase: after a takeover, the new host adds a tool result and an answer.
+// TestReportedCase: after a takeover, the new host adds a tool result and a reply.
 func TestReportedCase(t *testing.T) {
 	t.Parallel()
 	run := agentrun.Legal([]string{

@@ -5,43 +5,43 @@ import "github.com/runlog/runlog/event"
 // chunkStream is a stream that a *_CHUNK event opened and that is still open.
 type chunkStream struct {
 	typ  event.Type
-	lane string
+	lane string // the subagent; empty: the run's own agent
 	key  string // of its deltas
 }
 
-// chunkLanes records which chunk stream is open in each lane, by the rules of [Walk]. So a chunk without an id can be
-// assigned to its stream. There is one difference to Walk: a CUSTOM event closes nothing here, because a replay can
-// omit it and must still have the same meaning.
-type chunkLanes struct{ open []chunkStream }
+// chunkTracker records which chunk stream is open for the run's agent and for each subagent, by the rules of [event.Walk]. So
+// a chunk without an id can be assigned to its stream. There is one difference to Walk: a CUSTOM event closes nothing here,
+// because a replay can omit it and must still have the same meaning.
+type chunkTracker struct{ open []chunkStream }
 
 // take processes one event. It sets the event's key and bounds if the event belongs to a chunk stream.
-func (l *chunkLanes) take(it *item) {
+func (l *chunkTracker) take(it *item) {
 	switch it.typ {
 	case event.TypeTextMessageChunk:
-		l.chunk(it, "m", textOf(valueOf(it.members, "messageId")))
+		l.chunk(it, "m", textOf(valueOf(it.fields, "messageId")))
 	case event.TypeReasoningMessageChunk:
-		l.chunk(it, "r", textOf(valueOf(it.members, "messageId")))
+		l.chunk(it, "r", textOf(valueOf(it.fields, "messageId")))
 	case event.TypeToolCallChunk:
-		l.chunk(it, "t", textOf(valueOf(it.members, "toolCallId")))
+		l.chunk(it, "t", textOf(valueOf(it.fields, "toolCallId")))
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
-		l.open = l.open[:0] // a MESSAGES_SNAPSHOT is a wall, which no delta can pass anyway
+		l.open = l.open[:0] // a MESSAGES_SNAPSHOT is a barrier, which no delta can pass anyway
 	case event.TypeRaw, event.TypeCustom, event.TypeUnknown, event.TypeActivitySnapshot, event.TypeActivityDelta,
 		event.TypeReasoningEncryptedValue, event.TypeSubagentStarted:
-	default: // SUBAGENT_FINISHED and SUBAGENT_ERROR name the lane that they end in the same member
+	default: // SUBAGENT_FINISHED and SUBAGENT_ERROR name the subagent that they end in the same field
 		l.close(it)
 	}
 }
 
 // chunk finds the stream of a chunk, or opens a new one.
-func (l *chunkLanes) chunk(it *item, prefix, id string) {
-	if held := l.find(it, prefix+id, id != ""); held != nil {
-		it.key, it.class = held.key, classDelta
+func (l *chunkTracker) chunk(it *item, prefix, id string) {
+	if stream := l.find(it, prefix+id, id != ""); stream != nil {
+		it.key, it.class = stream.key, classDelta
 		return
 	}
 	it.class = classStrict
 	l.close(it)
 	if id == "" {
-		it.odd = true // it has no stream: projections ignore it, and it is compared as a whole
+		it.orphanChunk = true // it has no stream: projections ignore it, and it is compared as a whole
 		return
 	}
 	it.key, it.opens = prefix+id, true
@@ -52,7 +52,7 @@ func (l *chunkLanes) chunk(it *item, prefix, id string) {
 	l.open = append(l.open, chunkStream{it.typ, it.lane, it.key})
 }
 
-func (l *chunkLanes) find(it *item, key string, named bool) *chunkStream {
+func (l *chunkTracker) find(it *item, key string, named bool) *chunkStream {
 	var only *chunkStream
 	n := 0
 	for i := range l.open {
@@ -72,7 +72,7 @@ func (l *chunkLanes) find(it *item, key string, named bool) *chunkStream {
 }
 
 // has reports whether the stream with that key is open.
-func (l *chunkLanes) has(key string) bool {
+func (l *chunkTracker) has(key string) bool {
 	for i := range l.open {
 		if l.open[i].key == key {
 			return true
@@ -81,8 +81,8 @@ func (l *chunkLanes) has(key string) bool {
 	return false
 }
 
-// close ends the stream of the event's lane. No delta of that stream can come after the event.
-func (l *chunkLanes) close(it *item) {
+// close ends the chunk stream of the event's agent or subagent. No delta of that stream can come after the event.
+func (l *chunkTracker) close(it *item) {
 	for i := range l.open {
 		if l.open[i].lane == it.lane {
 			it.bounds = append(it.bounds, l.open[i].key)

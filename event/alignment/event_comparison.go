@@ -2,33 +2,35 @@ package alignment
 
 import "github.com/runlog/runlog/event"
 
-// field is a member that must be equal in two events if they are the same.
-type field struct {
+// This file decides whether a replayed event is the same as a stored one, apart from its delta.
+
+// comparedField is a field that must be equal in two events if they are the same.
+type comparedField struct {
 	name string
-	// absent is the JSON value that an absent member stands for. If it is "", an absent member equals only another
+	// absent is the JSON value that an absent field stands for. If it is "", an absent field equals only another
 	// absent one.
 	absent string
-	// may says that the member can be missing in the replay. The cluster can write RUN_STARTED for a host, with more
-	// members than hosts send.
-	may bool
-	// null says that null is a value, not an absent member.
+	// optional says that the field can be missing in the replay. The cluster can write RUN_STARTED for a host, with more
+	// fields than hosts send.
+	optional bool
+	// null says that null is a value, not an absent field.
 	null bool
-	// id says that the member is an id that a program may create anew each time it runs.
+	// id says that the field is an id that a program may create anew each time it runs.
 	id bool
 }
 
-// compared lists, for each type, the members that must be equal. Differences are looked for in this order. All other
-// members are ignored: timestamp and rawEvent, because a second execution cannot reproduce them; usage and
-// protocolVersion, because they do not change the content; and members that no projection reads. metadata is compared
+// compared lists, for each type, the fields that must be equal. Differences are looked for in this order. All other
+// fields are ignored: timestamp and rawEvent, because a second execution cannot reproduce them; usage and
+// protocolVersion, because they do not change the content; and fields that no projection reads. metadata is compared
 // where it becomes part of a message, but not on deltas, because deltas can be divided differently. In RUN_STARTED's
-// input, only the members that become part of the conversation are compared.
-var compared = map[event.Type][]field{
+// input, only the fields that become part of the conversation are compared.
+var compared = map[event.Type][]comparedField{
 	event.TypeRunStarted: {
-		{name: "threadId", may: true, id: true}, {name: "runId", may: true, id: true}, {name: "parentRunId", may: true},
-		{name: "input.messages", absent: "[]", may: true}, {name: "input.resume", absent: "[]", may: true},
+		{name: "threadId", optional: true, id: true}, {name: "runId", optional: true, id: true}, {name: "parentRunId", optional: true},
+		{name: "input.messages", absent: "[]", optional: true}, {name: "input.resume", absent: "[]", optional: true},
 	},
 	event.TypeRunFinished: {
-		{name: "threadId", may: true, id: true}, {name: "runId", may: true, id: true},
+		{name: "threadId", optional: true, id: true}, {name: "runId", optional: true, id: true},
 		{name: "outcome", absent: `{"type":"success"}`}, {name: "result"},
 	},
 	event.TypeRunError:     {{name: "message"}, {name: "code"}},
@@ -74,14 +76,14 @@ var compared = map[event.Type][]field{
 }
 
 var (
-	fieldMessageID = field{name: "messageId", id: true}
-	fieldCallID    = field{name: "toolCallId", id: true}
-	fieldParentID  = field{name: "parentMessageId", id: true}
-	fieldLane      = field{name: "subagentRunId", id: true}
-	fieldMetadata  = field{name: "metadata"}
+	fieldMessageID = comparedField{name: "messageId", id: true}
+	fieldCallID    = comparedField{name: "toolCallId", id: true}
+	fieldParentID  = comparedField{name: "parentMessageId", id: true}
+	fieldLane      = comparedField{name: "subagentRunId", id: true}
+	fieldMetadata  = comparedField{name: "metadata"}
 )
 
-// ignoredAnywhere reports whether a member is ignored in types that have no entry in the table.
+// ignoredAnywhere reports whether a field is ignored in types that have no entry in the table.
 func ignoredAnywhere(name []byte) bool {
 	return string(name) == "timestamp" || string(name) == "rawEvent"
 }
@@ -93,18 +95,18 @@ type difference struct {
 }
 
 // differ compares the fields of two events, except their deltas. RUN_STARTED and RUN_FINISHED can omit the ids of the
-// run. own contains the values for these.
-func differ(stored, replayed *item, own map[string]string) (d difference, differs bool) {
+// run. runIDs contains the values for these.
+func differ(stored, replayed *item, runIDs map[string]string) (d difference, differs bool) {
 	if stored.typ != replayed.typ {
 		return difference{field: "type"}, true
 	}
 	fields, known := compared[stored.typ]
-	if !known || stored.odd || replayed.odd {
+	if !known || stored.orphanChunk || replayed.orphanChunk {
 		return differAnywhere(stored, replayed)
 	}
 	d.onlyIDs = true
 	for _, f := range fields {
-		if sameField(f, valueOf(stored.members, f.name), valueOf(replayed.members, f.name), own) {
+		if sameField(f, valueOf(stored.fields, f.name), valueOf(replayed.fields, f.name), runIDs) {
 			continue
 		}
 		if !differs {
@@ -115,21 +117,21 @@ func differ(stored, replayed *item, own map[string]string) (d difference, differ
 	return d, differs
 }
 
-func sameField(f field, stored, replayed []byte, own map[string]string) bool {
+func sameField(f comparedField, stored, replayed []byte, runIDs map[string]string) bool {
 	if !f.null {
 		stored, replayed = withoutNull(stored), withoutNull(replayed)
 	}
-	if replayed == nil && f.may {
+	if replayed == nil && f.optional {
 		return true
 	}
-	if stored == nil && f.may && f.id {
-		id, known := own[f.name]
+	if stored == nil && f.optional && f.id {
+		id, known := runIDs[f.name]
 		return !known || textOf(replayed) == id
 	}
 	return sameJSON(orAbsent(stored, f), orAbsent(replayed, f))
 }
 
-// withoutNull returns nil for null, because producers write null for an absent member.
+// withoutNull returns nil for null, because producers write null for an absent field.
 func withoutNull(value []byte) []byte {
 	if string(value) == "null" {
 		return nil
@@ -137,30 +139,30 @@ func withoutNull(value []byte) []byte {
 	return value
 }
 
-func orAbsent(value []byte, f field) []byte {
+func orAbsent(value []byte, f comparedField) []byte {
 	if value == nil && f.absent != "" {
 		return []byte(f.absent)
 	}
 	return value
 }
 
-// differAnywhere compares all members.
+// differAnywhere compares all fields.
 func differAnywhere(stored, replayed *item) (difference, bool) {
-	for _, m := range stored.members {
-		other := find(replayed.members, string(m.name))
+	for _, m := range stored.fields {
+		other := find(replayed.fields, string(m.name))
 		if !ignoredAnywhere(m.name) && (other == nil || !sameJSON(m.value, other.value)) {
 			return difference{field: string(m.name)}, true
 		}
 	}
-	for _, m := range replayed.members {
-		if !ignoredAnywhere(m.name) && find(stored.members, string(m.name)) == nil {
+	for _, m := range replayed.fields {
+		if !ignoredAnywhere(m.name) && find(stored.fields, string(m.name)) == nil {
 			return difference{field: string(m.name)}, true
 		}
 	}
 	return difference{}, false
 }
 
-// hint recognises the most frequent mistakes in the setup of a successor.
+// hint recognises the most frequent mistakes in the setup of the new host.
 func (d difference) hint(t event.Type) string {
 	switch {
 	case !d.onlyIDs:

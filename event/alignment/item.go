@@ -10,24 +10,25 @@ import (
 type class uint8
 
 const (
-	classStrict class = iota // has a fixed place among all strict events
+	classStrict class = iota // has a fixed position among all strict events
 	classDelta               // can move within the text of its id
 	classLive                // CUSTOM and RAW: the replay may omit them
 )
 
 // item is an event, parsed for comparison.
 type item struct {
-	event   event.Event
-	offset  event.Offset // of a stored one
-	ordinal int          // of a replayed one, from 0
-	typ     event.Type
-	members []member
-	class   class
-	lane    string
-	opens   bool // a chunk that opens its stream: it has a strict part and a delta
-	odd     bool // a chunk without a stream
+	event       event.Event
+	offset      event.Offset // of a stored one
+	ordinal     int          // of a replayed one, from 0
+	typ         event.Type
+	fields      []jsonField
+	class       class
+	lane        string
+	opens       bool // a chunk that opens its stream: it has a strict part and a delta
+	orphanChunk bool // a chunk without a stream
 
 	// key names the text to which the delta belongs. It contains the id of the message or call.
+	// Its first letter says which: "m" a message, "r" its reasoning, "t" a tool call.
 	key string
 	// body is the delta as written. text is the delta in normal form. done is how many bytes of text the log already
 	// has.
@@ -35,25 +36,25 @@ type item struct {
 	text []byte
 	done int
 
-	// bounds lists the texts whose deltas cannot pass this event. No delta can pass a wall. closes lists the texts
+	// bounds lists the texts whose deltas cannot pass this event. No delta can pass a barrier. closes lists the texts
 	// among them whose chunk stream the event ends.
-	bounds []string
-	closes []string
-	wall   bool
-	// met says that the log has the strict part, and only text is left to compare.
-	met bool
+	bounds  []string
+	closes  []string
+	barrier bool
+	// strictMatched says that the log has the strict part, and only text is left to compare.
+	strictMatched bool
 	// seq numbers strict stored items.
 	seq uint64
 }
 
-// newItem parses an event. lanes belongs to the same side as the event.
-func newItem(e event.Event, lanes *chunkLanes) *item {
-	it := &item{event: e, typ: e.Header.Type, members: membersOf(e.Raw)}
-	it.lane = textOf(valueOf(it.members, "subagentRunId"))
-	message := func() string { return "m" + textOf(valueOf(it.members, "messageId")) }
+// newItem parses an event. chunks belongs to the same side as the event.
+func newItem(e event.Event, chunks *chunkTracker) *item {
+	it := &item{event: e, typ: e.Header.Type, fields: fieldsOf(e.Raw)}
+	it.lane = textOf(valueOf(it.fields, "subagentRunId"))
+	message := func() string { return "m" + textOf(valueOf(it.fields, "messageId")) }
 	// A message and its reasoning can have the same id and be open at the same time.
-	reasoning := func() string { return "r" + textOf(valueOf(it.members, "messageId")) }
-	call := func() string { return "t" + textOf(valueOf(it.members, "toolCallId")) }
+	reasoning := func() string { return "r" + textOf(valueOf(it.fields, "messageId")) }
+	call := func() string { return "t" + textOf(valueOf(it.fields, "toolCallId")) }
 	switch it.typ {
 	case event.TypeCustom, event.TypeRaw:
 		it.class = classLive
@@ -77,11 +78,11 @@ func newItem(e event.Event, lanes *chunkLanes) *item {
 	case event.TypeThinkingTextMessageStart, event.TypeThinkingTextMessageEnd:
 		it.bounds = []string{"thinking"}
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
-		it.wall = true // a snapshot replaces texts, so text before it differs from text after it
+		it.barrier = true // a snapshot replaces texts, so text before it differs from text after it
 	}
-	lanes.take(it)
+	chunks.take(it)
 	if it.class == classDelta || it.opens {
-		it.body = bodyOf(valueOf(it.members, "delta"))
+		it.body = bodyOf(valueOf(it.fields, "delta"))
 		it.text = units(it.body)
 	}
 	return it
@@ -92,7 +93,7 @@ func (it *item) rest() event.Event {
 	if it.done == 0 {
 		return it.event
 	}
-	delta := find(it.members, "delta")
+	delta := find(it.fields, "delta")
 	raw := it.event.Raw
 	out := append(make([]byte, 0, len(raw)+8), raw[:delta.at]...)
 	out = append(append(append(out, '"'), afterUnits(it.body, it.done)...), '"')
@@ -104,7 +105,7 @@ func (it *item) rest() event.Event {
 func (it *item) liveHash() event.IDHash {
 	dst := append(make([]byte, 0, len(it.event.Raw)+8), byte(it.typ))
 	for _, f := range compared[it.typ] {
-		if v := valueOf(it.members, f.name); v != nil {
+		if v := valueOf(it.fields, f.name); v != nil {
 			dst = appendNormal(append(dst, '+'), v)
 		} else {
 			dst = append(dst, '-')

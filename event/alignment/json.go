@@ -9,28 +9,30 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// member is one member of a JSON object: its name as written, without quotes, and its value. Both are slices of the
+// This file compares JSON values by their meaning, so that the order of fields and the spelling of a value do not matter.
+
+// jsonField is one field of a JSON object: its name as written, without quotes, and its value. Both are slices of the
 // object, which must be valid JSON.
-type member struct {
+type jsonField struct {
 	name, value []byte
 	at          int // index of the value in the object
 }
 
-// membersOf returns an object's members. If a name appears more than once, the last one counts, as in JSON.parse. For
+// fieldsOf returns an object's fields. If a name appears more than once, the last one counts, as in JSON.parse. For
 // other values the result is empty.
-func membersOf(raw []byte) []member {
-	var list []member
-	members := scan.Members(raw)
+func fieldsOf(raw []byte) []jsonField {
+	var list []jsonField
+	fields := scan.Members(raw)
 	for {
-		name, value, ok := members.Next()
+		name, value, ok := fields.Next()
 		if !ok {
 			return list
 		}
-		list = putMember(list, member{units(name), value, scan.Offset(raw, value)})
+		list = putField(list, jsonField{units(name), value, scan.Offset(raw, value)})
 	}
 }
 
-func putMember(list []member, m member) []member {
+func putField(list []jsonField, m jsonField) []jsonField {
 	for i := range list {
 		if bytes.Equal(list[i].name, m.name) {
 			list[i] = m
@@ -40,7 +42,7 @@ func putMember(list []member, m member) []member {
 	return append(list, m)
 }
 
-func find(list []member, name string) *member {
+func find(list []jsonField, name string) *jsonField {
 	for i := range list {
 		if string(list[i].name) == name {
 			return &list[i]
@@ -49,15 +51,15 @@ func find(list []member, name string) *member {
 	return nil
 }
 
-// valueOf returns a member's JSON, or nil. A path with two names selects a member of the member.
-func valueOf(list []member, path string) []byte {
+// valueOf returns a field's JSON, or nil. A path with two names selects a field of the field.
+func valueOf(list []jsonField, path string) []byte {
 	name, inner, nested := strings.Cut(path, ".")
 	m := find(list, name)
 	switch {
 	case m == nil:
 		return nil
 	case nested:
-		return valueOf(membersOf(m.value), inner)
+		return valueOf(fieldsOf(m.value), inner)
 	}
 	return m.value
 }
@@ -73,7 +75,7 @@ func bodyOf(value []byte) []byte {
 // textOf returns the decoded text of a JSON string, in the normal form of [units].
 func textOf(value []byte) string { return string(units(bodyOf(value))) }
 
-// sameJSON reports whether two JSON values mean the same. The order of members does not matter. Strings are compared by
+// sameJSON reports whether two JSON values mean the same. The order of fields does not matter. Strings are compared by
 // their UTF-16 units and numbers by their exact decimal value. So 1 and 1.0 are the same, because one program can write
 // both with two serialisers, but different integers above 2^53 are not. An absent value, nil, equals only another
 // absent value.
@@ -95,8 +97,8 @@ func appendNormal(dst, value []byte) []byte {
 	}
 	switch value[0] {
 	case '{':
-		list := membersOf(value)
-		slices.SortFunc(list, func(a, b member) int { return bytes.Compare(a.name, b.name) })
+		list := fieldsOf(value)
+		slices.SortFunc(list, func(a, b jsonField) int { return bytes.Compare(a.name, b.name) })
 		dst = append(dst, '{')
 		for _, m := range list {
 			dst = appendNormal(appendText(dst, m.name), m.value)

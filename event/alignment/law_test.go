@@ -229,7 +229,7 @@ func TestAlignmentOfCorpus(t *testing.T) {
 	}
 }
 
-// TestDifferenceIsFound: if a replay differs in one field, it is refused. The error names the stored event and the
+// TestDifferenceIsFound: if a replay differs in one field, it is rejected. The error names the stored event and the
 // field, and nothing is written.
 func TestDifferenceIsFound(t *testing.T) {
 	t.Parallel()
@@ -244,7 +244,7 @@ func TestDifferenceIsFound(t *testing.T) {
 	})
 }
 
-// differenceLaw changes one member of one stored event in the replay.
+// differenceLaw changes one field of one stored event in the replay.
 func differenceLaw(run []event.Event, cut int, r *rand.Rand) error {
 	if cut == 0 {
 		return nil
@@ -301,7 +301,7 @@ func shorterLaw(run []event.Event, cut int, r *rand.Rand) error {
 	return nil
 }
 
-// change changes a member that is compared, or returns "".
+// change changes a field that is compared, or returns "".
 func change(r *rand.Rand, e event.Event) (event.Event, string) {
 	var m map[string]json.RawMessage
 	if err := json.Unmarshal(e.Raw, &m); err != nil {
@@ -325,7 +325,7 @@ func change(r *rand.Rand, e event.Event) (event.Event, string) {
 	return agentrun.Rebuild(r, m), name
 }
 
-// TestNullIsAbsent: logs of older versions contain members that are null, and hosts send them again.
+// TestNullIsAbsent: logs of older versions contain fields that are null, and hosts send them again.
 func TestNullIsAbsent(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A replay can divide and interleave its deltas differently from the log. So the aligner reads ahead in the log, and buffers
+// the stored events until the replay has reproduced them. This file has that buffer.
+
 // Stored is a run's log as an alignment reads it: each record once, from the first one.
 type Stored interface {
 	// Record returns the record at an offset, or false if the log ends before it. A later call can return records that
@@ -19,7 +22,7 @@ const (
 	// maxAheadBytes limits the events of one side that the other side has not reached yet. In an exact replay this is
 	// one event. It is more when the two sides divide or interleave texts differently.
 	maxAheadBytes = 8 << 20
-	// maxLive limits the stored CUSTOM and RAW events that are remembered, because the replay may still send them.
+	// maxLive limits the stored CUSTOM and RAW events that are kept, because the replay may still send them.
 	// Above the limit, the oldest is forgotten first.
 	maxLive = 4096
 	// The search for a CUSTOM or RAW event reads at most this many records and bytes ahead.
@@ -27,19 +30,19 @@ const (
 	searchBytes   = 256 << 10
 )
 
-// segment is stored text that the replay has not reproduced yet, or a bound: a place in the text that only a strict
+// segment is stored text that the replay has not reproduced yet, or a bound: a position in the text that only a strict
 // event can pass.
 type segment struct {
 	it   *item
 	text []byte // nil for a bound
 }
 
-// ahead contains what was read from the log and not yet reproduced by the replay.
-type ahead struct {
+// readAhead contains what was read from the log and not yet reproduced by the replay.
+type readAhead struct {
 	log    Stored
 	next   event.Offset // of the next record to read
-	lanes  chunkLanes
-	strict []*item              // in order; a wall can only be the last one
+	chunks chunkTracker
+	strict []*item              // in order; a barrier can only be the last one
 	texts  map[string][]segment // by key; no list is empty
 	pieces int                  // segments with text
 	live   []liveEvent
@@ -53,17 +56,17 @@ type liveEvent struct {
 	seq  uint64
 }
 
-// clear reports whether the replay has reproduced everything that was read, except CUSTOM and RAW events.
-func (s *ahead) clear() bool { return len(s.strict) == 0 && s.pieces == 0 }
+// caughtUp reports whether the replay has reproduced everything that was read, except CUSTOM and RAW events.
+func (s *readAhead) caughtUp() bool { return len(s.strict) == 0 && s.pieces == 0 }
 
-// blocked reports whether a wall prevents further reading.
-func (s *ahead) blocked() bool {
-	return len(s.strict) > 0 && s.strict[len(s.strict)-1].wall
+// blocked reports whether a barrier prevents further reading.
+func (s *readAhead) blocked() bool {
+	return len(s.strict) > 0 && s.strict[len(s.strict)-1].barrier
 }
 
-// pull reads one record to find the counterpart of replayed, and files it. It returns nil at the log's end. It must not
+// readNext reads one record to find the counterpart of replayed, and buffers it. It returns nil at the log's end. It must not
 // be called when the alignment is blocked.
-func (a *Aligner) pull(ctx context.Context, replayed *item) (*item, error) {
+func (a *Aligner) readNext(ctx context.Context, replayed *item) (*item, error) {
 	s := &a.ahead
 	rec, ok, err := s.log.Record(ctx, s.next)
 	if err != nil || !ok {
@@ -73,18 +76,18 @@ func (a *Aligner) pull(ctx context.Context, replayed *item) (*item, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stored event %d: %w", rec.Offset, err)
 	}
-	it := newItem(e, &s.lanes)
+	it := newItem(e, &s.chunks)
 	it.offset = rec.Offset
 	s.next++
-	a.file(it)
+	a.buffer(it)
 	if s.bytes > maxAheadBytes {
-		return nil, a.lost(replayed)
+		return nil, a.tooFarApart(replayed)
 	}
 	return it, nil
 }
 
-// file puts a stored item where the replay will look for it.
-func (a *Aligner) file(it *item) {
+// buffer puts a stored item where the replay will look for it.
+func (a *Aligner) buffer(it *item) {
 	s := &a.ahead
 	switch {
 	case it.class == classLive:
@@ -105,7 +108,7 @@ func (a *Aligner) file(it *item) {
 	default:
 		for _, key := range it.closes {
 			// But not if the replay has already passed that stream: it would never reach the bound.
-			if a.lanes.has(key) || len(s.texts[key]) > 0 {
+			if a.chunks.has(key) || len(s.texts[key]) > 0 {
 				s.texts[key] = append(s.texts[key], segment{it: it})
 			}
 		}
@@ -121,7 +124,7 @@ func (a *Aligner) file(it *item) {
 }
 
 // shift removes the first segment of a text.
-func (s *ahead) shift(key string) {
+func (s *readAhead) shift(key string) {
 	list := s.texts[key]
 	if list[0].text != nil {
 		s.pieces--
@@ -135,7 +138,7 @@ func (s *ahead) shift(key string) {
 }
 
 // first returns the first stored item that the replay has not reproduced, or nil.
-func (s *ahead) first() *item {
+func (s *readAhead) first() *item {
 	first := s.firstText()
 	if len(s.strict) > 0 && (first == nil || s.strict[0].offset < first.offset) {
 		first = s.strict[0]
@@ -144,7 +147,7 @@ func (s *ahead) first() *item {
 }
 
 // firstText returns the first stored item whose text the replay has not reproduced, or nil.
-func (s *ahead) firstText() *item {
+func (s *readAhead) firstText() *item {
 	var first *item
 	for _, list := range s.texts {
 		for _, seg := range list {
@@ -170,7 +173,7 @@ func (a *Aligner) passLive(before uint64) {
 }
 
 // takeLive finds a CUSTOM or RAW event between the last matched strict event and the next one.
-func (s *ahead) takeLive(hash event.IDHash) bool {
+func (s *readAhead) takeLive(hash event.IDHash) bool {
 	for i, l := range s.live {
 		if len(s.strict) > 0 && l.seq >= s.strict[0].seq {
 			return false

@@ -7,26 +7,29 @@ import (
 	"slices"
 )
 
-// place finds an item in the log, or adds it to the ready items.
-func (a *Aligner) place(ctx context.Context, it *item) (Verdict, error) {
+// This file finds each replayed event in the log. Each class of event has its own rule: strict events must come in the same
+// order, deltas must continue the same text, and CUSTOM and RAW events may be missing.
+
+// match finds an item in the log, or adds it to the ready items.
+func (a *Aligner) match(ctx context.Context, it *item) (Verdict, error) {
 	switch {
 	case it.class == classLive:
-		return a.placeLive(ctx, it)
-	case it.class == classStrict && !it.met:
-		return a.placeStrict(ctx, it)
+		return a.matchLive(ctx, it)
+	case it.class == classStrict && !it.strictMatched:
+		return a.matchStrict(ctx, it)
 	case len(it.text) == 0:
-		return a.placeEmpty(ctx, it)
+		return a.matchEmpty(ctx, it)
 	}
-	return a.placeDelta(ctx, it)
+	return a.matchDelta(ctx, it)
 }
 
 // append adds an item to the ready items.
 func (a *Aligner) append(it *item) (Verdict, error) {
-	if !a.ahead.clear() {
+	if !a.ahead.caughtUp() {
 		if a.readyBytes > maxAheadBytes {
-			return 0, a.lost(it)
+			return 0, a.tooFarApart(it)
 		}
-		if a.breaksIn(it) {
+		if a.endsUnreachedStream(it) {
 			return 0, diverged(a.ahead.first(), it, "type", "")
 		}
 	}
@@ -38,12 +41,12 @@ func (a *Aligner) append(it *item) (Verdict, error) {
 	return VerdictAppend, nil
 }
 
-// breaksIn reports whether a waiting event would end a chunk stream that is open in the log, but that the replay has
+// endsUnreachedStream reports whether a waiting event would end a chunk stream that is open in the log, but that the replay has
 // not reached yet. That stream could then not continue.
-func (a *Aligner) breaksIn(it *item) bool {
-	lanes := chunkLanes{open: slices.Clone(a.ahead.lanes.open)}
-	there := item{typ: it.typ, members: it.members, lane: it.lane}
-	lanes.take(&there)
+func (a *Aligner) endsUnreachedStream(it *item) bool {
+	chunks := chunkTracker{open: slices.Clone(a.ahead.chunks.open)}
+	there := item{typ: it.typ, fields: it.fields, lane: it.lane}
+	chunks.take(&there)
 	for _, key := range there.closes {
 		if !slices.Contains(it.closes, key) {
 			return true
@@ -52,35 +55,36 @@ func (a *Aligner) breaksIn(it *item) bool {
 	return false
 }
 
-func (a *Aligner) placeStrict(ctx context.Context, it *item) (Verdict, error) {
+// matchStrict compares a strict event with the next strict event of the log. At the log's end, the event is appended.
+func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
 	for len(s.strict) == 0 {
 		var read *item
 		var err error
 		if len(a.ready) == 0 {
-			if read, err = a.pull(ctx, it); err != nil {
+			if read, err = a.readNext(ctx, it); err != nil {
 				return 0, err
 			}
 		}
 		if read != nil {
 			continue
 		}
-		if err := a.within(it, it); err != nil {
+		if err := a.checkTextBefore(it, it); err != nil {
 			return 0, err
 		}
 		a.passLive(math.MaxUint64)
 		return a.append(it)
 	}
 	stored := s.strict[0]
-	if d, differs := differ(stored, it, a.own); differs {
+	if d, differs := differ(stored, it, a.runIDs); differs {
 		return 0, diverged(stored, it, d.field, d.hint(stored.typ))
 	}
-	if err := a.within(stored, it); err != nil {
+	if err := a.checkTextBefore(stored, it); err != nil {
 		return 0, err
 	}
 	for _, key := range stored.bounds {
-		for own := false; !own && len(s.texts[key]) > 0; s.shift(key) {
-			own = s.texts[key][0].it == stored
+		for reached := false; !reached && len(s.texts[key]) > 0; s.shift(key) {
+			reached = s.texts[key][0].it == stored
 		}
 	}
 	s.strict = s.strict[1:]
@@ -89,17 +93,17 @@ func (a *Aligner) placeStrict(ctx context.Context, it *item) (Verdict, error) {
 	if len(stored.text) == 0 {
 		a.matched++ // otherwise it counts when its text is reproduced
 	}
-	if it.met = true; len(it.text) == 0 {
+	if it.strictMatched = true; len(it.text) == 0 {
 		return VerdictHeld, nil
 	}
-	return a.placeDelta(ctx, it)
+	return a.matchDelta(ctx, it)
 }
 
-// within checks the text before a strict event: the log must not have text there that the replay sends only after this
+// checkTextBefore checks the text before a strict event: the log must not have text there that the replay sends only after this
 // event. bound is the stored event, or the replayed one if the log does not have it.
-func (a *Aligner) within(bound, it *item) error {
+func (a *Aligner) checkTextBefore(bound, it *item) error {
 	s := &a.ahead
-	if bound.wall && s.pieces > 0 {
+	if bound.barrier && s.pieces > 0 {
 		return diverged(s.firstText(), it, "delta", "")
 	}
 	for _, key := range bound.bounds {
@@ -115,9 +119,9 @@ func (a *Aligner) within(bound, it *item) error {
 	return nil
 }
 
-// closed checks the chunk streams that a replayed event has ended: the log must not have more text in them. In the log,
+// checkClosedStreams checks the chunk streams that a replayed event has ended: the log must not have more text in them. In the log,
 // another event may have ended such a stream. If that event was a delta, its bound is removed here.
-func (a *Aligner) closed(it *item) error {
+func (a *Aligner) checkClosedStreams(it *item) error {
 	s := &a.ahead
 	for _, key := range it.closes {
 		list := s.texts[key]
@@ -131,11 +135,12 @@ func (a *Aligner) closed(it *item) error {
 	return nil
 }
 
-func (a *Aligner) placeDelta(ctx context.Context, it *item) (Verdict, error) {
+// matchDelta compares a delta with the stored text of its id. Text beyond the log's end is appended.
+func (a *Aligner) matchDelta(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
 	for it.done < len(it.text) {
 		if list := s.texts[it.key]; len(list) > 0 {
-			if err := a.meet(it, &list[0]); err != nil {
+			if err := a.compareText(it, &list[0]); err != nil {
 				return 0, err
 			}
 			continue
@@ -146,7 +151,7 @@ func (a *Aligner) placeDelta(ctx context.Context, it *item) (Verdict, error) {
 		var read *item
 		var err error
 		if len(a.ready) == 0 {
-			if read, err = a.pull(ctx, it); err != nil {
+			if read, err = a.readNext(ctx, it); err != nil {
 				return 0, err
 			}
 		}
@@ -157,8 +162,8 @@ func (a *Aligner) placeDelta(ctx context.Context, it *item) (Verdict, error) {
 	return VerdictHeld, nil
 }
 
-// meet compares the rest of a replayed delta with the next stored text of its id.
-func (a *Aligner) meet(it *item, seg *segment) error {
+// compareText compares the rest of a replayed delta with the next stored text of its id.
+func (a *Aligner) compareText(it *item, seg *segment) error {
 	if seg.text == nil {
 		return diverged(seg.it, it, "delta", "")
 	}
@@ -181,18 +186,18 @@ func (a *Aligner) meet(it *item, seg *segment) error {
 
 var emptyText = []byte{}
 
-// placeEmpty handles an event with an empty delta. Such an event has no content. So it is appended only at the end of
+// matchEmpty handles an event with an empty delta. Such an event has no content. So it is appended only at the end of
 // the log, to keep an exact replay unchanged.
-func (a *Aligner) placeEmpty(ctx context.Context, it *item) (Verdict, error) {
+func (a *Aligner) matchEmpty(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
 	for {
-		if !s.clear() && len(a.ready) == 0 {
+		if !s.caughtUp() && len(a.ready) == 0 {
 			return VerdictHeld, nil
 		}
 		if len(a.ready) > 0 {
 			return a.append(it)
 		}
-		read, err := a.pull(ctx, it)
+		read, err := a.readNext(ctx, it)
 		switch {
 		case err != nil:
 			return 0, err
@@ -204,8 +209,8 @@ func (a *Aligner) placeEmpty(ctx context.Context, it *item) (Verdict, error) {
 	}
 }
 
-// placeLive looks for a CUSTOM or RAW event between the strict events around it.
-func (a *Aligner) placeLive(ctx context.Context, it *item) (Verdict, error) {
+// matchLive looks for a CUSTOM or RAW event between the strict events around it.
+func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
 	hash := it.liveHash()
 	if s.takeLive(hash) {
@@ -217,11 +222,11 @@ func (a *Aligner) placeLive(ctx context.Context, it *item) (Verdict, error) {
 	}
 	from, held := s.next, s.bytes
 	for len(s.strict) == 0 && s.next-from < searchRecords && s.bytes-held < searchBytes {
-		read, err := a.pull(ctx, it)
+		read, err := a.readNext(ctx, it)
 		switch {
 		case err != nil:
 			return 0, err
-		case read == nil && s.clear():
+		case read == nil && s.caughtUp():
 			return a.append(it)
 		case read == nil:
 			a.lacking++

@@ -8,20 +8,20 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Gate decides with the settings of agents which runs get a place. It is valid until its count changes, and only one goroutine
+// Gate decides with the settings of agents which runs get a slot. It is valid until its count changes, and only one goroutine
 // can use it.
 type Gate struct {
 	count    *Count
 	settings *event.Agents
 	deadlock []event.AgentName
 	searched bool                     // for a deadlock
-	allWait  map[event.AgentName]bool // says whether all its runs on hosts wait, for the agents that were looked at
+	allWait  map[event.AgentName]bool // says whether all its runs on hosts wait, for the agents that were checked
 }
 
 // Gate returns the decisions under those settings, which can be nil.
 func (c *Count) Gate(settings *event.Agents) *Gate { return &Gate{count: c, settings: settings} }
 
-// Free returns how many places of an agent any run can get. It is negative if the agent has too many runs on hosts.
+// Free returns how many slots of an agent any run can get. It is negative if the agent has too many runs on hosts.
 func (g *Gate) Free(name event.AgentName) int {
 	if most := g.settings.Of(name).Concurrency; most > 0 {
 		return most - g.count.of(name).used
@@ -32,7 +32,7 @@ func (g *Gate) Free(name event.AgentName) int {
 // Admits reports whether a ready run may get a host.
 func (g *Gate) Admits(r Run) bool {
 	free, a := g.Free(r.Agent), g.count.of(r.Agent)
-	if free > 0 || free == 0 && r.KeepsLimit && len(a.lenders) > 0 { // the lender's child can wait for that limit
+	if free > 0 || free == 0 && r.KeepsLimit && len(a.lenders) > 0 { // the waiting caller's child can wait for that limit
 		return true
 	}
 	for caller := range r.Callers() {
@@ -48,8 +48,9 @@ func (g *Gate) Admits(r Run) bool {
 	return g.Unblocks(r)
 }
 
-// Unblocks reports whether a ready run keeps another one from its limit, while all runs of its agent on hosts wait. They can all
-// be waiting for that limit. So the run may exceed the concurrency of its agent.
+// Unblocks reports whether a ready run may exceed the concurrency of its agent, to break a deadlock with a limit. This is so if
+// the run keeps a slot in a limit that another run needs, while all runs of its agent on hosts wait. They can all be waiting
+// for that limit.
 func (g *Gate) Unblocks(r Run) bool {
 	if g.count.Level < event.LevelLifetimes || !r.KeepsLimit || !g.count.waits.blocked(r.Limit.In(r.Thread)) {
 		return false
@@ -63,7 +64,7 @@ func (g *Gate) Unblocks(r Run) bool {
 	return g.allWait[r.Agent]
 }
 
-// Lenders returns the threads whose descendants can get a host although the agent has no free place, in any order.
+// Lenders returns the threads whose descendants can get a host although the agent has no free slot, in any order.
 func (g *Gate) Lenders(name event.AgentName) []event.ThreadID {
 	a := g.count.of(name)
 	lenders := slices.Collect(maps.Keys(a.lenders))
@@ -77,8 +78,8 @@ func (g *Gate) Lenders(name event.AgentName) []event.ThreadID {
 	return lenders
 }
 
-// Deadlock returns the agents that call each other, and whose places are all used by runs that wait for a place of another
-// one. No lender helps them. So one of those children may exceed the concurrency of its agent.
+// Deadlock returns the agents that call each other, and whose slots are all used by runs that wait for a slot of another
+// one. No caller can share its slot with those children. So one of them may exceed the concurrency of its agent.
 func (g *Gate) Deadlock() []event.AgentName {
 	if g.searched {
 		return g.deadlock
@@ -107,7 +108,7 @@ func (g *Gate) deadlockOf(name event.AgentName) []event.AgentName {
 	return nil
 }
 
-// onlyWaits reports whether each place of an agent is used by a run with a ready descendant of one of the others.
+// onlyWaits reports whether each slot of an agent is used by a run with a ready descendant of one of the others.
 func (c *Count) onlyWaits(name event.AgentName, others []event.AgentName) bool {
 	for thread := range c.of(name).leaves {
 		if !slices.ContainsFunc(others, func(other event.AgentName) bool { return c.of(other).families[thread].readyBelow > 0 }) {

@@ -1,4 +1,3 @@
-// changes, or on that of a map.
 package places
 
 import (
@@ -7,17 +6,17 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Run is what matters about a run that claims can get.
+// Run has the facts about a claimable run that the count of slots needs.
 type Run struct {
 	Agent  event.AgentName
 	Thread event.ThreadID
-	// Child says that a run can wait for this one.
+	// Child says that the run has a caller, which can wait for it.
 	Child bool
-	// KeepsLimit says that its lease has expired, and it keeps a place in its [event.Limit] for the next host.
+	// KeepsLimit says that its lease has expired, and it keeps a slot in its [event.Limit] for the next host.
 	KeepsLimit bool
-	// NeedsLimit says that it needs a place in its limit before it gets a host.
+	// NeedsLimit says that it needs a slot in its limit before it gets a host.
 	NeedsLimit bool
-	// Stalled says that it has a host, which waits to get the place in its limit back.
+	// Stalled says that it has a host, which waits to get the slot in its limit back.
 	Stalled bool
 	// Limit is zero if the run has none.
 	Limit event.Limit
@@ -54,12 +53,12 @@ type State uint8
 
 // The states.
 const (
-	Absent State = iota // it has ended, or waits for something else than a place and a host
+	Absent State = iota // it has ended, or waits for something else than a slot and a host
 	Ready
 	OnHost
 )
 
-// Count has the places of all agents. The zero value is empty. Only [Count.Move] changes its numbers.
+// Count has the slots of all agents. The zero value is empty. Only [Count.Move] changes its numbers.
 type Count struct {
 	// Level is that of the cluster. It selects the rules of a [Gate].
 	Level event.Level
@@ -68,12 +67,13 @@ type Count struct {
 	waits  waits
 }
 
+// agent has the counts of one agent.
 type agent struct {
 	families map[event.ThreadID]family
-	used     int
+	used     int                         // slots
 	working  map[string]int              // by tenant
 	leaves   map[event.ThreadID]struct{} // the threads with a run on a host, and none below them
-	lenders  map[event.ThreadID]struct{} // the leaves with a ready run below them
+	lenders  map[event.ThreadID]struct{} // the leaves with a ready run below them, which can use the leaf's slot
 }
 
 // family counts the runs of one agent in a thread, and in the threads that descend from it.
@@ -85,7 +85,7 @@ func (f family) without(descendants int) int { return f.onHosts - min(1, f.onHos
 func (f family) used() int    { return f.without(f.onHostsBelow) }
 func (f family) working() int { return f.without(f.onHostsBelow + f.readyBelow) }
 
-// Move notes that the state of a run has changed.
+// Move records that the state of a run has changed.
 func (c *Count) Move(r Run, from, to State) {
 	change := func(s State) int { return count(to == s) - count(from == s) }
 	onHosts, ready := change(OnHost), change(Ready)
@@ -126,17 +126,18 @@ func (a *agent) add(thread event.ThreadID, more family) {
 	a.used += f.used() - was.used()
 	increase(a.working, event.Tenant(thread), f.working()-was.working())
 	leaf := f.onHosts > 0 && f.onHostsBelow == 0
-	keep(a.families, thread, f, f != family{})
-	keep(a.leaves, thread, struct{}{}, leaf)
-	keep(a.lenders, thread, struct{}{}, leaf && f.readyBelow > 0)
+	setOrDelete(a.families, thread, f, f != family{})
+	setOrDelete(a.leaves, thread, struct{}{}, leaf)
+	setOrDelete(a.lenders, thread, struct{}{}, leaf && f.readyBelow > 0)
 }
 
 func increase[K comparable](m map[K]int, key K, by int) {
 	sum := m[key] + by
-	keep(m, key, sum, sum != 0)
+	setOrDelete(m, key, sum, sum != 0)
 }
 
-func keep[K comparable, V any](m map[K]V, key K, value V, wanted bool) {
+// setOrDelete sets a key if it is wanted, and deletes it otherwise.
+func setOrDelete[K comparable, V any](m map[K]V, key K, value V, wanted bool) {
 	if wanted {
 		m[key] = value
 	} else {

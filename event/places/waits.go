@@ -5,11 +5,11 @@ import "github.com/runlog/runlog/event"
 // waits counts what can keep a run waiting on its host, over all agents. The zero value is empty.
 type waits struct {
 	threads map[event.ThreadID]int         // the ready children below each thread, and the stalled runs in it or below it
-	wanted  map[event.LimitKey]map[int]int // those of them that need a place in a limit, by their max
-	kept    map[event.LimitKey]int         // the ready runs that keep a place in a limit
+	wanted  map[event.LimitKey]map[int]int // those of them that need a slot in a limit, by their max
+	kept    map[event.LimitKey]int         // the ready runs that keep a slot in a limit
 }
 
-// move notes by how much a run changes the numbers of runs on hosts and of ready runs.
+// move records by how much a run changes the numbers of runs on hosts and of ready runs.
 func (w *waits) move(r Run, onHosts, ready int) {
 	if w.threads == nil {
 		*w = waits{make(map[event.ThreadID]int), make(map[event.LimitKey]map[int]int), make(map[event.LimitKey]int)}
@@ -38,10 +38,10 @@ func (w *waits) add(r Run, n int) {
 		byMax = make(map[int]int)
 	}
 	increase(byMax, r.Limit.Max, n)
-	keep(w.wanted, key, byMax, len(byMax) > 0)
+	setOrDelete(w.wanted, key, byMax, len(byMax) > 0)
 }
 
-// blocked reports whether a run wants a place in a limit whose places are all kept by ready runs.
+// blocked reports whether a run wants a slot in a limit whose slots are all kept by ready runs.
 func (w *waits) blocked(key event.LimitKey) bool {
 	for most := range w.wanted[key] {
 		if w.kept[key] >= most {

@@ -1,14 +1,14 @@
 package scan
 
-// Object iterates over the members of an object, in order. Repeated names are included.
+// Object iterates over the fields of an object, in order. Repeated names are included.
 type Object struct {
-	Broken bool // after the last member: the text is no complete object
+	Broken bool // after the last field: the text is no complete object
 
 	b []byte
 	i int
 }
 
-// Members starts an iteration over raw. If raw is not an object, there are no members.
+// Fields starts an iteration over the fields of raw. If raw is not an object, there are no fields.
 func Members(raw []byte) Object {
 	i := SkipSpace(raw, 0)
 	if i >= len(raw) || raw[i] != '{' {
@@ -17,7 +17,7 @@ func Members(raw []byte) Object {
 	return Object{b: raw, i: i + 1}
 }
 
-// Next returns the next member: its name as written, without quotes, and its value.
+// Next returns the next field: its name as written, without quotes, and its value.
 func (o *Object) Next() (name, value []byte, ok bool) {
 	i := SkipSpace(o.b, o.i)
 	if i < len(o.b) && o.b[i] == ',' {
@@ -87,10 +87,10 @@ func (a *Array) Next() (value []byte, ok bool) {
 	return a.b[i:end], true
 }
 
-// Member returns the value of an object's member, or nil. If the name appears more than once, it is the last value.
+// Field returns the value of an object's field, or nil. If the name appears more than once, it is the last value.
 func Member(object []byte, name string) (value []byte) {
-	members := Members(object)
-	for n, v, ok := members.Next(); ok; n, v, ok = members.Next() {
+	fields := Members(object)
+	for n, v, ok := fields.Next(); ok; n, v, ok = fields.Next() {
 		if string(Text(n)) == name {
 			value = v
 		}

@@ -2,6 +2,8 @@ package scan
 
 import "bytes"
 
+// This file finds where JSON values end, and which type they have.
+
 // SkipSpace returns the index of the first byte from b[i] that is not white space.
 func SkipSpace(b []byte, i int) int {
 	for i < len(b) && (b[i] == ' ' || b[i] == '\t' || b[i] == '\n' || b[i] == '\r') {

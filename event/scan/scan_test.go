@@ -60,7 +60,7 @@ func sameText(a, b string) bool {
 	return strings.ReplaceAll(a, "\uFFFD", "") == strings.ReplaceAll(b, "\uFFFD", "")
 }
 
-// parts returns the members or the elements of b, after a check that each is where [scan.Offset] says.
+// parts returns the fields or the elements of b, after a check that each is where [scan.Offset] says.
 func parts(b []byte) (names, values [][]byte, whole bool) {
 	object, array := scan.Members(b), scan.Elements(b)
 	for name, value, ok := object.Next(); ok; name, value, ok = object.Next() {

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// stretchBytes is how far Index reads word by word after a wrong candidate, before it tries to jump again.
-const stretchBytes = 512
+// wordScanBytes is how far Index reads 8 bytes at a time after a false match, before it uses bytes.IndexByte again.
+const wordScanBytes = 512
 
 // Index is [bytes.Index] for a pattern of at least two bytes. It is faster if the first of them is common in b, as dots and
 // backslashes are in source code and logs.
@@ -19,7 +19,7 @@ func Index(b []byte, pattern string) int {
 		if string(b[i:i+len(pattern)]) == pattern {
 			return i
 		}
-		i += withoutPair(b[i+1:min(i+stretchBytes, len(b))], pattern[0], pattern[1])
+		i += withoutPair(b[i+1:min(i+wordScanBytes, len(b))], pattern[0], pattern[1])
 	}
 }
 

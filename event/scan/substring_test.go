@@ -8,7 +8,7 @@ import (
 
 func FuzzIndex(f *testing.F) {
 	for _, filler := range []string{".", "x.", ".r", ".\x80s", "x"} {
-		f.Add([]byte("."+strings.Repeat(filler, stretchBytes+20)), ".record")
+		f.Add([]byte("."+strings.Repeat(filler, wordScanBytes+20)), ".record")
 	}
 	f.Fuzz(func(t *testing.T, text []byte, pattern string) {
 		if len(pattern) < 2 {

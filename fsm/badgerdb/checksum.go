@@ -9,6 +9,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
+// Every stored value ends with a checksum, and is then called sealed. This file has the reads that verify it.
+
 // ErrDamaged says that stored data is damaged: a checksum is wrong, or something that must exist is missing.
 var ErrDamaged = errors.New("stored state is damaged")
 

@@ -14,34 +14,38 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// StartCompact starts a compaction in the background, and calls ended with its result. No other upkeep can run at the
+// Badger frees the space of removed data only when it is busy with new writes, and has no call that forces all of this work.
+// This file forces it: it writes zeros ("filler") until Badger starts new files, and then merges the tables and collects the
+// value log.
+
+// StartCompact starts a compaction in the background, and calls ended with its result. No other maintenance can run at the
 // same time: see [DB.Compacted].
 func (db *DB) StartCompact(ctx context.Context, ended func(error)) {
 	db.start(func() error { return db.Compact(ctx) }, ended)
 }
 
 // StartCollect starts to remove files of the value log of which at least half is unused. It does this in the
-// background, and calls ended with the result. No other upkeep can run at the same time: see [DB.Compacted].
+// background, and calls ended with the result. No other maintenance can run at the same time: see [DB.Compacted].
 func (db *DB) StartCollect(ctx context.Context, ended func(error)) {
 	db.start(func() error { return db.collect(ctx, 0.5) }, ended)
 }
 
-func (db *DB) start(upkeep func() error, ended func(error)) {
+func (db *DB) start(work func() error, ended func(error)) {
 	done := make(chan struct{})
-	db.upkeep = done
+	db.maintenance = done
 	go func() {
 		defer close(done)
-		ended(upkeep())
+		ended(work())
 	}()
 }
 
-// Compacted waits until no such upkeep is running, but not longer than most. It reports whether none is running.
+// Compacted waits until no such maintenance is running, but not longer than most. It reports whether none is running.
 func (db *DB) Compacted(most time.Duration) bool {
-	if db.upkeep == nil {
+	if db.maintenance == nil {
 		return true
 	}
 	select {
-	case <-db.upkeep:
+	case <-db.maintenance:
 		return true
 	default:
 	}
@@ -51,7 +55,7 @@ func (db *DB) Compacted(most time.Duration) bool {
 	t := time.NewTimer(most)
 	defer t.Stop()
 	select {
-	case <-db.upkeep:
+	case <-db.maintenance:
 		return true
 	case <-t.C:
 		return false

@@ -14,8 +14,8 @@ const (
 	timePerKey  = 3 * time.Microsecond
 )
 
-// pace limits how fast a database merges tables. A pace is used by all merges together.
-type pace struct {
+// throttle limits how fast a database merges tables. All merges share one.
+type throttle struct {
 	urgent  func() bool // reports whether writers would soon have to wait for a merge
 	closing <-chan struct{}
 
@@ -32,7 +32,7 @@ func keysOfTable(format string, args []any) (keys uint64, ok bool) {
 }
 
 // wait returns when the time for a table and for all tables before it has passed.
-func (p *pace) wait(keys uint64) {
+func (p *throttle) wait(keys uint64) {
 	if p.urgent() {
 		return
 	}

@@ -18,7 +18,7 @@ func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var urgent atomic.Bool
 		closing := make(chan struct{})
-		p := &pace{urgent: urgent.Load, closing: closing}
+		p := &throttle{urgent: urgent.Load, closing: closing}
 		began := time.Now()
 		passed := make(chan time.Duration, 3)
 		for range cap(passed) {
@@ -44,7 +44,7 @@ func TestPace(t *testing.T) {
 	})
 }
 
-// mergeLog records how many keys Badger wrote to merged tables, as [pace] learns it.
+// mergeLog records how many keys Badger wrote to merged tables, as [throttle] learns it.
 type mergeLog struct {
 	badgerLog
 	keys atomic.Uint64

@@ -23,8 +23,8 @@ type DB struct {
 	long    atomic.Int32  // the number of long views
 	closing chan struct{} // closed when Close begins
 
-	manifest manifestWatch
-	upkeep   chan struct{} // closed when the last upkeep has ended; nil if there was none
+	manifest    manifestWatch
+	maintenance chan struct{} // closed when the last maintenance has ended; nil if there was none
 }
 
 // Dir returns the directory, or "" if the database is in memory.
@@ -36,7 +36,7 @@ func (db *DB) Hold() { db.views.Add(1) }
 // Release ends what [DB.Hold] began.
 func (db *DB) Release() { db.views.Done() }
 
-// HoldLong is Hold for a long view. Such a view delays compaction. It must end early when [DB.Closing] is closed.
+// HoldLong is Hold for a long-lived view, such as a backup. Such a view delays compaction. It must end early when [DB.Closing] is closed.
 func (db *DB) HoldLong() {
 	db.views.Add(1)
 	db.long.Add(1)
@@ -71,12 +71,12 @@ func (db *DB) ViewWhole(f func(*badger.Txn) error) error {
 	return f(txn)
 }
 
-// Close waits for open views and for upkeep. Then it closes the database.
+// Close waits for open views and for maintenance. Then it closes the database.
 func (db *DB) Close() error {
 	close(db.closing)
 	db.views.Wait()
-	if db.upkeep != nil {
-		<-db.upkeep
+	if db.maintenance != nil {
+		<-db.maintenance
 	}
 	return db.DB.Close()
 }

@@ -3,10 +3,10 @@
 //
 // # Damage that Badger does not detect
 //
-// Badger can answer "not found" for data that it cannot read. So every value has a checksum over its key and itself
+// Badger can return "not found" for data that it cannot read. So every value has a checksum over its key and itself
 // ([Seal]), tables are checked when the directory is opened, and callers know what must exist ([Get], [LookUp]). Badger
 // treats a truncated MANIFEST as complete and then deletes the tables that it does not list. So the size of the
-// MANIFEST is noted ([DB.NoteManifest]). Badger does not open a directory in which a killed process left empty logs. So
+// MANIFEST is recorded ([DB.NoteManifest]). Badger does not open a directory in which a killed process left empty logs. So
 // these are removed first.
 //
 // # What must hold

@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// StartErase starts [DB.Erase] in the background, and calls ended with its result. No other upkeep can run at the same
+// StartErase starts [DB.Erase] in the background, and calls ended with its result. No other maintenance can run at the same
 // time: see [DB.Compacted].
 func (db *DB) StartErase(ctx context.Context, remove func() error, ended func(error)) {
 	db.start(func() error { return db.Erase(ctx, remove) }, ended)
@@ -57,12 +57,12 @@ func (db *DB) Erase(ctx context.Context, remove func() error) error {
 // The pauses between two attempts of a step double. Each attempt writes filler.
 const (
 	firstErasePause = 100 * time.Millisecond
-	mostErasePause  = time.Minute
+	maxErasePause   = time.Minute
 )
 
 // repeat calls attempt until it reports that it is done, or fails.
 func repeat(ctx context.Context, attempt func() (done bool, err error)) error {
-	for pause := firstErasePause; ; pause = min(2*pause, mostErasePause) {
+	for pause := firstErasePause; ; pause = min(2*pause, maxErasePause) {
 		if done, err := attempt(); done || err != nil {
 			return err
 		}
@@ -180,8 +180,8 @@ func rewriteValues(ctx context.Context, db *DB, paths []string) error {
 // gone reports whether none of the files exists. It waits a moment, because Badger deletes a file only after the
 // iterators that can use it are closed.
 func gone(ctx context.Context, paths []string) (bool, error) {
-	const looks, every = 20, 50 * time.Millisecond
-	for range looks {
+	const checks, every = 20, 50 * time.Millisecond
+	for range checks {
 		if !slices.ContainsFunc(paths, exists) {
 			return true, nil
 		}

@@ -12,7 +12,7 @@ import (
 type badgerLog struct {
 	log      *slog.Logger
 	unsynced atomic.Pointer[error]
-	pace     atomic.Pointer[pace] // nil while the database is being opened
+	throttle atomic.Pointer[throttle] // nil while the database is being opened
 }
 
 // unsyncedValues is in the message with which Badger reports that it could not sync the value log. Badger returns no
@@ -48,7 +48,7 @@ func (l *badgerLog) Infof(f string, a ...any) { l.log.Debug("badger: " + fmt.Spr
 func (l *badgerLog) Debugf(f string, a ...any) {
 	l.log.Debug("badger: " + fmt.Sprintf(f, a...))
 	if keys, ok := keysOfTable(f, a); ok {
-		if p := l.pace.Load(); p != nil {
+		if p := l.throttle.Load(); p != nil {
 			p.wait(keys)
 		}
 	}

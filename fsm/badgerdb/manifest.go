@@ -10,6 +10,9 @@ import (
 	"syscall"
 )
 
+// This file has two checks of Badger's directory before it is opened: for empty logs, and for a truncated MANIFEST. Badger treats
+// such a MANIFEST as complete, and deletes the tables that it does not list. So the node records its size in a separate file.
+
 // removeEmptyLogs removes logs with 0 bytes. Badger first creates a new log and then sets its size. It also truncates
 // an old log before it removes it. If the process is killed in between, an empty file remains, and Badger does not open
 // the directory. If the file is empty because of damage, this is still detected: a flush is missing.
@@ -32,20 +35,20 @@ func removeEmptyLogs(dir string) error {
 	return nil
 }
 
-// manifestNote records the size of Badger's MANIFEST and which file it was. The file only grows until another one
-// replaces it. The note is not synced. It is written only when the size has not changed for manifestSteady flushes or
+// manifestRecord has the size of Badger's MANIFEST, and which file it was. The file only grows until another one
+// replaces it. The record is not synced. It is written only when the size has not changed for manifestSteady flushes or
 // ticks. So after a power failure it is never ahead of the file.
-type manifestNote struct {
+type manifestRecord struct {
 	Inode, Size uint64
 }
 
 const (
-	manifestFile     = "MANIFEST"
-	manifestNoteFile = "manifest-size"
-	manifestSteady   = 20
+	manifestFile       = "MANIFEST"
+	manifestRecordFile = "manifest-size"
+	manifestSteady     = 20
 )
 
-func statManifest(dir string) (n manifestNote, err error) {
+func statManifest(dir string) (n manifestRecord, err error) {
 	info, err := os.Stat(filepath.Join(dir, manifestFile))
 	if err != nil {
 		return n, err
@@ -57,7 +60,7 @@ func statManifest(dir string) (n manifestNote, err error) {
 	return n, nil
 }
 
-// checkManifest compares the MANIFEST with its note, before Badger deletes the tables that the MANIFEST does not list.
+// checkManifest compares the MANIFEST with its record, before Badger deletes the tables that the MANIFEST does not list.
 func checkManifest(dir string) error {
 	now, err := statManifest(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -70,11 +73,11 @@ func checkManifest(dir string) error {
 	if err != nil {
 		return err
 	}
-	b, err := os.ReadFile(filepath.Join(dir, manifestNoteFile))
+	b, err := os.ReadFile(filepath.Join(dir, manifestRecordFile))
 	if err != nil || len(b) != 20 || binary.BigEndian.Uint32(b[16:]) != checksum(b[:16]) {
-		return nil // there is no note, or the note is damaged: then only the MANIFEST counts
+		return nil // there is no record, or the record is damaged: then only the MANIFEST counts
 	}
-	then := manifestNote{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
+	then := manifestRecord{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 	if then.Inode == now.Inode && now.Size < then.Size {
 		return fmt.Errorf("%w: %s has %d bytes and had %d", ErrDamaged, filepath.Join(dir, manifestFile), now.Size, then.Size)
 	}
@@ -84,13 +87,13 @@ func checkManifest(dir string) error {
 // manifestWatch contains the last known size of a directory's MANIFEST.
 type manifestWatch struct {
 	dir    string
-	last   manifestNote
+	last   manifestRecord
 	steady int // for how many ticks last has not changed
 }
 
 // NoteManifest records the size of the MANIFEST. The goroutine that writes calls it at every tick. It fails with
-// [ErrDamaged] if the MANIFEST is missing. If the note cannot be written, because the disk is full or too many files
-// are open, this is not damage: the old note stays, or there is none.
+// [ErrDamaged] if the MANIFEST is missing. If the record cannot be written, because the disk is full or too many files
+// are open, this is not damage: the old record stays, or there is none.
 func (db *DB) NoteManifest() error {
 	w := &db.manifest
 	if w.dir == "" {
@@ -111,5 +114,5 @@ func (db *DB) NoteManifest() error {
 		return nil
 	}
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, now.Inode), now.Size)
-	return os.WriteFile(filepath.Join(w.dir, manifestNoteFile), binary.BigEndian.AppendUint32(b, checksum(b)), 0o640)
+	return os.WriteFile(filepath.Join(w.dir, manifestRecordFile), binary.BigEndian.AppendUint32(b, checksum(b)), 0o640)
 }

@@ -39,7 +39,7 @@ func memTableSize(dir string) (size int64, large bool, err error) {
 			if err != nil {
 				return 0, false, err
 			}
-			made, known := madeFor(info.Size())
+			made, known := memTableSizeOfLog(info.Size())
 			size, large = max(size, made), large || !known
 		}
 	}
@@ -49,10 +49,10 @@ func memTableSize(dir string) (size int64, large bool, err error) {
 	return size, large, nil
 }
 
-// madeFor returns the size of the memtable to which a log belongs. Badger creates a log with twice that size, and
+// memTableSizeOfLog returns the size of the memtable to which a log belongs. Badger creates a log with twice that size, and
 // truncates it to its content when it opens it again. Then the size is unknown, unless the content is so small that it
 // fits into all sizes.
-func madeFor(log int64) (size int64, known bool) {
+func memTableSizeOfLog(log int64) (size int64, known bool) {
 	if log <= leastMemTable/2 { // in memory, short keys need up to twice as much
 		return 0, true
 	}

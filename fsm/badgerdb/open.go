@@ -70,7 +70,7 @@ func Open(o Options) (*DB, error) {
 			db.MaxBatchSize(), db.MaxBatchCount(), o.TxnBytes, o.TxnKeys)
 	}
 	closing := make(chan struct{})
-	log.pace.Store(&pace{urgent: func() bool { return db.Levels()[0].NumTables > 1 }, closing: closing})
+	log.throttle.Store(&throttle{urgent: func() bool { return db.Levels()[0].NumTables > 1 }, closing: closing})
 	return &DB{DB: db, log: log, dir: o.Dir, filler: o.Filler, closing: closing, manifest: manifestWatch{dir: o.Dir}}, nil
 }
 
@@ -78,7 +78,7 @@ func Open(o Options) (*DB, error) {
 // writes, each with a few MiB. These tables are not compressed, because this would take more than twice the memory.
 // Large values are compressed before they are stored.
 //
-// Wrong checksums must be found when the directory is opened, because later Badger can answer "not found" instead.
+// Wrong checksums must be found when the directory is opened, because later Badger can return "not found" instead.
 func settings(o Options, log badger.Logger, memTable int64) badger.Options {
 	opt := badger.DefaultOptions(o.Dir).
 		WithInMemory(o.Dir == "").

@@ -22,8 +22,8 @@ func (s Set) Has(row int) bool { return s[row/8]&(1<<(row%8)) != 0 }
 // Add adds a row.
 func (s Set) Add(row int) { s[row/8] |= 1 << (row % 8) }
 
-// keep removes the rows that other lacks, and reports whether any is left.
-func (s Set) keep(other Set) bool {
+// intersect removes the rows that other lacks, and reports whether any is left.
+func (s Set) intersect(other Set) bool {
 	var left byte
 	for i := range s {
 		s[i] &= other[i]

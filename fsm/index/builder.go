@@ -89,7 +89,7 @@ func (b *Builder) Add(row Row, d Detail, texts iter.Seq[[]byte]) (err error) {
 // addText adds the entries of b.text, until the size is above limit.
 func (b *Builder) addText(run uint16, limit int64) error {
 	for from, to := range entries(b.text) {
-		b.note(b.listOf(b.text[from:to]), run)
+		b.addToList(b.listOf(b.text[from:to]), run)
 		if err := b.step(); err != nil || b.size > limit {
 			return err
 		}
@@ -101,7 +101,7 @@ func (b *Builder) addText(run uint16, limit int64) error {
 		if b.joints[j] == nil {
 			b.joints[j] = b.listOf(j.entry())
 		}
-		b.note(b.joints[j], run)
+		b.addToList(b.joints[j], run)
 	}
 	return nil
 }
@@ -116,7 +116,8 @@ func (b *Builder) listOf(entry []byte) *[]uint16 {
 	return list
 }
 
-func (b *Builder) note(list *[]uint16, run uint16) {
+// addToList adds a run to the list of an entry, unless it is already the last one there.
+func (b *Builder) addToList(list *[]uint16, run uint16) {
 	if n := len(*list); n == 0 || (*list)[n-1] != run {
 		*list = append(*list, run)
 		b.size++
@@ -194,7 +195,7 @@ func (b *Builder) copyFrom(from *Catalog, rows map[int]uint16) error {
 			if list == nil {
 				list = b.listOf(line[:len(line)-1])
 			}
-			b.note(list, uint16(runs[row]))
+			b.addToList(list, uint16(runs[row]))
 		}
 		if err := b.step(); err != nil {
 			return err

@@ -16,6 +16,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// A catalog is one file of the search index. It has a row for each of its runs, and for each word the rows that contain it.
+//
 // A catalog has a header and four sections. Numbers are big endian.
 //
 //	header   magic, the checksum of [Version], and for each section its size and its checksum: uint32 each

@@ -136,15 +136,15 @@ func TestRunsWithTooManyWordsAreAlwaysCandidates(t *testing.T) {
 }
 
 // use reads everything of a catalog.
-func use(s *Catalog) (answer string, err error) {
+func use(s *Catalog) (result string, err error) {
 	b := NewBuilder(noPause)
 	for i := range s.Len() {
 		d, detailErr := s.Detail(i)
-		answer, err = fmt.Sprint(answer, s.Row(i), d), errors.Join(err, detailErr)
+		result, err = fmt.Sprint(result, s.Row(i), d), errors.Join(err, detailErr)
 	}
 	for _, query := range []string{"e", `"has expired"`, "証明", "a-b"} {
 		rows, lookupErr := candidates(s, query)
-		answer, err = fmt.Sprint(answer, rows), errors.Join(err, lookupErr)
+		result, err = fmt.Sprint(result, rows), errors.Join(err, lookupErr)
 	}
 	for i := 0; err == nil && i < s.Len(); i++ {
 		err = b.Copy(s, i, true)
@@ -152,7 +152,7 @@ func use(s *Catalog) (answer string, err error) {
 	if err == nil {
 		_, err = b.Finish()
 	}
-	return answer, err
+	return result, err
 }
 
 func TestEveryChangedByteIsNoticed(t *testing.T) {

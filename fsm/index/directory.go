@@ -22,7 +22,7 @@ import (
 var End = event.SID(bytes.Repeat([]byte{0xff}, len(event.SID{})))
 
 // Slot is a range of stream ids, with at most one catalog. The catalog need not have all runs of the range, and can have
-// runs that are deleted. Notes is for the owner of the directory, who knows the runs.
+// runs that are deleted. Notes is extra data for the owner of the directory, which knows the runs.
 type Slot[Notes any] struct {
 	After, Last event.SID
 	Notes       Notes
@@ -99,10 +99,10 @@ func (d *Directory[Notes]) At(sid event.SID) *Slot[Notes] {
 	return slots[sort.Search(len(slots), func(i int) bool { return Compare(slots[i].Last, sid) >= 0 })]
 }
 
-// Touch notes that a run has changed. It never waits.
+// Touch records that a run has changed. It never waits.
 func (d *Directory[Notes]) Touch(sid event.SID) { d.At(sid).changes.Add(1) }
 
-// TouchAll notes that any run can have changed.
+// TouchAll records that any run can have changed.
 func (d *Directory[Notes]) TouchAll() {
 	for _, s := range d.Slots() {
 		s.changes.Add(1)
@@ -149,7 +149,7 @@ func (d *Directory[Notes]) Write(after, last event.SID, catalog []byte) (*Slot[N
 	return s, nil
 }
 
-// Replace puts slots in the place of neighbours that have the same range together, and removes the files of these. If one
+// Replace replaces neighbouring slots by new ones that cover the same range, and removes the files of the old ones. If one
 // of the old slots was replaced meanwhile, it removes the new files instead.
 func (d *Directory[Notes]) Replace(old, slots []*Slot[Notes]) {
 	if d.swap(old, slots) {

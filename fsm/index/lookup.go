@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// A search looks up its terms in the words of each catalog. The result is the set of runs that can match, the candidates.
+
 // Query is what a run must have in its words to be a candidate.
 type Query struct {
 	// patterns are parts of entries. A line feed at one end says that the entry must end there.
@@ -76,7 +78,7 @@ func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
 		for ; at >= 0; at = list.next(pattern, list.endOf(at), end) {
 			one.addList(list.rowsAt(at), s.Len())
 		}
-		if err := pause(); err != nil || !all.keep(one) {
+		if err := pause(); err != nil || !all.intersect(one) {
 			return all, err
 		}
 	}

@@ -14,7 +14,7 @@ const wideBytes = 3
 func isWide(c byte) bool { return c >= 0xe3 && c <= 0xef }
 
 func inWord(c byte) bool {
-	return c-'a' < 26 || c-'0' < 10 || c >= 0x80 && !isWide(c)
+	return c-'a' < 26 || c-'0' < 10 || c >= 0x80 && !isWide(c) // bytes wrap around, so each subtraction checks a range
 }
 
 // entries returns where the words and the wide entries of a text begin and end. The text is valid UTF-8.

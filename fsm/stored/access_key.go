@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// This file has the stored form of access keys. Each node also keeps all of them in memory.
+
 const (
 	accessKeyVersion = 1
 
@@ -49,7 +51,7 @@ func EncodeAccessKey(k *event.Key) []byte {
 	e.Bytes(event.AppendGrants(nil, k.Grants))
 	e.Text(string(k.Creator))
 	e.Varint(int64(k.CreatedAt))
-	e.optIv((*int64)(k.ExpiresAt))
+	e.optionalVarint((*int64)(k.ExpiresAt))
 	e.Uvarint(uint64(len(k.Halves)))
 	for _, h := range k.Halves {
 		e.Raw(h.Public[:])
@@ -68,7 +70,7 @@ func decodeAccessKey(id event.KeyID, b []byte) (*event.Key, error) {
 	if k.Grants, err = event.DecodeGrants(d.Bytes()); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
-	k.Creator, k.CreatedAt, k.ExpiresAt = event.KeyID(d.Text()), event.Time(d.Varint()), (*event.Time)(d.optIv())
+	k.Creator, k.CreatedAt, k.ExpiresAt = event.KeyID(d.Text()), event.Time(d.Varint()), (*event.Time)(d.optionalVarint())
 	k.Halves = make([]event.KeyHalf, d.Count(33))
 	for i := range k.Halves {
 		copy(k.Halves[i].Public[:], d.Take(32))

@@ -11,11 +11,13 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// This file has the stored form of the settings of agents, such as pauses and concurrency. One key has all of them.
+
 const agentsVersion = 1
 
 var agentsKey = []byte{keyAgents}
 
-// SetAgents notes the settings of all agents, which take about size bytes.
+// SetAgents records the settings of all agents, which take about size bytes.
 func (o *Overlay) SetAgents(a *event.Agents, size int) {
 	o.Grow(size)
 	o.agents = a

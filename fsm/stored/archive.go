@@ -34,7 +34,7 @@ type Archive struct {
 	erasures []erasure // oldest first
 }
 
-// erasure stands for deletions of about one hour, whose content the archive can still have.
+// erasure groups the deletions of about one hour, whose content the archive can still have.
 type erasure struct {
 	first, last event.Time // the log times of the first and the last deletion
 	index       uint64     // the log index of the last one
@@ -107,7 +107,8 @@ func (a *Archive) ForgetErasures(through uint64) {
 	}
 }
 
-// Inherit makes it the state of a new cluster, whose own folder is empty.
+// Inherit adapts the state to a new cluster that was restored from it. All packs are then inherited, because the new cluster's
+// own folder is empty.
 func (a *Archive) Inherit() {
 	a.InheritedPacks, a.TakeOver, a.tokens, a.erasures = a.Packs, false, nil, nil
 }

@@ -22,7 +22,7 @@ func waitingKey(r *Run) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte{keyWaiting}, uint64(r.EndedAt)), r.SID[:]...)
 }
 
-// SetWaiting notes whether an ended run waits for a pack.
+// SetWaiting records whether an ended run waits for a pack.
 func (o *Overlay) SetWaiting(r *Run, waits bool) {
 	if o.waiting == nil {
 		o.waiting = make(map[string]bool)
@@ -97,7 +97,7 @@ func EachWaiting(txn *badger.Txn, limit int, f func(*Run)) error {
 		if err != nil || len(sids) == 0 {
 			return err
 		}
-		// A removed entry can come back, so the run decides.
+		// Badger can bring a removed entry back, so the run's head and pointer decide.
 		pointers, errPointers := LookUpLogs(txn, KeyPointer, sids)
 		liveRun, err := LiveRuns(txn, sids)
 		if err = errors.Join(errPointers, err); err != nil {

@@ -46,12 +46,12 @@ type BackupInfo struct {
 	// StateHash is what every node has at that index, in hex.
 	StateHash string `json:"stateHash"`
 	Level     uint64 `json:"level"`
-	Runs      uint64 `json:"runs"` // that are or were
+	Runs      uint64 `json:"runs"` // including deleted ones
 	// Secure says whether every request to the node needed a credential. It is nil if that is not known: the cluster was
 	// in transition, or an older version made the backup.
 	Secure *bool `json:"secure,omitempty"`
 
-	// Digest is the trailer's, which names the backup; it is not part of the header.
+	// Digest is the checksum in the trailer, which identifies the backup. It is not part of the header.
 	Digest uint64 `json:"-"`
 	// Keys are the access keys in the state. They are not part of the header, and only a restore sets them.
 	Keys []*event.Key `json:"-"`
@@ -75,7 +75,7 @@ func (st *Store) Backup(ctx context.Context, w io.Writer, level event.Level) err
 	return st.BackupNoting(ctx, w, level, nil)
 }
 
-// BackupNoting is like [Store.Backup], and notes secure as [BackupInfo.Secure].
+// BackupNoting is like [Store.Backup], and records secure as [BackupInfo.Secure].
 func (st *Store) BackupNoting(ctx context.Context, w io.Writer, level event.Level, secure *bool) error {
 	return st.BackupReading(ctx, w, level, secure, nil)
 }
@@ -127,7 +127,7 @@ func (b *backupWriter) trailer() error {
 // errBackupVersion is the error of an intact backup whose format this version does not know.
 var errBackupVersion = errors.New("the backup has a format that only a newer version of runlog can read")
 
-// otherFormats are files that people take for a backup, by their first bytes.
+// otherFormats are files that people mistake for a backup, by their first bytes.
 var otherFormats = []struct{ magic, advice string }{
 	{"\x1f\x8b", "it is compressed with gzip. Unpack it first: gunzip"},
 	{"\x28\xb5\x2f\xfd", "it is compressed with zstd. Unpack it first: unzstd"},
@@ -162,7 +162,7 @@ func backupSize(f *os.File) (int64, error) {
 			return 0, fmt.Errorf("this file is not a backup: %s", other.advice)
 		}
 	}
-	if strings.HasPrefix(head[min(len(head), 257):], "ustar") {
+	if strings.HasPrefix(head[min(len(head), 257):], "ustar") { // the magic of a tar archive, at its offset
 		return 0, errors.New("this file is not a backup: it is a tar archive. Unpack it first: tar -xf")
 	}
 	return 0, errors.New("this file is not a backup: it does not begin with " + backupMagic)

@@ -7,11 +7,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// LiveCalls is the tree of the calls in which something can still happen: a child is open or has a pending question, or this is
-// so in a call below it. It follows from the heads of runs. So a cancel finds its descendants without reading ended children.
+// LiveCalls is the tree of the calls in which something can still happen. A call is live if its child is open or has a pending
+// interrupt, or if a call below it is live. With this tree, a cancel finds its descendants without reading ended children.
+// It is derived from the heads of runs, and is only in memory.
 type LiveCalls struct {
-	below  map[event.ThreadID]map[event.ThreadID]int // by a caller's thread: the number of such children in and below each call
-	askers map[event.ThreadID][]StreamID             // in order of creation
+	below       map[event.ThreadID]map[event.ThreadID]int // by a caller's thread: the number of such children in and below each call
+	interrupted map[event.ThreadID][]StreamID             // in order of creation
 }
 
 // Below returns the threads of the live calls from a thread, sorted.
@@ -22,9 +23,10 @@ func (l *LiveCalls) Below(thread event.ThreadID) []event.ThreadID {
 	return slices.Sorted(maps.Keys(l.below[thread]))
 }
 
-// Askers returns the runs of a call's thread that have pending questions. The result is never changed in place.
-func (l *LiveCalls) Askers(thread event.ThreadID) []StreamID { return l.askers[thread] }
+// Askers returns the runs of a call's thread that have pending interrupts. The result is never changed in place.
+func (l *LiveCalls) Askers(thread event.ThreadID) []StreamID { return l.interrupted[thread] }
 
+// count adds by to the number of live children in a call's thread, and in all calls above it.
 func (l *LiveCalls) count(thread event.ThreadID, by int) {
 	for ; event.IsCallThread(thread); thread = event.CallerThread(thread) {
 		caller := event.CallerThread(thread)
@@ -42,30 +44,30 @@ func (l *LiveCalls) count(thread event.ThreadID, by int) {
 	}
 }
 
-func (l *LiveCalls) setAsker(r *Run, asks bool) {
-	list := l.askers[r.Thread]
+func (l *LiveCalls) setInterrupted(r *Run, pending bool) {
+	list := l.interrupted[r.Thread]
 	at, listed := slices.BinarySearchFunc(list, r.SID, func(a, b StreamID) int { return slices.Compare(a[:], b[:]) })
 	switch {
-	case asks && !listed:
-		l.askers[r.Thread] = slices.Insert(slices.Clone(list), at, r.SID)
+	case pending && !listed:
+		l.interrupted[r.Thread] = slices.Insert(slices.Clone(list), at, r.SID)
 		l.count(r.Thread, +1)
-	case !asks && listed:
-		if l.askers[r.Thread] = slices.Delete(slices.Clone(list), at, at+1); len(list) == 1 {
-			delete(l.askers, r.Thread)
+	case !pending && listed:
+		if l.interrupted[r.Thread] = slices.Delete(slices.Clone(list), at, at+1); len(list) == 1 {
+			delete(l.interrupted, r.Thread)
 		}
 		l.count(r.Thread, -1)
 	}
 }
 
-// ChangeAsker takes note of an ended child whose questions or whose deadline have changed.
+// ChangeAsker records an ended child whose pending interrupts or whose deadline have changed.
 func (o *OpenRuns) ChangeAsker(r *Run) {
-	o.Calls.setAsker(r, r.Asks())
-	o.Timeouts.note(r)
+	o.Calls.setInterrupted(r, r.Asks())
+	o.Timeouts.update(r)
 }
 
-// ForgetAsker takes note of a deleted run.
+// ForgetAsker removes a deleted run from the children with pending interrupts.
 func (o *OpenRuns) ForgetAsker(r *Run) {
-	o.Calls.setAsker(r, false)
+	o.Calls.setInterrupted(r, false)
 	o.Timeouts.forget(r.SID)
 }
 

@@ -17,17 +17,17 @@ const (
 // ChangesID is the id of the stream of changes. Ids of runs contain a log index, which is never 0.
 var ChangesID StreamID
 
-// ChangeLog is the head of the stream of changes, kept in [meta].
+// ChangeLog is the head of the stream of changes, kept in [Meta].
 type ChangeLog struct {
 	First event.Offset // the oldest that is kept
 	Tail  event.Offset
-	Chain uint64
+	Chain uint64       // the rolling hash of its records
 	hours []changeHour // in which there were changes, oldest first; never changed in place
 }
 
 // changeHour is where an hour's changes begin.
 type changeHour struct {
-	hour  event.Time // log time / changesHour
+	hour  event.Time // log time / ChangesHour
 	first event.Offset
 }
 

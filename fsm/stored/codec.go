@@ -8,15 +8,18 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// This file has what the encoders and decoders of all stored values share.
+
 // ErrDamaged says that stored state cannot be trusted: a checksum does not match, or something
 // that must exist is missing. The node must stop; see [Config.Fatal].
 var ErrDamaged = badgerdb.ErrDamaged
 
-// errNewer says that a sound state is of a format that this build does not know.
+// errNewer says that an undamaged state has a format that this build does not know.
 var errNewer = errors.New("the state was written by a newer build: run that")
 
-// unknownVersion is the error of a value with a sound checksum and a version that this build does not read: a newer
-// build wrote it. That is no damage, which a node would repair, and fetch again and again.
+// unknownVersion returns the error for a value with a correct checksum and a version that this build cannot read. A higher
+// version comes from a newer build. That must not count as damage, because a node would repair it by fetching the same value
+// again and again.
 func unknownVersion(what string, got, newest byte) error {
 	if got <= newest {
 		return fmt.Errorf("%w: %s of version %d", ErrDamaged, what, got)
@@ -27,7 +30,8 @@ func unknownVersion(what string, got, newest byte) error {
 // Encoder builds a stored value. A [Decoder] reads it.
 type Encoder struct{ encoding.Writer }
 
-func (e *Encoder) optIv(v *int64) { e.Flag(v != nil); e.Varint(OrZero(v)) }
+// optionalVarint writes a flag and a varint, which is 0 if v is nil.
+func (e *Encoder) optionalVarint(v *int64) { e.Flag(v != nil); e.Varint(OrZero(v)) }
 
 // OrZero returns what p points to, or the zero value if p is nil.
 func OrZero[T any](p *T) (v T) {
@@ -37,7 +41,7 @@ func OrZero[T any](p *T) (v T) {
 	return v
 }
 
-// NumberOf returns the number of a value; one without a number is a programming error.
+// NumberOf returns the number under which v is stored: its index in list. It panics if v is not in the list.
 func NumberOf[T comparable](list []T, v T) byte {
 	for i := range list {
 		if list[i] == v {
@@ -47,8 +51,8 @@ func NumberOf[T comparable](list []T, v T) byte {
 	panic(fmt.Sprintf("fsm: %v has no number", v))
 }
 
-// at reads a number and returns the value that has it.
-func at[T any](d *Decoder, list []T) (v T) {
+// readEnum reads what [NumberOf] returned, and returns that element of list.
+func readEnum[T any](d *Decoder, list []T) (v T) {
 	if i := d.Byte(); int(i) < len(list) {
 		return list[i]
 	}
@@ -59,7 +63,7 @@ func at[T any](d *Decoder, list []T) (v T) {
 // Decoder reads a stored value.
 type Decoder struct{ encoding.Reader }
 
-func (d *Decoder) optIv() *int64 {
+func (d *Decoder) optionalVarint() *int64 {
 	set, v := d.Flag(), d.Varint()
 	if !set {
 		return nil
@@ -67,7 +71,7 @@ func (d *Decoder) optIv() *int64 {
 	return &v
 }
 
-// done reports anything but an exact fit as damage.
+// done returns [ErrDamaged] if a read has failed, or if bytes are left.
 func (d *Decoder) done(what string) error {
 	if d.Err() != nil || len(d.Rest()) > 0 {
 		return fmt.Errorf("%w: %s does not decode", ErrDamaged, what)

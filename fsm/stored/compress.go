@@ -10,12 +10,12 @@ import (
 // values are states of projections, because a transcript can contain many attachments.
 const MaxDecompressed = 256 << 20
 
-// packer compresses and decompresses stored values. Each store has its own: zstd's pools are
-// channels, which a store in a test's bubble must not share with another's.
+// packer compresses and decompresses stored values. Each store has its own, because zstd's pools are channels, and tests
+// cannot share a channel between two bubbles of testing/synctest.
 type packer struct {
 	enc *zstd.Encoder
 	dec *zstd.Decoder
-	// large has the slots for loading large segments. Otherwise each reader that waits for dec would hold a copy.
+	// large is a semaphore for loading large segments. Otherwise each reader that waits for dec would hold a copy.
 	large chan struct{}
 }
 

@@ -8,7 +8,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// framedRecord is a record whose event the log has brought as a frame of zstd. Such records are large. So each has its own memory,
+// A large event arrives in the Raft log already compressed, as one zstd frame: see [event.CompressedAppend]. This file lets the
+// flush store that frame, so that no node compresses the event again. "Framed" here always means such a zstd frame.
+
+// framedRecord is a record whose event arrived as a zstd frame. Such records are large. So each has its own memory,
 // and is not copied when its chunk grows.
 type framedRecord struct {
 	at     int // its number in the chunk

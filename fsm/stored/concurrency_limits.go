@@ -7,19 +7,22 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// limits has the open runs with a limit, by its key. It follows from their heads.
+// A run can have a concurrency limit: a key, and the most runs with that key that may have a host. Each of those uses a slot.
+// This file counts the used slots of each key, and orders the runs that wait for one.
+
+// limits has the open runs with a limit, by its key. It is derived from their heads, and is only in memory.
 type limits map[event.LimitKey]*limitGroup
 
 // limitGroup has the runs with one key. Runs that still wait for something else are not in it.
 type limitGroup struct {
-	hosted  [event.PlaceWanted + 1]int // the runs whose lease is held or has expired, by the state of their place
+	hosted  [event.PlaceWanted + 1]int // the runs whose lease is held or has expired, by the state of their slot
 	waiting map[int][]*OpenRun         // the others by their Max, in order of creation
-	// filling has, for each number of used places, the values of Max whose waiting runs are enough to fill their free places.
+	// filling has, for each number of used slots, the values of Max whose waiting runs are enough to fill their free slots.
 	filling map[int][]int
 }
 
-// placed returns how many places no waiting run can get.
-func (g *limitGroup) placed() int { return g.hosted[event.PlaceTaken] + g.hosted[event.PlaceWanted] }
+// usedSlots returns how many slots no waiting run can get.
+func (g *limitGroup) usedSlots() int { return g.hosted[event.PlaceTaken] + g.hosted[event.PlaceWanted] }
 
 func bySID(a, b *OpenRun) int { return cmp.Compare(a.SID.Order(), b.SID.Order()) }
 
@@ -55,7 +58,7 @@ func (l limits) remove(e *OpenRun) {
 	} else {
 		g.removeWaiting(e, limit.Max)
 	}
-	if g.placed() == 0 && g.hosted[event.PlaceYielded] == 0 && len(g.waiting) == 0 {
+	if g.usedSlots() == 0 && g.hosted[event.PlaceYielded] == 0 && len(g.waiting) == 0 {
 		delete(l, limit.In(e.thread.ID))
 	}
 }
@@ -78,13 +81,13 @@ func (g *limitGroup) removeWaiting(e *OpenRun, most int) {
 	g.waiting[most] = list[1:]
 }
 
-// Reached reports whether a limit has no place for one more run of that thread.
+// Reached reports whether a limit has no slot for one more run of that thread.
 func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 	g := o.limits[limit.In(thread)]
-	return g != nil && g.placed() >= limit.Max
+	return g != nil && g.usedSlots() >= limit.Max
 }
 
-// PlaceAfterYield returns the place of a run that has given up its place, and wants it back.
+// PlaceAfterYield decides whether a run that has given up its slot gets it back now, or must wait for it.
 func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
 	limit := r.Dispatch.Limit
 	if r.Dispatch.PlaceWith(r.Lease) == event.PlaceTaken || o.limits[limit.In(r.Thread)].hosted[event.PlaceTaken] < limit.Max {
@@ -95,7 +98,7 @@ func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
 
 // ShowLimit corrects the view of a run that seems ready, if its limit is reached. v can be nil.
 func (o *OpenRuns) ShowLimit(v *event.Run) {
-	if MayBeLimited(v) && o.Reached(v.ThreadID, *v.Limit) && !o.keepsPlace(v) {
+	if MayBeLimited(v) && o.Reached(v.ThreadID, *v.Limit) && !o.keepsSlot(v) {
 		v.Wait.For = event.WaitLimit
 	}
 }
@@ -105,22 +108,22 @@ func MayBeLimited(v *event.Run) bool {
 	return v != nil && v.Limit != nil && v.Wait != nil && v.Wait.For == event.WaitHost
 }
 
-// keepsPlace reports whether a run has a place for its next host.
-func (o *OpenRuns) keepsPlace(v *event.Run) bool {
+// keepsSlot reports whether a run has a slot for its next host.
+func (o *OpenRuns) keepsSlot(v *event.Run) bool {
 	return v.Lease != nil && v.Lease.State.Placed() && !slices.ContainsFunc(o.InThread(v.ThreadID), func(e *OpenRun) bool {
 		return e.ID == v.RunID && !e.dispatch.PlacedWith(e.lease)
 	})
 }
 
-// LastFitting returns the waiting run that gets the last free place of a key, if places go to the oldest runs. It is nil
-// if there is no free place, or if there are more places than runs.
+// LastFitting returns the waiting run that gets the last free slot of a key, if slots go to the oldest runs. It is nil
+// if there is no free slot, or if there are more slots than runs.
 func (o *OpenRuns) LastFitting(key event.LimitKey) (last *OpenRun) {
 	g := o.limits[key]
 	if g == nil {
 		return nil
 	}
-	for _, most := range g.filling[g.placed()] { // in any order: the oldest wins
-		if e := g.waiting[most][most-g.placed()-1]; last == nil || bySID(e, last) < 0 {
+	for _, most := range g.filling[g.usedSlots()] { // in any order: the oldest wins
+		if e := g.waiting[most][most-g.usedSlots()-1]; last == nil || bySID(e, last) < 0 {
 			last = e
 		}
 	}

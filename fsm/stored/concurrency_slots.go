@@ -7,8 +7,11 @@ import (
 	"github.com/runlog/runlog/event/places"
 )
 
-// placeState returns how an open run counts in the concurrency of its agent.
-func (h *Head) placeState() places.State {
+// An agent can have a concurrency: the most runs that it may have on hosts. Package places counts these slots. This file
+// keeps that count current for the open runs, and shows readers which runs wait for a slot.
+
+// slotState returns how an open run counts in the concurrency of its agent.
+func (h *Head) slotState() places.State {
 	switch {
 	case !h.Offered():
 		return places.Absent
@@ -20,17 +23,17 @@ func (h *Head) placeState() places.State {
 	return places.Ready
 }
 
-func (e *OpenRun) placed() places.Run { return places.RunOf(e.thread.ID, e.dispatch, e.lease) }
+func (e *OpenRun) slotRun() places.Run { return places.RunOf(e.thread.ID, e.dispatch, e.lease) }
 
 // count changes how a run counts in the concurrency of its agent.
 func (o *OpenRuns) count(e *OpenRun, state places.State) {
 	if state != e.counted {
-		o.places.Move(e.placed(), e.counted, state)
+		o.places.Move(e.slotRun(), e.counted, state)
 		e.counted = state
 	}
 }
 
-// SetLevel takes the level of the cluster, on which [OpenRuns.Admits] depends.
+// SetLevel sets the level of the cluster, on which [OpenRuns.Admits] depends.
 func (o *OpenRuns) SetLevel(level event.Level) { o.places.Level = level }
 
 // Admits reports whether the concurrency of its agent allows a host for an open run.
@@ -39,10 +42,10 @@ func (o *OpenRuns) Admits(r *Run, agents *event.Agents) bool {
 }
 
 func (e *OpenRun) admitted(gate *places.Gate) bool {
-	return e.counted != places.Ready || gate.Admits(e.placed())
+	return e.counted != places.Ready || gate.Admits(e.slotRun())
 }
 
-// ShowConcurrency corrects the view of a run that seems ready, if its agent has no place for it. v can be nil.
+// ShowConcurrency corrects the view of a run that seems ready, if its agent has no slot for it. v can be nil.
 func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
 	if !MayLackAPlace(v, agents) {
 		return
@@ -61,7 +64,7 @@ func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
 	}
 }
 
-// MayLackAPlace reports whether [OpenRuns.ShowConcurrency] can change a view.
+// MayLackAPlace reports whether a run may be waiting for a slot, so that [OpenRuns.ShowConcurrency] can change its view.
 func MayLackAPlace(v *event.Run, agents *event.Agents) bool {
 	return v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && agents.Of(v.Agent).Concurrency > 0
 }

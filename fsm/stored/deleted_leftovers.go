@@ -10,7 +10,7 @@ import (
 // stream only the name is replicated. Each node removes the other keys when it has time. If forks still read a deleted
 // log, its records count too.
 //
-// It reads the heads alongside the keys that it is asked about, so its memory does not grow with history.
+// It reads the heads alongside the keys that it checks, so its memory does not grow with history.
 type leftovers struct {
 	runs, streams, sources *badgerdb.Cursor
 

@@ -6,11 +6,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the stored form of an [event.Dispatch], the scheduler's part of a run's head, and the methods that read it.
+
 // encodeDispatch writes a part of the head.
 //
-// Layout: agent str; limit: key str, max uvarint; startAt varint; it waits: until varint, message flag, calls flag; place
+// Layout: agent str; limit: key str, max uvarint; startAt varint; it waits: until varint, message flag, calls flag; slot
 // u8 (0 taken, 1 yielded, 2 wanted, 3 left); taken by str; caller str; order of its newest child uvarint; turn u8 (0 come,
-// 1 queued, 2 skipped, 3 passed); if queued, the sid of the newest run whose question was open at its creation; first event under a
+// 1 queued, 2 skipped, 3 passed); if queued, the sid of the newest run whose interrupt was open at its creation; first event under a
 // later lease flag; taken over by a claim u8 (0 no, 1 yes, 2 yes, followed by late deaths, steps owed and deaths in the
 // streak as uvarint, and the time of the last takeover varint); has step records flag; deaths, deaths that count, suspects
 // at once: uvarint each.
@@ -107,7 +109,7 @@ func (h *Head) Agent() event.AgentName {
 	return h.Dispatch.Agent
 }
 
-// Offered reports whether the run was created for a host to answer: its first event was written without a lease. If more
+// Offered reports whether the run was created for a host to claim: its first event was written without a lease. If more
 // events follow without a lease, and the run has no takeover window, its writer is a host that uses no leases.
 func (h *Head) Offered() bool {
 	hosted := h.CreateEpoch > 0 || h.Dispatch != nil && h.Dispatch.Hosted

@@ -1,11 +1,52 @@
-// Package stored is how the state looks on disk and between two flushes. It needs no running machine.
+// Package stored defines the state of the state machine on disk, and in memory between two flushes. It needs no running machine.
 //
-//   - keys.go lists the kinds of keys. Each kind of value has a file with its type, its encoder and its decoder:
-//     run.go, name_entry.go, lock.go, thread.go, interrupt.go, stream.go, subscription.go, producer.go, members.go, agents.go, meta.go,
-//     schedule.go, segment.go for records, checkpoint.go for projections.
-//   - An [Overlay] holds what entries changed since the last flush. A [Writer] turns it into keys.
-//   - A [Store] is the database. in_memory_state.go reads what the state machine keeps in memory, and proves that it is complete.
-//   - export.go, snapshot_import.go, backup.go, verify.go and digest.go read or write a whole state.
+// Apply writes its changes into an [Overlay] in memory. A flush freezes that overlay (a "cut"), and a [Writer] turns it into
+// keys of the [Store], which is a Badger database. Readers look in the overlays first, and then in a [View] of the store.
 //
-// docs/internals/storage.md explains the notation of the layouts. Stored numbers stay stable.
+// # Where to begin
+//
+// Read keys.go (all kinds of keys), run.go (the head of a run), segment.go (its records), overlay.go and flush_writer.go.
+// Each kind of value has a file with its type, its encoder and its decoder. docs/internals/storage.md explains the notation
+// of the layouts. Stored numbers stay stable.
+//
+// # Files
+//
+// The database and the flush:
+//
+//	database   store.go, view.go, keys.go, codec.go, compress.go, meta.go, in_memory_state.go
+//	flush      overlay*.go, flush_*.go, large_flush.go
+//
+// The replicated values:
+//
+//	runs       run*.go, record_framing.go, producer.go
+//	records    segment*.go, compressed_records.go, change_feed.go
+//	threads    thread.go, interrupt.go
+//	scheduler  dispatch.go, takeover.go, job*.go, agents.go, schedule.go
+//	streams    stream.go, subscription.go
+//	cluster    members.go, access_key.go, lock.go
+//	archive    archive.go, pack*.go
+//
+// What each node derives from these values:
+//
+//	in memory  open_runs.go, call_tree.go, inbox.go, concurrency_*.go, timeouts.go, schedules.go, stream_expiry.go
+//	names      name_*.go, hash_set.go: which ids exist, and the proof that an id does not
+//	indexes    label_index.go, ended_index.go, thread_ids.go, root_threads.go, archive_queue.go, index_progress.go,
+//	           start_time_lookup.go
+//	caches     checkpoint.go, thread_summary.go
+//
+// Work on the whole state:
+//
+//	deletion   tombstones.go, forget.go, deleted_leftovers.go, erasure.go
+//	copies     export*.go, snapshot_import.go, backup*.go
+//	checks     integrity_check*.go, verify.go, digest.go
+//
+// # Words
+//
+//	log      the records of one run or plain stream. Its sid is its [StreamID]
+//	chain    the rolling hash over the records of a log
+//	sealed   a value with its checksum
+//	mark     a key that records pending work, or the progress of an index
+//	Doomed   deleted, with keys that the background sweep must still remove
+//	Place    the position of a run in its thread. An [event.Place] is a concurrency slot
+//	Prove    to verify against stored counts and checksums
 package stored

@@ -10,9 +10,10 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// The index of ended runs has two parts. Runs without their own retention time are sorted by their end. Runs with their
-// own retention time are sorted by the end of that time. The index only says which runs to check: the caller then reads
-// the run itself. So an outdated entry does no harm. Each node builds its own index, and exports do not contain it.
+// Retention finds the runs to purge in the index of ended runs, which has two parts. Runs without their own retention time
+// are sorted by their end. Runs with their own retention time are sorted by the end of that time. The index only says which
+// runs to check: the caller then reads the run itself. So an outdated entry does no harm. Each node builds its own index,
+// and exports do not contain it.
 const (
 	EndedByEnd  = 0
 	EndedByTerm = 1
@@ -34,8 +35,8 @@ func EndedKey(r *Run) []byte {
 // EndedTime returns the time by which an entry is sorted.
 func EndedTime(key []byte) event.Time { return event.Time(binary.BigEndian.Uint64(key[2:10])) }
 
-// EndedSince says where flushes after a view can add entries by term: at the key from, or behind it. index is the last log entry
-// that the view has. A change of a run's retention time is the exception.
+// EndedSince returns the lowest key that later flushes can add to the part [EndedByTerm], which has the runs with their own
+// retention time. Only a change of a run's retention time can add a lower key. index is the last log entry that txn has.
 func EndedSince(txn *badger.Txn) (from []byte, index uint64, err error) {
 	mt, err := readMeta(txn)
 	return binary.BigEndian.AppendUint64([]byte{KeyEnded, EndedByTerm}, uint64(mt.Now)), mt.Index, err

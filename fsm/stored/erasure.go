@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// An erasure removes the content of deleted runs and streams from all files of a node. This file finds the keys that can still
+// have such content, and the forks that keep it alive.
+
 // contentKinds are the kinds of a log's keys whose values can contain what clients have written.
 var contentKinds = [...]byte{KeySegment, KeyMerged, KeyMetadata, KeyCheckpoint, KeySpan, KeyProducer}
 

@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// An export is the whole replicated state, as the content of a Raft snapshot or of a backup. This file chooses its keys.
+// export_format.go has the format.
+
 // Export writes the state that one transaction sees. Before that, it calls begin with the meta of this state. Of
 // archived runs it writes the pointers, and no events.
 func (st *Store) Export(ctx context.Context, w io.Writer, begin func(*Meta) error) error {

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// An export has archived runs in one of two forms: as pointers into their packs, or with their events, which are read from
+// the archive. This file selects the keys for each form, and reads those events.
+
 // BlockReader returns the checked contents of blocks, in their order.
 type BlockReader func(ctx context.Context, blocks []Block) ([][]byte, error)
 
@@ -75,7 +78,7 @@ type blockStart struct {
 	first event.Offset
 }
 
-// archived writes what an export with events has in place of the pointers and packs.
+// archived writes what an export with events has instead of the pointers and packs.
 func (x *exporter) archived(txn *badger.Txn) error {
 	if x.filter.archive.SetAt == 0 {
 		return nil

@@ -28,7 +28,7 @@ import (
 //	  digest          uint64   xxHash64 of everything before it, uncompressed
 const exportMagic = "RUNLOGX1"
 
-// maxExportKey and maxExportValue bound what a reader believes of an export.
+// maxExportKey and maxExportValue limit the lengths that a reader accepts, so that damage cannot make it allocate more.
 const (
 	maxExportKey   = 1 << 10
 	maxExportValue = 2 * event.MaxEventBytes // a segment with one event, or less

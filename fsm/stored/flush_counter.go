@@ -13,7 +13,7 @@ import (
 // as an unfinished one, even if there is a newer log. Then a run could be served without its last changes. Each flush has
 // a number, so a missing flush is noticed.
 
-// flushSlots is how many flushes are remembered, each under its number modulo flushSlots.
+// flushSlots is how many flushes are stored, each under its number modulo flushSlots.
 const flushSlots = 256
 
 // FlushKey returns the key under which a flush stores its number.

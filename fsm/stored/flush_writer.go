@@ -11,8 +11,10 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Write commits an overlay in one transaction: never a WriteBatch, which may commit half of it. One that is too
-// large for that takes longer; alive is called whenever it has come on.
+// A flush writes an [Overlay] to Badger. This file turns the overlay's changes into keys and values, and commits them.
+
+// Write commits an overlay in one transaction. It never uses a WriteBatch, which may commit only a part. An overlay that is too
+// large for one transaction takes longer: see large_flush.go. Then alive is called after each part, to report progress.
 func (s *Store) Write(o *Overlay, alive func()) error {
 	l := &LargeFlush{Index: o.Meta.Index, Pairs: make([]Pair, 0, o.Keys+1)}
 	w := Writer{To: l, Packer: s.Packer}
@@ -29,7 +31,7 @@ func (s *Store) Write(o *Overlay, alive func()) error {
 		err = s.writeLarge(l, alive)
 	}
 	if err == nil {
-		o.Written = NewStoreView(s) // here, where nobody waits for it
+		o.Written = NewStoreView(s) // opening a view can wait for the disk, and here nobody waits for it
 	}
 	return err
 }
@@ -42,7 +44,7 @@ func (s *Store) commit(pairs []Pair) error {
 				return err
 			}
 		}
-		return s.number(&Writer{To: txn})
+		return s.writeFlushNumber(&Writer{To: txn})
 	})
 	if err == nil {
 		s.Flushes++
@@ -56,15 +58,15 @@ type target interface {
 	Delete(key []byte) error
 }
 
-// Writer writes the keys of what changed, sealed, and keeps the first error.
+// Writer writes keys and their values with checksums. It keeps the first error.
 type Writer struct {
 	To     target
 	Packer *packer
 	Err    error
 }
 
-// number writes the number of the next flush, and returns the first error of all that was written.
-func (s *Store) number(w *Writer) error {
+// writeFlushNumber writes the number of the next flush, and returns the first error of all that was written.
+func (s *Store) writeFlushNumber(w *Writer) error {
 	n := s.Flushes + 1
 	w.Put(FlushKey(n), binary.BigEndian.AppendUint64(nil, n))
 	w.Put(threadIDsMark, s.threadIDs.encode(n))
@@ -72,7 +74,7 @@ func (s *Store) number(w *Writer) error {
 	return w.Err
 }
 
-// Put writes a key, sealed.
+// Put writes a key and its value with a checksum.
 func (w *Writer) Put(key, value []byte) {
 	if w.Err == nil {
 		w.Err = w.To.Set(key, badgerdb.Seal(key, value))
@@ -100,7 +102,7 @@ func (w *Writer) Overlay(o *Overlay) {
 	w.streams(o)
 	w.threads(o)
 	w.archive(o)
-	w.doomed(o) // last: a run may have been made and deleted within the overlay
+	w.deletedRuns(o) // last: a run may have been made and deleted within the overlay
 	w.forgotten(o)
 	w.Put(MetaKey, o.Meta.Encode())
 }
@@ -119,7 +121,7 @@ func (w *Writer) runs(o *Overlay) {
 			w.run(s, r, o.Changed[s])
 		}
 		if was, changed := o.relabelled[s]; changed || o.Changed[s]&ChangeCreated != 0 {
-			w.relabel(keyRunLabel, s, nil, was, r.labelled())
+			w.relabel(keyRunLabel, s, nil, was, r.labelSource())
 		}
 	}
 	for s, c := range o.Chunks {
@@ -144,8 +146,8 @@ func (w *Writer) runs(o *Overlay) {
 	}
 }
 
-// doomed takes deleted runs out of all lists, and marks them for the sweep.
-func (w *Writer) doomed(o *Overlay) {
+// deletedRuns takes deleted runs out of all lists, and marks them for the sweep.
+func (w *Writer) deletedRuns(o *Overlay) {
 	for s, d := range o.Doomed {
 		// The head is overwritten, not deleted: nothing may rely on Badger's deletes.
 		w.Put(LogKey(KeyHead, s), []byte{headDeleted})
@@ -167,7 +169,7 @@ func (w *Writer) doomed(o *Overlay) {
 	}
 }
 
-// streams writes what changed of plain streams, as runs does for those.
+// streams writes what changed of plain streams.
 func (w *Writer) streams(o *Overlay) {
 	for name, n := range o.StreamNames {
 		w.Put(StreamNameKey(name), encodeName(n))

@@ -10,9 +10,10 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// A deleted run leaves two tombstones: its name, and its place in its thread. With [event.Retention.ForgetAfterMs] they go.
+// A deleted run leaves two tombstones: its name, and its position in its thread (its [Place]). After
+// [event.Retention.ForgetAfterMs], the cluster removes ("forgets") them, so that the id can be used again.
 
-// forgetting is the part of [Meta] that a cluster has once it was told to forget.
+// forgetting is the part of [Meta] that a cluster has once ForgetAfterMs was set.
 type forgetting struct {
 	Since event.Time // when that was last switched on
 	// Cycle tells a run or a thread from an earlier one with the same id: see [event.EpochsPerCycle].
@@ -48,8 +49,9 @@ func (m *Meta) beginCycle() {
 	m.Forgetting.Cycle, m.Forgetting.CycleBegan = m.Forgetting.Cycle+1, m.Now
 }
 
-// DuePlaces returns how many places at the beginning of a thread can go at m.Now, and when that number can grow. It reads at
-// most that many. The last of the old places stays with its thread, because it tells a reader whether it has missed events.
+// DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now, and when that number can grow.
+// It reads no more than most positions. While the thread stays, so does its last expired position, because that tells a reader
+// whether it has missed events.
 func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Placed, error)) (due int, next event.Time, err error) {
 	for ; t.First+event.Ordinal(due) < t.Next; due++ {
 		if due == most {
@@ -86,10 +88,10 @@ func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
 	o.ForgottenRuns = append(o.ForgottenRuns, n.SID)
 }
 
-// ForgetPlaces removes the first places of a thread, and with the last one its head.
-func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, places int) {
-	for range places {
-		o.remove(placeKey(Place{thread, head.First}))
+// ForgetPlaces removes the first positions of a thread, and with the last one its head.
+func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int) {
+	for range positions {
+		o.remove(positionKey(Place{thread, head.First}))
 		head.First++
 	}
 	if head.First == head.Next {
@@ -106,7 +108,7 @@ func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, places int) {
 	*o.Heads[thread] = head
 }
 
-// ForgetInterrupts removes the keys that the questions of a thread's deleted runs have left. It looks at txn and at the
+// ForgetInterrupts removes the keys that the interrupts of a thread's deleted runs have left. It looks at txn and at the
 // overlays above it, which come the newest first.
 func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays []*Overlay) error {
 	empty := make(map[Fingerprint]bool)

@@ -64,7 +64,7 @@ func TestNameSet(t *testing.T) {
 			t.Fatal(i)
 		}
 	}
-	if set.Proof() != (proof{names / 2, sum}) {
+	if set.Proof() != (nameChecksum{names / 2, sum}) {
 		t.Fatal(set.Proof())
 	}
 }

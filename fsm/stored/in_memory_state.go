@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Resident is the part of the state that lives in memory whole.
+// Resident is the part of the state that is always completely in memory. This file loads it when the store is opened.
 type Resident struct {
 	Meta     Meta
 	Names    NameIndex
@@ -29,7 +29,7 @@ type Resident struct {
 	AccessKeys  map[event.KeyID]*event.Key
 }
 
-// LoadResident reads the resident part and proves it against the counts stored with it. Call it once for a store.
+// LoadResident reads the resident part and verifies it against the counts stored with it. Call it once for a store.
 func (s *Store) LoadResident() (Resident, error) {
 	res, err := s.loadWithoutNames()
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *Store) loadWithoutNames() (Resident, error) {
 	return res, err
 }
 
-// requireEmpty refuses a store that has keys but no meta: every flush writes meta. Only the checkpoints of readers
+// requireEmpty rejects a store that has keys but no meta: every flush writes meta. Only the checkpoints of readers
 // can come before the first flush. They are right again when Raft has replayed the log.
 func requireEmpty(txn *badger.Txn) error {
 	opt := badger.DefaultIteratorOptions
@@ -114,7 +114,7 @@ func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 			return err
 		}
 		if IsDeleted(value) {
-			continue // the key came back, which nothing may rely on not to happen
+			continue // Badger can bring a removed key back
 		}
 		h, err := DecodeHead(value)
 		if err != nil {

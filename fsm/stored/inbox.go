@@ -6,9 +6,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// joins reports whether another run could take the messages of this one. A run with a parent or with an answer has a
-// meaning only as a turn of its own.
-func (h *Head) joins() bool {
+// An open run can take the messages of the runs that are queued behind it in its thread. Those runs are its inbox.
+
+// fitsInbox reports whether another run could take the messages of this one. A run that has a parent or resumes an interrupt
+// has a meaning only as a turn of its own.
+func (h *Head) fitsInbox() bool {
 	return h.Parent == "" && h.Answers == 0 && h.Bytes <= event.MaxInboxBytes
 }
 
@@ -26,7 +28,7 @@ func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
 		if !e.Queued() || bySID(e, taker) < 0 {
 			continue
 		}
-		if !e.joins || e.dispatch.StartAt > now || e.dispatch.Agent != taker.dispatch.OrZero().Agent {
+		if !e.fitsInbox || e.dispatch.StartAt > now || e.dispatch.Agent != taker.dispatch.OrZero().Agent {
 			break
 		}
 		inbox = append(inbox, e)

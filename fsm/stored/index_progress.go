@@ -9,8 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Versions before an index of threads write flushes without it, and a node can go back to them for a time. So each flush also
-// writes the mark of the index, with the number of the flush. If a later flush has no mark, the index is built again.
+// A node builds its indexes of threads in the background, and stores the progress of each in a key, its mark. The node can be
+// downgraded for a time, to a version whose flushes do not update the index. To detect this, each flush also writes the mark,
+// with the number of the flush. If a later flush has no mark, the index is built again.
 
 // indexProgress says how much of an index exists. It belongs to the goroutine that writes.
 type indexProgress struct {

@@ -12,26 +12,26 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// prover reads the whole state that one transaction sees, and checks that it is complete: all checksums, the chain of each
+// integrityChecker reads the whole state that one transaction sees, and checks that it is complete: all checksums, the chain of each
 // log from its first record to its head, and the stored counts. It changes nothing and can run at any time.
-type prover struct {
+type integrityChecker struct {
 	txn    *badger.Txn
 	packer *packer
-	// read is told how many bytes were read; its error ends the proof.
+	// read is called with the number of bytes that were read. Its error ends the check.
 	read func(bytes int) error
 
 	forked map[StreamID]bool // logs that forks read
 
-	names, threads, streams proof
-	ownTerm                 uint64 // ended runs with a retention of their own
+	names, threads, streams nameChecksum
+	ownRetention            uint64 // ended runs with a retention of their own
 	archive                 archiveCounts
 
 	report Report
 }
 
-// Prove fails with [ErrDamaged], or with read's error.
+// Prove checks the integrity of the whole state. It fails with [ErrDamaged], or with read's error.
 func (st *Store) Prove(read func(bytes int) error) (Report, error) {
-	p := prover{packer: st.Packer, read: read, forked: map[StreamID]bool{}}
+	p := integrityChecker{packer: st.Packer, read: read, forked: map[StreamID]bool{}}
 	err := st.ViewWhole(func(txn *badger.Txn) error {
 		p.txn = txn
 		mt, err := readMeta(txn)
@@ -58,19 +58,19 @@ func (st *Store) Prove(read func(bytes int) error) (Report, error) {
 	return p.report, err
 }
 
-// provedAtOnce is how many pairs are read before their logs are checked. The iterator is closed in between, because Badger
+// checkedAtOnce is how many pairs are read before their logs are checked. The iterator is closed in between, because Badger
 // cannot delete compacted files while an iterator is open.
-const provedAtOnce = 256
+const checkedAtOnce = 256
 
 // each calls f with every pair of a kind, its checksum checked.
-func (p *prover) each(kind byte, f func(key, value []byte) error) error {
+func (p *integrityChecker) each(kind byte, f func(key, value []byte) error) error {
 	from := []byte{kind}
 	for {
 		var keys, values [][]byte
 		opt := badger.DefaultIteratorOptions
 		opt.Prefix = []byte{kind}
 		it := p.txn.NewIterator(opt)
-		for it.Seek(from); it.Valid() && len(keys) < provedAtOnce; it.Next() {
+		for it.Seek(from); it.Valid() && len(keys) < checkedAtOnce; it.Next() {
 			key := it.Item().KeyCopy(nil)
 			sealed, err := badgerdb.Sealed(p.txn, it.Item())
 			if err == nil {
@@ -91,7 +91,7 @@ func (p *prover) each(kind byte, f func(key, value []byte) error) error {
 				return err
 			}
 		}
-		if len(keys) < provedAtOnce {
+		if len(keys) < checkedAtOnce {
 			return nil
 		}
 		from = append(keys[len(keys)-1], 0)
@@ -99,7 +99,7 @@ func (p *prover) each(kind byte, f func(key, value []byte) error) error {
 }
 
 // pair checks the data that one key and its value refer to. For example, the head of a run leads to its records.
-func (p *prover) pair(key, value []byte) error {
+func (p *integrityChecker) pair(key, value []byte) error {
 	switch {
 	case key[0] == KeyName:
 		p.names.add(FingerprintOf(event.RunID(key[1:])))
@@ -126,15 +126,15 @@ func (p *prover) pair(key, value []byte) error {
 	return nil
 }
 
-// run proves a run's records, and the ids and producers that it remembers.
-func (p *prover) run(sid StreamID) error {
+// run checks a run's records, its used ids and its producers.
+func (p *integrityChecker) run(sid StreamID) error {
 	r, err := GetRun(p.txn, sid)
 	if err != nil {
 		return err
 	}
 	p.report.Runs++
 	if r.Ended() && r.RetainMs != nil {
-		p.ownTerm++
+		p.ownRetention++
 	}
 	p.report.Records += uint64(r.Tail)
 	dropped, err := OnlyArchived(p.txn, sid)
@@ -153,7 +153,7 @@ func (p *prover) run(sid StreamID) error {
 	return nil
 }
 
-func (p *prover) streamName(name event.StreamName, value []byte) error {
+func (p *integrityChecker) streamName(name event.StreamName, value []byte) error {
 	n, err := DecodeName(value)
 	if err != nil || n.Deleted {
 		return err
@@ -163,7 +163,7 @@ func (p *prover) streamName(name event.StreamName, value []byte) error {
 	return err
 }
 
-func (p *prover) stream(value []byte) error {
+func (p *integrityChecker) stream(value []byte) error {
 	s, err := DecodeStream(value)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (p *prover) stream(value []byte) error {
 	return nil
 }
 
-func (p *prover) producers(l *LogHead) error {
+func (p *integrityChecker) producers(l *LogHead) error {
 	all := make(map[event.ProducerID]*Producer, l.Producers)
 	if err := ScanProducers(p.txn, l.SID, all); err != nil {
 		return err
@@ -185,11 +185,11 @@ func (p *prover) producers(l *LogHead) error {
 	return ProveProducers(l, all)
 }
 
-// placeBytes is about what is read for one place.
-const placeBytes = 64
+// positionBytes is about what is read for one position.
+const positionBytes = 64
 
-// thread proves that each run has its place, and that the interrupts are there.
-func (p *prover) thread(hash Fingerprint, value []byte) error {
+// thread checks that each run has its position in the thread, and that the interrupts are there.
+func (p *integrityChecker) thread(hash Fingerprint, value []byte) error {
 	t, err := decodeThread(value)
 	if err != nil {
 		return err
@@ -198,7 +198,7 @@ func (p *prover) thread(hash Fingerprint, value []byte) error {
 		if _, err := GetPlace(p.txn, Place{hash, n}); err != nil {
 			return err
 		}
-		if err := p.read(placeBytes); err != nil {
+		if err := p.read(positionBytes); err != nil {
 			return err
 		}
 	}
@@ -210,7 +210,7 @@ func (p *prover) thread(hash Fingerprint, value []byte) error {
 }
 
 // log follows a log's chain from its first record to its head.
-func (p *prover) log(l *LogHead, first event.Offset) error {
+func (p *integrityChecker) log(l *LogHead, first event.Offset) error {
 	if first >= l.Tail {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (p *prover) log(l *LogHead, first event.Offset) error {
 }
 
 // orphan checks the log of a deleted run that forks still read. Its head is gone, so the log ends with its last segment.
-func (p *prover) orphan(sid StreamID) error {
+func (p *integrityChecker) orphan(sid StreamID) error {
 	if dropped, err := OnlyArchived(p.txn, sid); dropped || err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (p *prover) orphan(sid StreamID) error {
 }
 
 // chain checks that the segments with records [from, to) continue each other, and returns the last one.
-func (p *prover) chain(sid StreamID, from, to event.Offset) (last segment, err error) {
+func (p *integrityChecker) chain(sid StreamID, from, to event.Offset) (last segment, err error) {
 	err = eachSegment(context.Background(), p.txn, p.packer, sid, from, to, func(s segment) error {
 		if last.count > 0 && (s.first != last.end() || s.before != last.after) {
 			return fmt.Errorf("%w: the segment at %d does not continue the chain", ErrDamaged, s.first)
@@ -253,16 +253,16 @@ func (p *prover) chain(sid StreamID, from, to event.Offset) (last segment, err e
 	return last, err
 }
 
-func (p *prover) counts(mt *Meta) error {
+func (p *integrityChecker) counts(mt *Meta) error {
 	for _, c := range []struct {
 		what      string
-		got, want proof
+		got, want nameChecksum
 	}{
-		{"run ids", p.names, proof{mt.Names, mt.NameSum}},
-		{"threads", p.threads, proof{mt.Threads, mt.ThreadSum}},
+		{"run ids", p.names, nameChecksum{mt.Names, mt.NameSum}},
+		{"threads", p.threads, nameChecksum{mt.Threads, mt.ThreadSum}},
 		{"stream names", p.streams, mt.Streams},
-		{"runs", proof{count: p.report.Runs}, proof{count: mt.Runs}},
-		{"ended runs with a retention of their own", proof{count: p.ownTerm}, proof{count: mt.Retention.Own}},
+		{"runs", nameChecksum{count: p.report.Runs}, nameChecksum{count: mt.Runs}},
+		{"ended runs with a retention of their own", nameChecksum{count: p.ownRetention}, nameChecksum{count: mt.Retention.Own}},
 	} {
 		if c.got != c.want {
 			return fmt.Errorf("%w: there are %d %s, there must be %d", ErrDamaged, c.got.count, c.what, c.want.count)

@@ -7,14 +7,16 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// archiveCounts is what a proof has found of the archive.
+// This file has the part of the integrity check that covers archived runs: their pointers, their packs, and the counts of both.
+
+// archiveCounts is what the check has found of the archive.
 type archiveCounts struct {
 	Archive        // only the counts
 	listed  uint64 // the runs that the packs count
 }
 
-// pointer proves that a pointer has a pack, and that it fits its run or a fork needs it.
-func (p *prover) pointer(sid StreamID, value []byte) error {
+// pointer checks that a pointer has a pack, and that it fits its run or a fork needs it.
+func (p *integrityChecker) pointer(sid StreamID, value []byte) error {
 	at, err := DecodePointer(sid, value)
 	if at == nil {
 		return err
@@ -39,21 +41,21 @@ func (p *prover) pointer(sid StreamID, value []byte) error {
 // pointerBytes is about what is read for one pointer.
 const pointerBytes = 128
 
-// pack proves that a pack lists the runs that it counts.
-func (p *prover) pack(id event.PackID, value []byte) error {
+// pack checks that a pack lists the runs that it counts.
+func (p *integrityChecker) pack(id event.PackID, value []byte) error {
 	pack, err := DecodePack(id, value)
 	if pack == nil {
 		return err
 	}
-	var members uint64
-	if err := PackMembers(p.txn, id, func(StreamID, *Pointer) error { members++; return p.read(pointerBytes) }); err != nil {
+	var runs uint64
+	if err := PackMembers(p.txn, id, func(StreamID, *Pointer) error { runs++; return p.read(pointerBytes) }); err != nil {
 		return err
 	}
-	if members != pack.Runs {
-		return fmt.Errorf("%w: pack %s has %d runs, there must be %d", ErrDamaged, id.Name(), members, pack.Runs)
+	if runs != pack.Runs {
+		return fmt.Errorf("%w: pack %s has %d runs, there must be %d", ErrDamaged, id.Name(), runs, pack.Runs)
 	}
 	c := &p.archive
-	if c.listed += members; members == 0 {
+	if c.listed += runs; runs == 0 {
 		c.RetiredPacks++
 		return nil
 	}
@@ -66,7 +68,7 @@ func (p *prover) pack(id event.PackID, value []byte) error {
 }
 
 // archiveCounts compares the pointers and packs with the counts in the archive's state.
-func (p *prover) archiveCounts() error {
+func (p *integrityChecker) archiveCounts() error {
 	a, err := getArchive(p.txn)
 	if err != nil {
 		return err
@@ -80,9 +82,9 @@ func (p *prover) archiveCounts() error {
 	return nil
 }
 
-// used proves the ids that a run has used. An ended run needs none of them. It loses them when it is archived, and a
+// used checks the ids that a run has used. An ended run needs none of them. It loses them when it is archived, and a
 // backup with its events does not bring them back.
-func (p *prover) used(r *Run) error {
+func (p *integrityChecker) used(r *Run) error {
 	var used HashSet[event.IDHash]
 	if err := ScanUsed(p.txn, r.SID, &used); err != nil || r.Ended() && used.Len() == 0 {
 		return err

@@ -10,26 +10,28 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Interrupt is a question that a run asked when it ended. The texts of question and answer are only in the events. This
-// value contains their places and the status of the question.
+// Interrupt is the stored state of an interrupt: a request for a person's decision, with which a run has ended. The texts of
+// request and decision are only in the events. This value contains their positions, and the status of the interrupt.
 type Interrupt struct {
-	ID      string
+	ID string
+	// Asked is the interrupted run, AskedBy its stream id, and AskedAt the offset of its RUN_FINISHED.
 	Asked   event.RunID
 	AskedBy StreamID
 	AskedAt event.Offset
-	Index   uint64 // in the list that asked it
+	Index   uint64 // in that event's list of interrupts
 	Terms   event.Terms
 	Call    string // the id of the tool call that it names, from event.LevelConversations on
 
-	Status   event.InterruptStatus
+	Status event.InterruptStatus
+	// Answerer is the run that has resumed the interrupt, Answered its stream id, and AnswerAt the offset of its RUN_STARTED.
 	Answerer event.RunID // while it is not pending
-	Answered StreamID    // zero if no event has the answer: the cluster has cancelled the question for a queued run
+	Answered StreamID    // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
 	AnswerAt event.Offset
-	// Stays says that the run with the answer did not succeed, and that the question stays closed although its tool may have run.
+	// Stays says that the run with the decision did not succeed, and that the interrupt stays closed although its tool may have run.
 	Stays bool
-	// ApprovedBy is the newest run whose answer to this id lets its host act. It stays if the id is asked again.
+	// ApprovedBy is the newest run whose decision to this id lets its host act. It stays if the id is used for an interrupt again.
 	ApprovedBy StreamID
-	// Pinned says that this answer names the run that asked.
+	// Pinned says that this decision names the interrupted run.
 	Pinned bool
 	// FormerAsker is the newest run whose interrupt with this id was replaced. If runs overlap, it can be newer than AskedBy.
 	FormerAsker StreamID
@@ -38,22 +40,28 @@ type Interrupt struct {
 const (
 	interruptVersion         = 1
 	interruptVersionTerms    = 2 // of an interrupt with terms: only clusters of event.LevelRetries have it
-	interruptVersionStays    = 3 // of an interrupt whose answer stays: only clusters of event.LevelEndings have it
+	interruptVersionStays    = 3 // of an interrupt whose decision stays: only clusters of event.LevelEndings have it
 	interruptVersionApproval = 4 // of an interrupt that expects an approval: only clusters of event.LevelLifetimes have it
-	interruptVersionCall     = 5 // of an interrupt with a call, an approval or a former asker: only clusters of event.LevelConversations have it
+	interruptVersionCall     = 5 // of an interrupt with a call, an approval or a FormerAsker: only clusters of event.LevelConversations have it
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
 
 // Encode returns the stored form.
 //
-// Layout: version u8, 1, or 2 and expires at varint, needs write flag, or 3, which is 2 for an answer that stays after a
-// cleanup or a cancel with questions, or 4, which is 2 and stays flag, for a question that expects an approval, or 5, which
-// is 4 and expects an approval flag, the id of its call str, the newest approval names the run that asked flag, the sid of
-// that approval's run, the highest sid that has asked with this id before; id str; run that asked str; its sid, 16 bytes;
-// offset of its RUN_FINISHED uvarint; position in its list uvarint; status u8 (0 pending, 1 resolved, 2 cancelled); run
-// that answered str; its sid, 16 bytes, zeros while pending or if the cluster has cancelled it; offset of its RUN_STARTED
-// uvarint. The texts of question and answer are only in these two events.
+// Layout:
+//
+//   - version: u8: 1; 2 with terms; 3, which is 2 for a decision that stays after a cleanup or a cancel of interrupts; 4 if
+//     it expects an approval; 5 with a call, an approval or a former interrupted run
+//   - from version 2: expires at varint; needs write flag
+//   - from version 4: stays flag
+//   - in version 5: expects an approval flag; the id of its call str; the newest approval names the interrupted run flag;
+//     the sid of that approval's run; the highest sid that has raised an interrupt with this id before
+//   - id: str
+//   - interrupted run: str; its sid, 16 bytes; offset of its RUN_FINISHED uvarint; position in its list uvarint
+//   - status: u8: 0 pending, 1 resolved, 2 cancelled
+//   - resuming run: str; its sid, 16 bytes, zeros while pending or if the cluster has cancelled it; offset of its
+//     RUN_STARTED uvarint
 func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
 	version := byte(interruptVersion)
@@ -115,20 +123,20 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	i.ID, i.Asked = d.Text(), event.RunID(d.Text())
 	copy(i.AskedBy[:], d.Take(16))
 	i.AskedAt, i.Index = event.Offset(d.Uvarint()), d.Uvarint()
-	i.Status = at(&d, interruptStatuses)
+	i.Status = readEnum(&d, interruptStatuses)
 	i.Answerer = event.RunID(d.Text())
 	copy(i.Answered[:], d.Take(16))
 	i.AnswerAt = event.Offset(d.Uvarint())
 	return i, d.done("interrupt")
 }
 
-// Review returns what a review of answers notes while the thread has so many open runs.
+// Review returns the version that a review of decisions records, if the thread has so many open runs: see [event.Review].
 func (t *ThreadHead) Review(open int) event.Review {
 	ended := uint64(t.Next) - uint64(open)
 	return event.Review(ended + t.CallLists)
 }
 
-// CallsReview returns what a review of listed calls notes.
+// CallsReview returns the version that a review of listed calls records.
 func (t *ThreadHead) CallsReview() event.Review { return event.Review(t.Approvals) }
 
 // InterruptKey names an interrupt: its id counts within its thread.
@@ -173,7 +181,7 @@ func scanInterrupts(txn *badger.Txn, prefix []byte, each func(InterruptKey, *Int
 	})
 }
 
-// InterruptsOf lays the overlay's changes of one thread over all.
+// InterruptsOf applies the overlay's changes of one thread's interrupts to all.
 func (o *Overlay) InterruptsOf(thread Fingerprint, all map[Fingerprint]*Interrupt) {
 	for id, i := range o.Interrupts[thread] {
 		if i == nil {

@@ -2,6 +2,8 @@ package stored
 
 import "github.com/runlog/runlog/event"
 
+// This file has the stored form of an [event.Job] and an [event.GivenBack], which are the last part of a run's head.
+
 // A head of [headVersionJob] ends with these bits, and then with the values that they name. The bits are stored.
 const (
 	jobKeepsWaiting = 1 << iota
@@ -63,7 +65,7 @@ func decodeJob(d *Decoder, v *event.Dispatch) {
 	}
 	v.KeepWaiting = bits&jobKeepsWaiting != 0
 	if bits&jobHasPriority != 0 {
-		v.Priority = at(d, priorities)
+		v.Priority = readEnum(d, priorities)
 	}
 	if bits&jobIsScheduled != 0 {
 		v.ScheduledAt = event.Time(d.Varint())

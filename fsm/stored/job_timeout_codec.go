@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the stored form of an [event.Ending], and the methods that read it. It is the part of a run's head with the
+// timeouts, and with the state of a child whose caller waits for it or has deferred it.
+
 // hasEnding reports whether a dispatch needs [headVersionEnding].
 func hasEnding(d *event.Dispatch) bool {
 	return d != nil && (d.Ending != event.Ending{} || d.Await.Caller)
@@ -14,7 +17,7 @@ func hasEnding(d *event.Dispatch) bool {
 // encodeEnding writes a part of the head.
 //
 // Layout: ms and end of its own timeout and of its call's, varint each; stopped by u8 (0 nothing, 1 caller, 2 timeout, 3
-// expiry); first run of its answers and retries str; it is a child with pending questions flag; their first expiry varint;
+// expiry); first run of its resumes and retries str; it is a child with pending interrupts flag; their first expiry varint;
 // deferred on statuses; waits for its caller flag; the caller's status u8; deferred children that its failure or cancel has
 // started uvarint; forced flag.
 func encodeEnding(e *Encoder, d *event.Dispatch) {
@@ -42,7 +45,7 @@ func decodeEnding(d *Decoder, v *event.Dispatch) {
 	}
 	v.Work, v.Asks, v.ExpiresAt = event.RunID(d.Text()), d.Flag(), event.Time(d.Varint())
 	v.DeferOn, v.Await.Caller = event.StatusSet(d.Byte()), d.Flag()
-	if status := at(d, Statuses); status != event.StatusRunning {
+	if status := readEnum(d, Statuses); status != event.StatusRunning {
 		v.CallerStatus = status
 	}
 	v.Cleanups, v.Forced = int(d.Uvarint()), d.Flag()
@@ -56,18 +59,18 @@ func (h *Head) Caller() event.RunID {
 	return h.Dispatch.Caller
 }
 
-// Work returns the run with which the chain of answers and retries began. For most runs, this is the run itself.
+// Work returns the run with which the chain of resumes and retries began. For most runs, this is the run itself.
 func (h *Head) Work() event.RunID { return cmp.Or(h.Dispatch.OrZero().Work, h.First(), h.ID) }
 
-// Asks reports whether the run is a child with pending questions.
+// Asks reports whether the run is a child with pending interrupts.
 func (h *Head) Asks() bool { return h.Dispatch != nil && h.Dispatch.Asks }
 
-// Unanswered reports whether the run is a child that got no answer in time, so that its call has failed.
+// Unanswered reports whether the run is a child that got no decision in time, so that its call has failed.
 func (h *Head) Unanswered() bool {
 	return h.Status == event.StatusWaiting && h.Dispatch != nil && (h.Dispatch.Stop == event.StopTimeout || h.Dispatch.Stop == event.StopExpiry)
 }
 
-// Deadline returns when the cluster must stop the run or close its questions, and why. The time is 0 if it never comes.
+// Deadline returns when the cluster must stop the run or close its interrupts, and why. The time is 0 if it never comes.
 func (h *Head) Deadline() (event.Time, event.Stop) {
 	switch d := h.Dispatch; {
 	case d == nil:

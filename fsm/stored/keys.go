@@ -19,7 +19,7 @@ const (
 	KeyUsed     = 'u' // u <sid> <hash 16>      → nothing: an id the run has used
 	KeyProducer = 'p' // p <sid> <hash 16>      → one producer's record
 	KeyThread   = 't' // t <thread hash 16> <sid> → nothing: the thread's runs in order of creation
-	KeyOpenRun  = 'r' // r <sid>                → nothing: a run that has not ended, or a child with a pending question
+	KeyOpenRun  = 'r' // r <sid>                → nothing: a run that has not ended, or a child with a pending interrupt
 	keyLock     = 'l' // l <name>               → who holds a lock; a free one may be left over
 	keyRoster   = 'v' // v                      → the roster: level and members of the cluster
 	keyAgents   = 'I' // I                      → the settings of all agents
@@ -102,7 +102,7 @@ func ParseStreamID(text string) (s StreamID, err error) {
 	return s, nil
 }
 
-// LogKey is the key of one kind that belongs to a run or a stream.
+// LogKey is the key of one kind that belongs to a run or a stream. It has 17 bytes: the kind, and the stream id.
 func LogKey(kind byte, s StreamID) []byte {
 	return append(append(make([]byte, 0, 17+18), kind), s[:]...)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// The index of labels finds runs and threads by the members of their metadata, and runs by their agent. Its keys have only
+// The index of labels finds runs and threads by the fields of their metadata, and runs by their agent. Its keys have only
 // hashes of names and values. It names candidates, and the caller checks each of them. So an outdated entry does no harm.
 //
 // Each node builds its own index, and exports do not contain it. Older versions write flushes without it. So a node begins to
@@ -21,7 +21,7 @@ import (
 // labelsMark is the key that says up to which head the index is complete.
 var labelsMark = []byte{keyRunLabel}
 
-// labelIndex returns the prefix of the keys of one label. No member of metadata has a name that is not UTF-8.
+// labelIndex returns the prefix of the keys of one label. No field of metadata has a name that is not UTF-8.
 func labelIndex(kind byte, name, value string) []byte {
 	fp := FingerprintOf(fmt.Sprintf("%d %s%s", len(name), name, value))
 	return append([]byte{kind}, fp[:]...)
@@ -49,13 +49,13 @@ func ThreadIndexes(labels event.Labels) (indexes [][]byte) {
 	return indexes
 }
 
-// labelled is that part of a run or thread from which its labels come.
-type labelled struct {
+// labelSource is the part of a run or thread from which its labels come.
+type labelSource struct {
 	metadata []byte
 	agent    event.AgentName
 }
 
-func (l labelled) keys(kind byte, subject [16]byte) map[string]bool {
+func (l labelSource) keys(kind byte, subject [16]byte) map[string]bool {
 	if len(l.metadata) == 0 && l.agent == "" {
 		return nil
 	}
@@ -70,17 +70,17 @@ func (l labelled) keys(kind byte, subject [16]byte) map[string]bool {
 	return keys
 }
 
-func (r *Run) labelled() labelled {
+func (r *Run) labelSource() labelSource {
 	if r == nil {
-		return labelled{}
+		return labelSource{}
 	}
-	return labelled{r.Metadata, r.Agent()}
+	return labelSource{r.Metadata, r.Agent()}
 }
 
 // Relabel must be called before a run's metadata or agent changes.
 func (o *Overlay) Relabel(r *Run) {
-	if _, noted := o.relabelled[r.SID]; !noted && o.Changed[r.SID]&ChangeCreated == 0 {
-		o.relabelled[r.SID] = r.labelled()
+	if _, recorded := o.relabelled[r.SID]; !recorded && o.Changed[r.SID]&ChangeCreated == 0 {
+		o.relabelled[r.SID] = r.labelSource()
 	}
 }
 
@@ -92,7 +92,7 @@ func (o *Overlay) GrowByLabels(metadata []byte) {
 }
 
 // relabel replaces the entries of one run or thread.
-func (w *Writer) relabel(kind byte, subject [16]byte, value []byte, was, now labelled) {
+func (w *Writer) relabel(kind byte, subject [16]byte, value []byte, was, now labelSource) {
 	old := was.keys(kind, subject)
 	for key := range now.keys(kind, subject) {
 		if !old[key] {
@@ -160,14 +160,14 @@ func (s *Store) IndexLabels(most int) (whole bool, err error) {
 func (w *Writer) labelHead(txn *badger.Txn, key, value []byte) error {
 	if key[0] == KeyHead {
 		r, err := headRun(txn, LogOfKey(key), value)
-		w.relabel(keyRunLabel, LogOfKey(key), nil, labelled{}, r.labelled())
+		w.relabel(keyRunLabel, LogOfKey(key), nil, labelSource{}, r.labelSource())
 		return err
 	}
 	if len(key) != len(ThreadHeadKey(Fingerprint{})) {
-		return nil // a place in the thread
+		return nil // a position in the thread
 	}
 	t, err := decodeThread(value)
-	w.relabel(keyThreadLabel, Fingerprint(key[1:]), []byte(t.ID), labelled{}, labelled{metadata: []byte(t.Metadata)})
+	w.relabel(keyThreadLabel, Fingerprint(key[1:]), []byte(t.ID), labelSource{}, labelSource{metadata: []byte(t.Metadata)})
 	return err
 }
 

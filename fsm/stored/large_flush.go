@@ -59,7 +59,7 @@ func (l *LargeFlush) Delete(key []byte) error {
 	return nil
 }
 
-// writeLarge writes an overlay that no transaction takes; alive is called whenever the note or a part is on disk.
+// writeLarge writes an overlay that fits into no transaction. alive is called whenever the file or a part is on disk.
 func (s *Store) writeLarge(l *LargeFlush, alive func()) error {
 	if s.Dir() == "" {
 		return s.writeParts(l, alive)
@@ -75,8 +75,8 @@ func (s *Store) writeLarge(l *LargeFlush, alive func()) error {
 	return os.Remove(path)
 }
 
-// writeParts commits the pairs in their order, in small transactions: whoever begins to read
-// waits for the one that is being committed.
+// writeParts commits the pairs in their order. Its transactions are small, because a reader that begins
+// must wait for the one that is being committed.
 func (s *Store) writeParts(l *LargeFlush, alive func()) error {
 	return s.InParts(func() error {
 		for rest := l.Pairs; len(rest) > 0; alive() {
@@ -98,10 +98,10 @@ func partLength(pairs []Pair) (n int) {
 	return n
 }
 
-// finishLargeFlush writes what an interrupted large flush has noted, unless all of it is there.
+// finishLargeFlush completes an interrupted large flush from its file, unless the database already has all of it.
 func (s *Store) finishLargeFlush(log *slog.Logger) error {
 	path := filepath.Join(s.Dir(), LargeFlushFile)
-	_ = os.Remove(path + ".tmp") // a note that was not whole, and may be large
+	_ = os.Remove(path + ".tmp") // an incomplete file, and may be large
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -122,7 +122,7 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 	})
 	if err == nil && mt.Index < l.Index {
 		log.Info("finishing a large flush that was interrupted", "keys", len(l.Pairs))
-		s.threadIDs, s.roots = indexProgress{}, indexProgress{} // an earlier version can have noted it, without these indexes
+		s.threadIDs, s.roots = indexProgress{}, indexProgress{} // an earlier version can have written the file, without these indexes
 		err = s.writeParts(l, func() {})
 	}
 	if err != nil {

@@ -5,7 +5,9 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// SetRoster notes the cluster's roster, which takes about size bytes.
+// This file has the stored form of the [event.Roster]: the members of the cluster, its level and its eras.
+
+// SetRoster records the cluster's roster, which takes about size bytes.
 func (o *Overlay) SetRoster(r *event.Roster, size int) {
 	o.Grow(size)
 	o.roster = r

@@ -20,11 +20,11 @@ type Meta struct {
 	ClusterID   string
 	Names       uint64 // how many run ids are in use, also by deleted runs
 	NameSum     Fingerprint
-	Runs        uint64      // how many heads exist
-	LockEpoch   event.Epoch // the last one given to any lock
-	Streams     proof       // of the names of plain streams
-	// uptime counts the milliseconds during which a leader was at work. Unlike now it never follows a
-	// wall clock, so a leader whose clock is wrong does not end what lives by elapsed time.
+	Runs        uint64       // how many heads exist
+	LockEpoch   event.Epoch  // the last one given to any lock
+	Streams     nameChecksum // of the names of plain streams
+	// Uptime counts the milliseconds during which the cluster had a leader. Unlike Now, it never follows a
+	// wall clock. So a leader with a wrong clock does not make a TTL or a lease expire early.
 	Uptime    int64
 	Threads   uint64 // how many threads have a head
 	ThreadSum Fingerprint
@@ -40,7 +40,7 @@ const (
 
 	metaVersionRetention  = 4 // written once there is any retention: only clusters of event.LevelRetention have it
 	metaVersionAhead      = 5 // written while the log's time is ahead: only clusters of event.LevelEndings have it
-	metaVersionForgetting = 6 // written once the cluster was told to forget: only clusters of event.LevelChanges have it
+	metaVersionForgetting = 6 // written once ForgetAfterMs was set: only clusters of event.LevelChanges have it
 )
 
 // MetaKey is the key of [Meta].
@@ -50,7 +50,7 @@ var MetaKey = []byte{keyMeta}
 //
 // Meta is in the last transaction of each flush:
 //
-//   - version (u8): 3, 4 with retention, 5 while the log time is ahead, or 6 once the cluster was told to forget
+//   - version (u8): 3, 4 with retention, 5 while the log time is ahead, or 6 once ForgetAfterMs was set
 //   - index, term (uvarint each): of the last applied entry
 //   - time (varint): log time
 //   - state hash (u64): rolling hash of everything applied
@@ -107,7 +107,7 @@ func (m *Meta) Encode() []byte {
 		e.Varint(m.AheadMs)
 	}
 	if version >= metaVersionForgetting {
-		e.optIv(m.Retention.ForgetAfterMs)
+		e.optionalVarint(m.Retention.ForgetAfterMs)
 		e.Varint(int64(m.Forgetting.Since))
 		e.Uvarint(m.Forgetting.Cycle)
 		e.Varint(int64(m.Forgetting.CycleBegan))
@@ -142,7 +142,7 @@ func decodeMeta(sealed []byte) (Meta, error) {
 		m.AheadMs = d.Varint()
 	}
 	if v >= metaVersionForgetting {
-		m.Retention.ForgetAfterMs = d.optIv()
+		m.Retention.ForgetAfterMs = d.optionalVarint()
 		m.Forgetting = forgetting{Since: event.Time(d.Varint()), Cycle: d.Uvarint(), CycleBegan: event.Time(d.Varint())}
 	}
 	return m, d.done("meta")
@@ -162,25 +162,25 @@ func readMeta(txn *badger.Txn) (Meta, error) {
 	return mt, err
 }
 
-// retention is how long ended runs are kept, as part of [meta].
+// retention is how long ended runs are kept, as part of [Meta].
 type retention struct {
 	event.Retention
-	Own uint64 // how many ended runs have a term of their own
+	Own uint64 // how many ended runs have a retention time of their own
 }
 
-// Used reports whether there is any limit, or a run with a term of its own.
+// Used reports whether there is any limit, or a run with a retention time of its own.
 func (r *retention) Used() bool {
 	return r.MaxAgeMs != nil || r.MaxRuns != nil || r.ForgetAfterMs != nil || r.Own > 0
 }
 
-// Encode appends the stored form. ForgetAfterMs has its own place in [Meta].
+// Encode appends the stored form. ForgetAfterMs is stored in another part of [Meta].
 func (r *retention) Encode(e *Encoder) {
-	e.optIv(r.MaxAgeMs)
-	e.optIv(r.MaxRuns)
+	e.optionalVarint(r.MaxAgeMs)
+	e.optionalVarint(r.MaxRuns)
 	e.Uvarint(r.Own)
 	e.Flag(r.Suspended)
 }
 
 func (r *retention) decode(d *Decoder) {
-	r.MaxAgeMs, r.MaxRuns, r.Own, r.Suspended = d.optIv(), d.optIv(), d.Uvarint(), d.Flag()
+	r.MaxAgeMs, r.MaxRuns, r.Own, r.Suspended = d.optionalVarint(), d.optionalVarint(), d.Uvarint(), d.Flag()
 }

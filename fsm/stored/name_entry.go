@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// Callers name a run or a plain stream by its id, and most keys use its internal [StreamID]. A [NameEntry] maps the one to the
+// other, and stays as a tombstone after a deletion.
+
 // Fingerprint is the first 16 bytes of a SHA-256. This is long enough that nobody can find two names with the same
 // fingerprint, which would look like damage.
 type Fingerprint [16]byte
@@ -52,7 +55,7 @@ func (n NameEntry) Gone() event.Refusal { return &event.RunDeleted{Purged: n.Pur
 // encodeName returns the stored form.
 //
 // Layout: sid, 16 bytes; u8: 0 in use, 1 deleted, 2 purged by retention; the time of the deletion varint, only if the
-// cluster was forgetting ids then. The run's place in its thread is then: purged flag; tail and that time, u64 each.
+// cluster was forgetting ids then. The run's position in its thread is then: purged flag; tail and that time, u64 each.
 func encodeName(n NameEntry) []byte {
 	var e Encoder
 	e.Raw(n.SID[:])
@@ -80,7 +83,7 @@ func DecodeName(value []byte) (n NameEntry, err error) {
 	return n, d.done("name")
 }
 
-// namePurged stands in the place of a name's flag when retention deleted its run.
+// namePurged is stored instead of a name's flag when retention deleted its run.
 const namePurged = 2
 
 // FindName reads what a run's name stands for. The entry is zero if x proves that the name is not in use.
@@ -92,20 +95,20 @@ func FindName(txn *badger.Txn, id event.RunID, x NameIndex) (NameEntry, error) {
 	return DecodeName(value)
 }
 
-// AddRunName notes that a run gets an id which was not in use.
+// AddRunName records that a run gets an id which was not in use.
 func (o *Overlay) AddRunName(id event.RunID) { o.countRunName(id, +1) }
 
-// AddThreadName notes that a thread gets its first run.
+// AddThreadName records that a thread gets its first run.
 func (o *Overlay) AddThreadName(id event.ThreadID) { o.countThreadName(FingerprintOf(id), +1) }
 
-// countRunName notes that a name comes (+1) or goes (-1).
+// countRunName records that a name comes (+1) or goes (-1).
 func (o *Overlay) countRunName(id event.RunID, by int) {
 	o.Meta.Names += uint64(by)
 	o.Meta.NameSum.Xor(FingerprintOf(id))
 	o.nameChanges[string(NameKey(id))] += by
 }
 
-// countThreadName notes that a thread's head comes (+1) or goes (-1).
+// countThreadName records that a thread's head comes (+1) or goes (-1).
 func (o *Overlay) countThreadName(thread Fingerprint, by int) {
 	o.Meta.Threads += uint64(by)
 	o.Meta.ThreadSum.Xor(thread)

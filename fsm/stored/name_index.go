@@ -11,11 +11,11 @@ import (
 )
 
 // NameIndex proves that Badger does not have the name of a run or the head of a thread. Badger cannot prove this, because
-// it also answers "not found" after some kinds of damage.
+// it also returns "not found" after some kinds of damage.
 //
 // The index divides the keys into short ranges. For each range it has the number of keys, the sum of their hashes, and a
-// Bloom filter. Usually the filter shows that a key is absent. Otherwise Badger is asked. If Badger does not find the key, its
-// range is read and compared with number and sum.
+// Bloom filter. Usually the filter shows that a key is absent. Otherwise the key is looked up in Badger. If Badger does not
+// find the key, its range is read and compared with number and sum.
 //
 // The ranges are in the leaves of a B-tree, in which each page has the checksums of the pages below it. Pages beyond a limit
 // are in a temporary file. So more history costs no memory, and a hundred times as many keys cost one more page for a lookup.

@@ -63,8 +63,8 @@ func (x *indexedNames) toggle(t failer, ids ...string) {
 		for _, key := range keysOfID(id) {
 			write(key)
 		}
-		for n := range 1 + 2*badgerdb.StepsPerSeek*strings.Count(id, "-7") { // some threads are so long that their places are skipped
-			write(placeKey(Place{Thread: FingerprintOf(id), Ordinal: event.Ordinal(n)}))
+		for n := range 1 + 2*badgerdb.StepsPerSeek*strings.Count(id, "-7") { // some threads are so long that their positions are skipped
+			write(positionKey(Place{Thread: FingerprintOf(id), Ordinal: event.Ordinal(n)}))
 		}
 	}
 	next, err := x.After(o, x.txn)

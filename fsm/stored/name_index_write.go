@@ -10,9 +10,12 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
+// This file builds the B-tree of a [NameIndex] when the store is opened, and updates it after each flush. An update writes
+// copies of the changed pages, because readers still use the old ones.
+
 // loaded returns an empty index with all names added. It compares them with the numbers and sums in meta.
 func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
-	var runs, threads proof
+	var runs, threads nameChecksum
 	w := treeWriter{pages: x.pages}
 	for i, kind := range nameKinds {
 		boundsOfKind(kind).divide(txn, x.keys/2, func(key []byte) {
@@ -24,17 +27,17 @@ func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 		}, func(e pageEntry) { w.push(0, e) })
 		x.roots[i] = w.finish()
 	}
-	if runs != (proof{mt.Names, mt.NameSum}) {
+	if runs != (nameChecksum{mt.Names, mt.NameSum}) {
 		return x, fmt.Errorf("%w: %d run ids are stored, there must be %d", ErrDamaged, runs.count, mt.Names)
 	}
-	if threads != (proof{mt.Threads, mt.ThreadSum}) {
+	if threads != (nameChecksum{mt.Threads, mt.ThreadSum}) {
 		return x, fmt.Errorf("%w: %d threads are stored, there must be %d", ErrDamaged, threads.count, mt.Threads)
 	}
 	return x, w.err
 }
 
 // After returns the index of the view that a flush of o has produced. x must be the newest index. It can be used until the
-// next call, which overwrites its pages. After that its lookups can fail, but give no wrong answer.
+// next call, which overwrites its pages. After that its lookups can fail, but give no wrong result.
 func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 	x.pages.recycle()
 	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, keys: x.keys}

@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// nameRange describes neighbouring keys of one kind.
+// nameRange is one entry in a leaf of the [NameIndex]. It describes neighbouring keys of one kind: their number, the sum of
+// their hashes, and a Bloom filter.
 type nameRange struct {
 	rangeSum
 	added  uint32    // how many keys the filter has. A removed key stays in it
@@ -85,40 +86,40 @@ func (b keyBounds) each(txn *badger.Txn, f func(*badger.Item) bool) {
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: b.from[:1], AllVersions: true})
 	defer it.Close()
 	var last []byte // its newest version was seen
-	places := 0     // in a row
+	positions := 0  // in a row
 	for it.Seek(b.from); it.Valid() && b.endsAfter(it.Item().Key()); {
-		const headLength = 1 + len(Fingerprint{}) // longer keys are the places in a thread
+		const headLength = 1 + len(Fingerprint{}) // longer keys are the positions in a thread
 		switch key := it.Item().Key(); {
 		case bytes.Equal(key, last):
 		case key[0] == KeyName || len(key) == headLength:
-			last, places = append(last[:0], key...), 0
+			last, positions = append(last[:0], key...), 0
 			if !it.Item().IsDeletedOrExpired() && !f(it.Item()) {
 				return
 			}
-		case places == badgerdb.StepsPerSeek: // Apply can be waiting, and a thread can have any length
+		case positions == badgerdb.StepsPerSeek: // Apply can be waiting, and a thread can have any length
 			it.Seek(slices.Concat(key[:headLength], bytes.Repeat([]byte{0xff}, len(key))))
 			continue
 		default:
-			places++
+			positions++
 		}
 		it.Next()
 	}
 }
 
-// divide reads the keys and shows each to see. It passes them to take in ranges of the given length.
-func (b keyBounds) divide(txn *badger.Txn, length uint32, see func(key []byte), take func(pageEntry)) {
+// divide reads the keys and calls onKey with each. It groups them into ranges of the given length, and calls onRange with each.
+func (b keyBounds) divide(txn *badger.Txn, length uint32, onKey func(key []byte), onRange func(pageEntry)) {
 	from, r := b.from, nameRange{}
 	b.each(txn, func(item *badger.Item) bool {
 		key := item.Key()
 		if r.keys >= length && len(key) < namePageBytes/8 { // a page must have room for several entries
-			take(pageEntry{from, r.encode()})
+			onRange(pageEntry{from, r.encode()})
 			from, r = bytes.Clone(key), nameRange{}
 		}
 		r.add(key)
-		see(key)
+		onKey(key)
 		return true
 	})
 	if r.keys > 0 {
-		take(pageEntry{from, r.encode()})
+		onRange(pageEntry{from, r.encode()})
 	}
 }

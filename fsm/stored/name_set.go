@@ -3,7 +3,7 @@ package stored
 import "encoding/binary"
 
 // NameSet contains the fingerprints of the names of all plain streams. It decides whether a stream exists. Badger cannot
-// decide this, because it also answers "not found" after some kinds of damage. Each flush stores the number of names and
+// decide this, because it also returns "not found" after some kinds of damage. Each flush stores the number of names and
 // their sum, and opening the state compares them.
 //
 // A node can have millions of names. So they are in many small tables, and each table grows alone. No command waits long
@@ -18,7 +18,7 @@ const nameTables = 1024
 
 func newNameSet() NameSet { return NameSet{tables: make([]HashSet[Fingerprint], nameTables)} }
 
-// table returns the table of a name. Its number comes from the end of the fingerprint, because the places in a table depend
+// table returns the table of a name. Its number comes from the end of the fingerprint, because the positions in a table depend
 // on the beginning.
 func (n *NameSet) table(f Fingerprint) *HashSet[Fingerprint] {
 	return &n.tables[binary.BigEndian.Uint16(f[14:])%nameTables]
@@ -44,16 +44,16 @@ func (n *NameSet) Remove(f Fingerprint) {
 // Len returns the number of names.
 func (n *NameSet) Len() uint64 { return n.count }
 
-// proof is what is stored of a name set to compare the next load with.
-type proof struct {
+// nameChecksum is the number of names in a set, and the XOR of their fingerprints. It is stored, and the next load compares it.
+type nameChecksum struct {
 	count uint64
 	sum   Fingerprint
 }
 
-func (p *proof) add(f Fingerprint) {
+func (p *nameChecksum) add(f Fingerprint) {
 	p.count++
 	p.sum.Xor(f)
 }
 
 // Proof returns what is stored to compare the next load with.
-func (n *NameSet) Proof() proof { return proof{n.count, n.Sum} }
+func (n *NameSet) Proof() nameChecksum { return nameChecksum{n.count, n.Sum} }

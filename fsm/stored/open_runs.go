@@ -19,11 +19,11 @@ type OpenRuns struct {
 	ByThread map[event.ThreadID]*OpenThread
 	BySID    map[StreamID]*OpenRun
 	Order    []*OpenRun // of creation; those that have ended are taken out now and then
-	Recent   *list.List // of byThread, the latest activity first
+	Recent   *list.List // of ByThread, the latest activity first
 	// RecentRoots is Recent without the threads that have an open run with a caller.
 	RecentRoots *list.List
 
-	// These also have the ended children with pending questions.
+	// These also have the ended children with pending interrupts.
 	Calls    LiveCalls
 	Timeouts Timeouts
 
@@ -46,21 +46,21 @@ type OpenThread struct {
 // IsChild reports whether one of the thread's open runs has a caller.
 func (t *OpenThread) IsChild() bool { return t.called > 0 }
 
-// OpenRun is what listings ask of an open run.
+// OpenRun has the fields of an open run that lists and the scheduler need.
 type OpenRun struct {
-	SID      StreamID // sid and id never change
-	ID       event.RunID
-	Ordinal  event.Ordinal
-	holder   event.HolderID
-	lease    event.LeaseState
-	Retry    bool // it continues a failed run
-	Gone     bool
-	waits    bool
-	counted  places.State
-	bytes    uint64 // of its records
-	joins    bool   // an inbox can take it while it is queued
-	thread   *OpenThread
-	dispatch *event.Dispatch
+	SID       StreamID // SID and ID never change
+	ID        event.RunID
+	Ordinal   event.Ordinal
+	holder    event.HolderID
+	lease     event.LeaseState
+	Retry     bool         // it continues a failed run
+	Gone      bool         // it has ended, and is still in [OpenRuns].Order
+	waits     bool         // see [Head.Waits]
+	counted   places.State // how it counts in the concurrency of its agent
+	bytes     uint64       // of its records
+	fitsInbox bool         // an inbox can take it while it is queued
+	thread    *OpenThread
+	dispatch  *event.Dispatch
 }
 
 // Queued reports whether the run waits for its thread.
@@ -91,7 +91,7 @@ func newOpenRuns() OpenRuns {
 	}
 }
 
-// Add takes in a run, which was created after all others.
+// Add adds a run, which was created after all others.
 func (o *OpenRuns) Add(r *Run) {
 	t := o.ByThread[r.Thread]
 	if t == nil {
@@ -106,8 +106,8 @@ func (o *OpenRuns) Add(r *Run) {
 	o.update(e, r)
 }
 
-// active notes a thread's latest activity. Log time never goes back, so nothing was active later.
-func (o *OpenRuns) active(t *OpenThread, at event.Time) {
+// recordActivity records a thread's latest activity. Log time never goes back, so nothing was active later.
+func (o *OpenRuns) recordActivity(t *OpenThread, at event.Time) {
 	if at > t.At.Time {
 		t.At.Time = at
 		o.Recent.MoveToFront(t.recent)
@@ -130,7 +130,7 @@ func (o *OpenRuns) countCalled(t *OpenThread, change int) {
 	}
 }
 
-// sort brings threads into their order that were not added in it.
+// sort orders the threads by their last activity. Loading adds them in another order.
 func (o *OpenRuns) sort() {
 	threads := slices.SortedFunc(maps.Values(o.ByThread), func(a, b *OpenThread) int { return a.At.Compare(b.At) })
 	for _, t := range threads {
@@ -141,7 +141,7 @@ func (o *OpenRuns) sort() {
 	}
 }
 
-// Change takes note of an open run that was written to, or whose lease changed.
+// Change records an open run that was written to, or whose lease changed.
 func (o *OpenRuns) Change(r *Run) {
 	if e := o.BySID[r.SID]; e != nil {
 		o.update(e, r)
@@ -155,7 +155,7 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 		wasChild := e.Caller() != ""
 		e.lease, e.dispatch = r.Lease, r.Dispatch
 		o.limits.add(e)
-		o.Timeouts.note(r)
+		o.Timeouts.update(r)
 		if caller := e.Caller(); caller != "" && !wasChild { // a run can get a caller, but never loses it
 			o.countCalled(e.thread, +1)
 			if o.called[caller] == nil {
@@ -168,9 +168,9 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 		o.cancelled[e] = struct{}{}
 		o.Timeouts.forget(r.SID)
 	}
-	o.count(e, r.placeState())
-	e.holder, e.waits, e.joins, e.bytes = r.Holder, r.Waits(), r.joins(), r.Bytes
-	o.active(e.thread, r.UpdatedAt)
+	o.count(e, r.slotState())
+	e.holder, e.waits, e.fitsInbox, e.bytes = r.Holder, r.Waits(), r.fitsInbox(), r.Bytes
+	o.recordActivity(e.thread, r.UpdatedAt)
 }
 
 // Remove takes out a run that has ended.
@@ -193,7 +193,7 @@ func (o *OpenRuns) Remove(r *Run) {
 	t := e.thread
 	i := slices.Index(t.Runs, e)
 	t.Runs = append(t.Runs[:i:i], t.Runs[i+1:]...)
-	if o.active(t, r.UpdatedAt); len(t.Runs) == 0 {
+	if o.recordActivity(t, r.UpdatedAt); len(t.Runs) == 0 {
 		delete(o.ByThread, t.ID)
 		o.Recent.Remove(t.recent)
 		o.RecentRoots.Remove(t.root)
@@ -292,7 +292,7 @@ func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
 	return d.Wait().For
 }
 
-// ActiveAt is where a thread stands in the listing.
+// ActiveAt is the position of a thread in the list of threads.
 type ActiveAt struct {
 	Time   event.Time
 	Thread Fingerprint

@@ -7,8 +7,9 @@ import (
 // keyOverhead is what Badger accounts per entry beside key and value, rounded up.
 const keyOverhead = 48
 
-// Overlay is state that changed since the previous cut. The active overlay is changed by Apply
-// under the machine's lock; a frozen one is never changed again.
+// Overlay holds the changes that Apply has made since the previous cut. A cut freezes the active overlay, so that a flush can
+// write it to Badger, and begins a new one. Apply changes the active overlay under the machine's lock. A frozen one is never
+// changed again.
 type Overlay struct {
 	// The prefix of the log that the state up to and including this overlay reflects.
 	Meta Meta
@@ -21,8 +22,8 @@ type Overlay struct {
 	spans      map[spanID]*event.Span // nil: closed
 	Used       map[StreamID][]event.IDHash
 	Producers  map[StreamID]map[event.ProducerID]*Producer
-	Doomed     map[StreamID]doomed
-	relabelled map[StreamID]labelled // from what Badger has the labels of a run that has changed them
+	Doomed     map[StreamID]deletedRun
+	relabelled map[StreamID]labelSource // for runs with changed labels: what Badger has indexed
 	locks      map[event.LockName]*Lock
 	roster     *event.Roster // nil: unchanged
 	agents     *event.Agents // nil: unchanged
@@ -31,7 +32,7 @@ type Overlay struct {
 	StreamNames map[event.StreamName]NameEntry
 	Streams     map[StreamID]*Stream // nil: gone
 	sources     map[StreamID]uint64  // how many forks read a log
-	// doomedStreams are deleted streams and their names; swept are deleted runs that no fork reads any more.
+	// DoomedStreams are deleted streams and their names. Swept are deleted runs that no fork reads any more.
 	DoomedStreams map[StreamID]event.StreamName
 	Swept         map[StreamID]struct{}
 
@@ -62,11 +63,11 @@ const (
 	ChangeEnded
 	changeDeleted
 	ChangeRetained // how long it is kept
-	ChangeAsks     // whether an ended child has pending questions
+	ChangeAsks     // whether an ended child has pending interrupts
 )
 
-// doomed has the ids that are needed to find the keys of a deleted run.
-type doomed struct {
+// deletedRun has the ids that are needed to find the keys of a deleted run.
+type deletedRun struct {
 	thread event.ThreadID
 	parent event.RunID
 	status event.Status
@@ -90,8 +91,8 @@ func NewOverlay() *Overlay {
 		spans:      make(map[spanID]*event.Span),
 		Used:       make(map[StreamID][]event.IDHash),
 		Producers:  make(map[StreamID]map[event.ProducerID]*Producer),
-		Doomed:     make(map[StreamID]doomed),
-		relabelled: make(map[StreamID]labelled),
+		Doomed:     make(map[StreamID]deletedRun),
+		relabelled: make(map[StreamID]labelSource),
 		locks:      make(map[event.LockName]*Lock),
 
 		removed:       make(map[string]struct{}),
@@ -116,7 +117,7 @@ func (o *Overlay) Grow(size int) {
 // Dirty reports whether there is anything to write; the applied index alone counts too.
 func (o *Overlay) Dirty(flushed uint64) bool { return o.Meta.Index > flushed }
 
-// SetName notes what a run's name stands for.
+// SetName records what a run's name stands for.
 func (o *Overlay) SetName(id event.RunID, n NameEntry) {
 	if _, ok := o.Names[id]; !ok {
 		o.Grow(len(id) + 24)
@@ -135,15 +136,16 @@ func (o *Overlay) SetRun(r *Run) {
 	o.Runs[r.SID] = r
 }
 
-// DropRun takes a deleted run out; readers find the nil before they look further down.
+// DropRun removes a deleted run. It stores nil, so that readers do not look in older overlays or in Badger. kept says that
+// forks still read its records.
 func (o *Overlay) DropRun(r *Run, kept bool) {
 	o.Relabel(r)
 	o.Mark(r.SID, changeDeleted, 256)
 	o.Runs[r.SID] = nil
-	o.Doomed[r.SID] = doomed{r.Thread, r.Parent, r.Status, kept, EndedKey(r)}
+	o.Doomed[r.SID] = deletedRun{r.Thread, r.Parent, r.Status, kept, EndedKey(r)}
 }
 
-// Mark notes what changed of a run or stream, and about how many bytes that is.
+// Mark records what changed of a run or stream, and about how many bytes that is.
 func (o *Overlay) Mark(s StreamID, c change, size int) {
 	if o.Changed[s]&c == 0 {
 		o.Grow(size)
@@ -153,7 +155,7 @@ func (o *Overlay) Mark(s StreamID, c change, size int) {
 	o.Changed[s] |= c
 }
 
-// SetSpan notes an open span; nil: it is closed.
+// SetSpan records an open span; nil: it is closed.
 func (o *Overlay) SetSpan(s StreamID, seq uint64, span *event.Span) {
 	id := spanID{s, seq}
 	if _, ok := o.spans[id]; !ok {
@@ -166,13 +168,13 @@ func (o *Overlay) SetSpan(s StreamID, seq uint64, span *event.Span) {
 	o.spans[id] = span
 }
 
-// AddUsed notes an id that a run has used.
+// AddUsed records an id that a run has used.
 func (o *Overlay) AddUsed(s StreamID, h event.IDHash) {
 	o.Grow(40)
 	o.Used[s] = append(o.Used[s], h)
 }
 
-// SetProducer notes what a log remembers of a producer.
+// SetProducer records a producer of a log.
 func (o *Overlay) SetProducer(s StreamID, p *Producer) {
 	m := o.Producers[s]
 	if m == nil {
@@ -185,7 +187,7 @@ func (o *Overlay) SetProducer(s StreamID, p *Producer) {
 	m[p.ID] = p
 }
 
-// SetStreamName notes what a plain stream's name stands for.
+// SetStreamName records what a plain stream's name stands for.
 func (o *Overlay) SetStreamName(name event.StreamName, n NameEntry) {
 	if _, ok := o.StreamNames[name]; !ok {
 		o.Grow(len(name) + 24)
@@ -201,7 +203,7 @@ func (o *Overlay) SetStream(s *Stream) {
 	o.Streams[s.SID] = s
 }
 
-// DropStream takes a deleted stream out; readers find the nil before they look further down.
+// DropStream removes a deleted stream. It stores nil, so that readers do not look in older overlays or in Badger.
 func (o *Overlay) DropStream(s *Stream) {
 	if o.Streams[s.SID] == nil {
 		o.Grow(64)
@@ -211,7 +213,7 @@ func (o *Overlay) DropStream(s *Stream) {
 	o.DoomedStreams[s.SID] = s.Name
 }
 
-// SetSource notes how many forks read a log.
+// SetSource records how many forks read a log.
 func (o *Overlay) SetSource(sid StreamID, forks uint64) {
 	if _, ok := o.sources[sid]; !ok {
 		o.Grow(32)
@@ -219,7 +221,7 @@ func (o *Overlay) SetSource(sid StreamID, forks uint64) {
 	o.sources[sid] = forks
 }
 
-// SetPair notes a key that is written as it is. value must not be changed afterwards.
+// SetPair records a key that is written as it is. value must not be changed afterwards.
 func (o *Overlay) SetPair(key, value []byte) {
 	if _, ok := o.Pairs[string(key)]; !ok {
 		o.Grow(len(key))
@@ -229,13 +231,13 @@ func (o *Overlay) SetPair(key, value []byte) {
 	delete(o.removed, string(key))
 }
 
-// Sweep has the keys of a deleted run removed, which forks kept until now.
+// Sweep schedules the removal of a deleted run's keys, which were kept for forks until now.
 func (o *Overlay) Sweep(sid StreamID) {
 	o.Grow(32)
 	o.Swept[sid] = struct{}{}
 }
 
-// SetLock notes a lock.
+// SetLock records a lock.
 func (o *Overlay) SetLock(name event.LockName, l *Lock) {
 	if _, ok := o.locks[name]; !ok {
 		o.Grow(2*len(name) + 350)

@@ -2,10 +2,11 @@ package stored
 
 import "github.com/runlog/runlog/event"
 
-// threadOverlay is what changed of threads since the previous cut.
+// threadOverlay is the part of an [Overlay] with the changes of threads: their heads, the positions of their runs, and their
+// interrupts.
 type threadOverlay struct {
 	Threads    map[event.ThreadID]*ThreadChange
-	Heads      map[Fingerprint]*ThreadHead // those of Threads, and those that have only lost places; zero: forgotten
+	Heads      map[Fingerprint]*ThreadHead // those of Threads, and those that have only lost positions; zero: forgotten
 	Places     map[Place]Placed
 	Interrupts map[Fingerprint]map[Fingerprint]*Interrupt // by thread and id; nil: forgotten
 }
@@ -19,7 +20,7 @@ func newThreadOverlay() threadOverlay {
 	}
 }
 
-// SetPlace notes which run has its place in the thread.
+// SetPlace records what is at a run's position in its thread: the run, or its tombstone.
 func (o *Overlay) SetPlace(r *Run, p Placed) {
 	o.Grow(48)
 	if p.Gone() {
@@ -27,10 +28,10 @@ func (o *Overlay) SetPlace(r *Run, p Placed) {
 	}
 	at := Place{FingerprintOf(r.Thread), r.Ordinal}
 	o.Places[at] = p
-	delete(o.removed, string(placeKey(at)))
+	delete(o.removed, string(positionKey(at)))
 }
 
-// SetInterrupt notes how an interrupt stands; nil: it is forgotten.
+// SetInterrupt records the state of an interrupt. nil means that it is forgotten.
 func (o *Overlay) SetInterrupt(k InterruptKey, i *Interrupt) {
 	of := o.Interrupts[k.Thread]
 	if of == nil {
@@ -62,11 +63,11 @@ func (w *Writer) threads(o *Overlay) {
 		}
 		w.threadID(o, id, t)
 		if t.Metadata != t.WasMetadata {
-			w.relabel(keyThreadLabel, fp, []byte(id), labelled{metadata: []byte(t.WasMetadata)}, labelled{metadata: []byte(t.Metadata)})
+			w.relabel(keyThreadLabel, fp, []byte(id), labelSource{metadata: []byte(t.WasMetadata)}, labelSource{metadata: []byte(t.Metadata)})
 		}
 	}
 	for at, p := range o.Places {
-		w.Put(placeKey(at), p.encode())
+		w.Put(positionKey(at), p.encode())
 	}
 	for thread, of := range o.Interrupts {
 		for id, i := range of {

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Pack is what the state knows about an object with ended runs.
+// Pack is what the state knows about a pack: an object in the archive with many ended runs.
 type Pack struct {
 	ID      event.PackID
 	Size    uint64
@@ -103,10 +103,10 @@ func PackMembers(txn *badger.Txn, id event.PackID, f func(StreamID, *Pointer) er
 	return err
 }
 
-// SetPack notes a changed pack.
+// SetPack records a changed pack.
 func (o *Overlay) SetPack(p *Pack) { o.SetPair(PackKey(p.ID), p.Encode()) }
 
-// AddPack notes a new pack with its runs, and that this node can have copies of them.
+// AddPack records a new pack with its runs, and that this node can have copies of them.
 func (o *Overlay) AddPack(p *Pack, runs []StreamID) {
 	sids := make([]byte, 0, len(runs)*len(StreamID{}))
 	for _, sid := range runs {

@@ -8,10 +8,12 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// A producer numbers its appends, so that a retry is written only once. For that, a log stores the last appends of each producer.
+
 const (
-	// MaxProducers bounds the producers that a run remembers.
+	// MaxProducers bounds the producers that a run stores.
 	MaxProducers = 1024
-	// ProducerRetention is how long, in log time, a producer is remembered at least.
+	// ProducerRetention is how long, in log time, a producer is stored at least.
 	ProducerRetention event.Time = 24 * 60 * 60 * 1000
 	// maxRemembered is how many of a producer's last appends keep their offsets and body hash.
 	maxRemembered = 32
@@ -19,23 +21,23 @@ const (
 	maxProducerBytes = 64 + maxRemembered*16
 )
 
-// Producer is what a run remembers of an idempotent producer (Durable Streams, section 5.2.1).
+// Producer is what a run stores of an idempotent producer (Durable Streams, section 5.2.1).
 // Records are replaced, never changed in place, once a cut may have seen them.
 type Producer struct {
 	ID       event.ProducerID
 	Epoch    uint64
 	LastSeq  uint64
 	lastTime event.Time
-	// recent holds the last appends, oldest first; the last one is lastSeq's.
+	// recent holds the last appends, oldest first; the last one is LastSeq's.
 	recent    []Remembered
 	Forgotten bool // kept as a mark, not deleted: nothing may rely on Badger's deletes
 }
 
-// Remembered is one append of a producer, as a repeated request is answered.
+// Remembered is one stored append of a producer. A retry of the request gets the same offsets.
 type Remembered struct {
 	First event.Offset
 	Tail  event.Offset
-	Body  uint64
+	Body  uint64 // see [event.HashBody]
 }
 
 // Next returns the producer after one more append.
@@ -63,7 +65,7 @@ func (p *Producer) Lookup(seq uint64) (Remembered, bool) {
 // encode returns the stored form.
 //
 // Layout: id str; forgotten flag; epoch uvarint; last sequence number uvarint; time of the last append varint; count
-// uvarint, at most 32; per remembered append, oldest first: first offset uvarint; number of events uvarint; body hash u64.
+// uvarint, at most 32; per stored append, oldest first: first offset uvarint; number of events uvarint; body hash u64.
 func (p *Producer) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+16*len(p.recent))}}
 	e.Text(string(p.ID))
@@ -99,9 +101,9 @@ func decodeProducer(b []byte) (*Producer, error) {
 // producerHash names a producer in keys.
 func producerHash(id event.ProducerID) event.IDHash { return event.IDHash(FingerprintOf(id)) }
 
-// Admit makes room for one more producer among all: nothing to do, or the longest silent one
-// that may be forgotten. It reports false if none may. Ties are broken by id, so that every node
-// forgets the same one.
+// Admit decides whether a log with these producers can have one more. If the log is at its limit, Admit returns the producer
+// to forget: the one that has been idle longest, and at least for [ProducerRetention]. It reports false if there is none.
+// Ties are broken by id, so that every node forgets the same one.
 func Admit(all map[event.ProducerID]*Producer, now event.Time) (forget event.ProducerID, ok bool) {
 	if len(all) < MaxProducers {
 		return "", true

@@ -179,7 +179,7 @@ func FuzzValues(f *testing.F) {
 	}
 	f.Cleanup(p.close)
 	f.Fuzz(func(t *testing.T, kind byte, value []byte) {
-		for _, size := range []int{17, 25} { // heads of threads and places in them differ only by the key's length
+		for _, size := range []int{17, 25} { // heads of threads and positions in them differ only by the key's length
 			key := make([]byte, size)
 			if key[0] = kind; kind == KeySegment && size < 25 {
 				continue

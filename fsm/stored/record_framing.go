@@ -4,14 +4,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// framing is how a run's log holds its events: bare, or each inside a record that carries a number
-// (see event.Wrap). The first event that somebody writes fixes it; until then it is what the run's
-// opener reads, and only the cluster's own events go by it. The zero value is a run of bare events,
-// or of none.
+// This file has the framing of a run's events, and the closing events with which the cluster ends a run, whose size depends on it.
+
+// framing says how a run's log holds its events: bare, or each wrapped in a numbered record (see [event.Wrap]). The first
+// event that a client writes decides this. Until then, the run has the framing that its opener reads, and only the cluster's
+// own events use that. The zero value is a run with bare events, or without events.
 type framing struct {
 	Records bool
 	Seq     uint64 // of the last record
-	// streamSeq is the largest Stream-Seq accepted; empty: none was sent.
+	// StreamSeq is the largest Stream-Seq accepted; empty: none was sent.
 	StreamSeq string
 }
 

@@ -136,7 +136,7 @@ func (w *Writer) buildRoot(txn *badger.Txn, key, value []byte) error {
 		return w.Err
 	}
 	if len(key) != len(ThreadHeadKey(Fingerprint{})) {
-		return nil // a place in the thread
+		return nil // a position in the thread
 	}
 	t, err := decodeThread(value)
 	if err != nil || t.Live == 0 {

@@ -7,13 +7,15 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// This file has the head of a run: its stored state without its records, and the encoding of that state.
+
 // LogHead is what Apply keeps of a log of records, whether a run's or a plain stream's.
 type LogHead struct {
 	SID       StreamID
 	Tail      event.Offset
 	Chain     uint64 // rolling hash over the log's own records: chainNext
 	Bytes     uint64 // of the records, encoded
-	Producers uint64 // how many are remembered
+	Producers uint64 // how many are stored
 }
 
 // Head is what Apply keeps per run. It stays below 4 KiB: everything that grows with the run has
@@ -25,8 +27,8 @@ type Head struct {
 	LogHead
 	Strict   bool
 	Status   event.Status
-	Started  bool // an event was taken
-	LastSeq  uint64
+	Started  bool     // the run has an event
+	LastSeq  uint64   // of the last span that was started
 	OpenSeqs []uint64 // which spans are open: what is stored of others does not count
 
 	Epoch      event.Epoch
@@ -34,13 +36,13 @@ type Head struct {
 	LeaseMs    int64
 	Lease      event.LeaseState // empty: never leased
 	TakeoverMs *int64
-	// windowMs is the window that a release left for a successor; nil: takeoverMs counts.
+	// WindowMs is the takeover window that a release has set for the next host. If it is nil, TakeoverMs counts.
 	WindowMs *int64
 
 	CancelRequested bool
 	CancelWithinMs  int64
 
-	Terminal event.Offset
+	Terminal event.Offset // of the terminal event
 
 	StartedAt, UpdatedAt, EndedAt event.Time
 
@@ -49,16 +51,16 @@ type Head struct {
 
 	CreateKey   event.IdempotencyKey
 	CreateEpoch event.Epoch // that the creation granted; 0: no lease
-	// acquired holds the last acquisitions that came with a key, oldest first. It is never changed in place.
+	// Acquired holds the last acquisitions that came with a key, oldest first. It is never changed in place.
 	Acquired []Acquisition
 
 	MetadataBytes uint64
 
 	Framing framing
 	Ordinal event.Ordinal // its number in its thread
-	Answers uint64        // how many interrupts it answered
+	Answers uint64        // how many interrupts it resumed
 
-	// retainMs is how long the run is kept after its end, or event.RetainForever; nil: the cluster's
+	// RetainMs is how long the run is kept after its end, or event.RetainForever; nil: the cluster's
 	// retention counts.
 	RetainMs *int64
 
@@ -71,7 +73,7 @@ type Head struct {
 	Origin *Origin
 }
 
-// MaxEarlier is how many earlier holders a run remembers.
+// MaxEarlier is how many earlier holders a run stores.
 const MaxEarlier = 8
 
 // Acquisition is an Idempotency-Key and the epoch that it got.
@@ -80,11 +82,11 @@ type Acquisition struct {
 	Epoch event.Epoch
 }
 
-// MaxAcquisitions bounds the acquisitions whose keys a run remembers.
+// MaxAcquisitions bounds the acquisitions whose keys a run stores.
 const MaxAcquisitions = 8
 
 const (
-	headDeleted = 0 // stands where the head of a deleted run was
+	headDeleted = 0 // replaces the head of a deleted run
 	HeadVersion = 3
 
 	headVersionRetained = 4 // of a run with a retention of its own: only clusters of event.LevelRetention have it
@@ -102,7 +104,7 @@ var Statuses = []event.Status{
 
 var leaseStates = []event.LeaseState{"", event.LeaseStateHeld, event.LeaseStateLapsed, event.LeaseStateReleased}
 
-// IsDeleted tells what stands for a deleted run from a head.
+// IsDeleted reports whether a stored head is the marker of a deleted run or stream.
 func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDeleted }
 
 // encode returns the stored form.
@@ -132,13 +134,13 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 //   - terminal offset: uvarint
 //   - started, updated, ended: varint each, ms since 1970
 //   - ids used: count uvarint, XOR of their hashes 16 bytes
-//   - producers remembered: uvarint
+//   - producers stored: uvarint
 //   - idempotency key of the creation: 16 bytes
 //   - epoch that the creation granted: uvarint, 0: no lease
 //   - last acquisitions with a key, at most 8: count uvarint, then per acquisition: key 16 bytes, epoch uvarint
 //   - bytes of metadata: uvarint
 //   - ordinal: the run's number in its thread: uvarint
-//   - interrupts that the run answered: uvarint
+//   - interrupts that the run resumed: uvarint
 //   - framing: records, last record's number, last Stream-Seq: flag, uvarint, str
 //   - retainMs: how long the run is kept after its end, −1: for ever: varint, only in version 4. From version 5 on: flag
 //     [varint]
@@ -188,8 +190,8 @@ func (h *Head) encode() []byte {
 	e.Text(string(h.Holder))
 	e.Varint(h.LeaseMs)
 	e.Byte(NumberOf(leaseStates, h.Lease))
-	e.optIv(h.TakeoverMs)
-	e.optIv(h.WindowMs)
+	e.optionalVarint(h.TakeoverMs)
+	e.optionalVarint(h.WindowMs)
 	e.Flag(h.CancelRequested)
 	e.Varint(h.CancelWithinMs)
 	e.Uvarint(uint64(h.Tail))
@@ -214,7 +216,7 @@ func (h *Head) encode() []byte {
 	e.Uvarint(h.Answers)
 	h.Framing.encode(&e)
 	if len(h.Earlier) > 0 || h.Dispatch != nil || h.Origin != nil {
-		e.optIv(h.RetainMs)
+		e.optionalVarint(h.RetainMs)
 		e.Uvarint(uint64(len(h.Earlier)))
 		for _, held := range h.Earlier {
 			e.Uvarint(uint64(held.Epoch))
@@ -255,7 +257,7 @@ func DecodeHead(b []byte) (Head, error) {
 	h.Parent = event.RunID(d.Text())
 	copy(h.SID[:], d.Take(16))
 	h.Strict = d.Flag()
-	h.Status = at(&d, Statuses)
+	h.Status = readEnum(&d, Statuses)
 	h.Started = d.Flag()
 	h.LastSeq = d.Uvarint()
 	if n := d.Uvarint(); n <= event.MaxOpenSpans {
@@ -270,9 +272,9 @@ func DecodeHead(b []byte) (Head, error) {
 	h.Epoch = event.Epoch(d.Uvarint())
 	h.Holder = event.HolderID(d.Text())
 	h.LeaseMs = d.Varint()
-	h.Lease = at(&d, leaseStates)
-	h.TakeoverMs = d.optIv()
-	h.WindowMs = d.optIv()
+	h.Lease = readEnum(&d, leaseStates)
+	h.TakeoverMs = d.optionalVarint()
+	h.WindowMs = d.optionalVarint()
 	h.CancelRequested = d.Flag()
 	h.CancelWithinMs = d.Varint()
 	h.Tail = event.Offset(d.Uvarint())
@@ -305,7 +307,7 @@ func DecodeHead(b []byte) (Head, error) {
 		ms := d.Varint()
 		h.RetainMs = &ms
 	case headVersionTaken, headVersionWaiting, headVersionOrigin, headVersionEnding, headVersionJob:
-		h.RetainMs = d.optIv()
+		h.RetainMs = d.optionalVarint()
 		n := d.Uvarint()
 		if n == 0 && v == headVersionTaken || n > MaxEarlier {
 			d.Fail()
@@ -332,8 +334,7 @@ func DecodeHead(b []byte) (Head, error) {
 	return h, d.done("head")
 }
 
-// Run is a run's head with what is small enough to travel with it. spans and metadata are never
-// changed in place, so copies may share them.
+// Run is a run's head with its open spans and its metadata. These two are never changed in place, so copies may share them.
 type Run struct {
 	Head
 	Open     []event.Span
@@ -360,12 +361,12 @@ func (r *Run) grammar() event.Grammar {
 	return event.GrammarLenient
 }
 
-// Progress returns where the run's grammar has come to.
+// Progress returns the state of the run's grammar.
 func (r *Run) Progress() event.Progress {
 	return event.Progress{Started: r.Started, End: r.Status, Spans: r.Open, LastSeq: r.LastSeq}
 }
 
-// View returns the run as readers see it, but for what its terminal event says.
+// View returns the run as readers see it, without the fields that come from its terminal event.
 func (r *Run) View() *event.Run {
 	p := r.Progress()
 	open := p.Open()
@@ -400,7 +401,7 @@ func (r *Run) View() *event.Run {
 // encodeSpan returns the stored form.
 //
 // Layout: kind u8 (1 text, 2 reasoning message, 3 reasoning, 4 tool call, 5 step, 6 subagent); chunked flag; ended flag;
-// answered flag; number uvarint; id str; lane str.
+// has its result flag; number uvarint; id str; subagent str.
 func encodeSpan(s *event.Span) []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 16+len(s.ID)+len(s.Lane))}}
 	e.Byte(byte(s.Kind))
@@ -419,7 +420,7 @@ func decodeSpan(b []byte) (event.Span, error) {
 	return s, d.done("span")
 }
 
-// Opened takes over what its opener, or its next holder, says about a run.
+// Opened applies the settings of the request that has created or acquired the run through Durable Streams.
 func (r *Run) Opened(c *event.OpenRunStream) {
 	if c.TakeoverMs != nil {
 		r.TakeoverMs = c.TakeoverMs

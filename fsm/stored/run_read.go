@@ -10,7 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// GetRun reads a head and what belongs to it.
+// This file reads a run from Badger: its head, metadata, open spans, used ids and producers. segment_read.go reads its records.
+
+// GetRun reads a run's head, open spans and metadata.
 func GetRun(txn *badger.Txn, s StreamID) (*Run, error) {
 	value, err := badgerdb.Get(txn, LogKey(KeyHead, s))
 	if err != nil {
@@ -97,7 +99,7 @@ func ScanUsed(txn *badger.Txn, s StreamID, ids *HashSet[event.IDHash]) error {
 	return nil
 }
 
-// ScanProducers adds the producers that a log remembers.
+// ScanProducers adds the producers that a log stores.
 func ScanProducers(txn *badger.Txn, s StreamID, all map[event.ProducerID]*Producer) error {
 	return badgerdb.Scan(txn, LogKey(KeyProducer, s), func(_, value []byte) error {
 		p, err := decodeProducer(bytes.Clone(value))

@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Schedules has all schedules, by id and by their next time. The zero value has none.
+// Schedules has all schedules in memory, by id and by their next time. The zero value has none. schedule.go has the stored form.
 type Schedules struct {
 	byID   []*listedSchedule // sorted
 	byTime scheduleHeap
@@ -22,7 +22,7 @@ type Schedules struct {
 
 type listedSchedule struct {
 	*Schedule
-	due   event.Time // when the leader must look at it
+	due   event.Time // when the leader must check it
 	index int        // in the heap
 }
 
@@ -118,8 +118,8 @@ func (all *Schedules) Due(now event.Time) iter.Seq[*Schedule] {
 	}
 }
 
-// TakeUnchecked returns at most limit of the schedules that were set since it has last returned them. That is not part of the
-// state.
+// TakeUnchecked returns at most limit schedules that were set, and that it has not returned since. This list is local to the
+// node, and is not part of the replicated state.
 func (all *Schedules) TakeUnchecked(limit int) (taken []*Schedule) {
 	for id, s := range all.unchecked {
 		if len(taken) == limit {
@@ -131,7 +131,8 @@ func (all *Schedules) TakeUnchecked(limit int) (taken []*Schedule) {
 	return taken
 }
 
-// SetDue says from when on [Schedules.Due] returns a schedule, until that is replaced. That is not part of the state.
+// SetDue overrides from when on [Schedules.Due] returns a schedule, until the schedule is replaced. This time is local to the
+// node, and is not part of the replicated state.
 func (all *Schedules) SetDue(s *Schedule, due event.Time) {
 	if i, found := all.search(s.ID); found && all.byID[i].Schedule == s {
 		all.byID[i].due = due

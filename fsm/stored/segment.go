@@ -20,7 +20,7 @@ import (
 //	chainAfter   uint64   and after the last
 //	size         uvarint  only in version 3: bytes of the records
 //	records               per record: epoch uvarint, time uvarint, length uvarint, raw JSON
-//	crc          uint32   CRC-32C of key and value (see seal)
+//	crc          uint32   CRC-32C of key and value (see [badgerdb.Seal])
 //
 // The chain is xxHash64 over the previous chain and the record. The changes of all runs have the sid zero.
 const (
@@ -44,7 +44,7 @@ func appendRecordHeader(dst []byte, epoch event.Epoch, t event.Time, size int) [
 	return binary.AppendUvarint(dst, uint64(size))
 }
 
-// ReadRecord reads the record at the front of b and returns how many bytes it took; 0 if none is whole.
+// ReadRecord reads the record at the front of b, and returns its size in bytes. n is 0 if b has no complete record.
 func ReadRecord(b []byte) (r event.Record, n int) {
 	epoch, n1 := binary.Uvarint(b)
 	if n1 <= 0 {
@@ -81,7 +81,7 @@ type Chunk struct {
 	First       event.Offset
 	chainBefore uint64
 	Buf         []byte
-	Starts      []uint32 // where each record begins in buf. A framed record has no bytes there
+	Starts      []uint32 // where each record begins in Buf. A framed record has no bytes there
 	framed      []framedRecord
 }
 
@@ -233,8 +233,8 @@ func decodeSegment(key, sealed []byte, p *packer) (segment, error) {
 	return s, nil
 }
 
-// each walks the segment's records from offset on, until f returns false, and checks that they
-// are as many as the header says and, when it walked them all from the first, that the chain fits.
+// each calls f with the segment's records from an offset on, until f returns false. If it reaches the end, it checks that
+// their number and their chain match the header.
 func (s *segment) each(from event.Offset, f func(event.Record) bool) error {
 	b, chain := s.records, s.before
 	for i := range s.count {

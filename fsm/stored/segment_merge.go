@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Each flush writes its own segment, so a run that was streamed slowly has many small ones, which compress badly. After the
+// run has ended, the node merges them into large segments.
+
 // mergedSegmentBytes is how many bytes of records a merged segment holds, uncompressed.
 const mergedSegmentBytes = 256 << 10
 

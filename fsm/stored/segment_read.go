@@ -12,7 +12,9 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// EachStored reads records [from, to) from Badger; each must be there.
+// This file reads the records of a log from its segments in Badger. A missing record is damage.
+
+// EachStored calls f with the records [from, to), until f returns false. All of them must exist.
 func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset, f func(event.Record) bool) error {
 	next, more := from, true
 	var name segmentName // of the segment that is being read
@@ -154,8 +156,8 @@ func missingRecord(s StreamID, at event.Offset) error {
 	return fmt.Errorf("%w: record %d of log %s is missing", ErrDamaged, at, s)
 }
 
-// SegmentKind tells under which prefix a run's segments are: merged once the run has ended and
-// all of it was rewritten.
+// SegmentKind returns the kind of key under which a run's segments are: [KeyMerged] once the run has ended and
+// its merge is complete, and otherwise [KeySegment].
 func SegmentKind(txn *badger.Txn, s StreamID) (byte, error) {
 	_, err := txn.Get(LogKey(KeyMerged, s))
 	switch {

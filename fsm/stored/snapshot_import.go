@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// ImportStore imports an export into a database of its own, beside the present one, and proves that it is complete. It
-// returns what the state keeps in memory of it, too.
+// ImportStore imports an export into a new database beside the present one, and verifies that it is complete. It
+// also returns the part of the new state that is kept in memory.
 func ImportStore(at Placement, present string, r io.Reader) (st *Store, res Resident, err error) {
 	if st, err = nextStore(at, present); err != nil {
 		return nil, res, err
@@ -45,8 +45,8 @@ func nextStore(at Placement, present string) (*Store, error) {
 	return newStore(dir, false, at.Log)
 }
 
-// load writes an export's keys. Half of it may be committed when it fails: the directory is
-// thrown away then, so a WriteBatch is safe here as it is nowhere else.
+// load writes an export's keys. A WriteBatch can fail after it has committed a part. That is safe only here, because the
+// directory is then deleted.
 func (st *Store) load(r io.Reader) error {
 	batch := st.NewWriteBatch()
 	defer batch.Cancel()

@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Lists can filter runs by their start time. Heads are sorted by creation, so a binary search finds the bounds without an index.
+
 // maxDeletedProbed is how many deleted runs in a row [StartedFrom] looks through in one step.
 const maxDeletedProbed = 100
 

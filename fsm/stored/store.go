@@ -17,7 +17,7 @@ import (
 type Store struct {
 	*badgerdb.DB
 	Packer  *packer
-	Flushes uint64 // the number of the last flush: see flush_counter.go; the flusher's alone
+	Flushes uint64 // the number of the last flush: see flush_counter.go; only the flusher uses it
 
 	openedAt  uint64 // the number of the last flush when the store was opened
 	threadIDs indexProgress
@@ -88,7 +88,7 @@ func OpenStore(at Placement) (*Store, error) {
 		name, err = "db-1", nil
 	}
 	if err == nil {
-		err = healCurrent(at.Dir, name)
+		err = repairCurrent(at.Dir, name)
 	}
 	if err != nil {
 		return nil, err
@@ -98,32 +98,32 @@ func OpenStore(at Placement) (*Store, error) {
 	return newStore(dir, false, at.Log)
 }
 
-// currentName returns the directory in use, or [os.ErrNotExist] where no state ever was.
+// currentName returns the directory in use, or [os.ErrNotExist] if dir has never had a state.
 func currentName(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, CurrentFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("fsm: %w", err)
 	}
-	there, globErr := filepath.Glob(filepath.Join(dir, "db-*"))
+	databases, globErr := filepath.Glob(filepath.Join(dir, "db-*"))
 	if globErr != nil {
 		return "", fmt.Errorf("fsm: %w", globErr)
 	}
-	for _, path := range there {
+	for _, path := range databases {
 		if err == nil && filepath.Base(path) == string(b) {
 			return string(b), nil
 		}
 	}
-	switch len(there) {
-	case 0: // switchCurrent comes before the directory
+	switch len(databases) {
+	case 0: // CURRENT is written before its directory is created
 		return string(b), err
-	case 1: // beside it there is another one only while a restore builds that
-		return filepath.Base(there[0]), nil
+	case 1: // a second directory exists only while a restore builds it
+		return filepath.Base(databases[0]), nil
 	}
 	return "", fmt.Errorf("%w: %s says %q, which is not there", ErrDamaged, filepath.Join(dir, CurrentFile), b)
 }
 
-// healCurrent makes the file say name if it does not.
-func healCurrent(dir, name string) error {
+// repairCurrent writes name into the file CURRENT, unless it is already there.
+func repairCurrent(dir, name string) error {
 	if b, err := os.ReadFile(filepath.Join(dir, CurrentFile)); err == nil && string(b) == name {
 		return nil
 	}

@@ -16,14 +16,14 @@ type Stream struct {
 
 	TtlSeconds *int64
 	ExpiresAt  *event.Time
-	Touched    int64 // meta.uptime when it was last read or written
+	Touched    int64 // Meta.Uptime when it was last read or written
 
 	CreateKey event.IdempotencyKey
 
 	Fork *Branch // nil: no fork
 }
 
-// Branch is where a fork left its source: the records below at are the source's.
+// Branch is where a fork left its source: the records below At are the source's.
 type Branch struct {
 	Source event.StreamName
 	OfRun  bool
@@ -74,8 +74,8 @@ func (s *Stream) Encode() []byte {
 	e.Uint64(s.Chain)
 	e.Uvarint(s.Bytes)
 	e.Uvarint(s.Producers)
-	e.optIv(s.TtlSeconds)
-	e.optIv((*int64)(s.ExpiresAt))
+	e.optionalVarint(s.TtlSeconds)
+	e.optionalVarint((*int64)(s.ExpiresAt))
 	e.Varint(s.Touched)
 	e.Raw(s.CreateKey[:])
 	e.Flag(s.Fork != nil)
@@ -84,13 +84,13 @@ func (s *Stream) Encode() []byte {
 		e.Flag(b.OfRun)
 		e.Raw(b.SID[:])
 		e.Uvarint(uint64(b.At))
-		e.optIv(optOffset(b.Requested))
+		e.optionalVarint(optOffset(b.Requested))
 		e.Uvarint(b.Sub)
 	}
 	return e.B
 }
 
-// optOffset lends an offset to the codec of optional signed numbers: offsets stay below 2^53.
+// optOffset converts an offset for the codec of optional signed numbers. That is safe, because offsets stay below 2^53.
 func optOffset(o *event.Offset) *int64 {
 	if o == nil {
 		return nil
@@ -115,15 +115,15 @@ func DecodeStream(b []byte) (*Stream, error) {
 	s.Chain = d.Uint64()
 	s.Bytes = d.Uvarint()
 	s.Producers = d.Uvarint()
-	s.TtlSeconds = d.optIv()
-	s.ExpiresAt = (*event.Time)(d.optIv())
+	s.TtlSeconds = d.optionalVarint()
+	s.ExpiresAt = (*event.Time)(d.optionalVarint())
 	s.Touched = d.Varint()
 	copy(s.CreateKey[:], d.Take(16))
 	if d.Flag() {
 		f := &Branch{Source: event.StreamName(d.Text()), OfRun: d.Flag()}
 		copy(f.SID[:], d.Take(16))
 		f.At = event.Offset(d.Uvarint())
-		if v := d.optIv(); v != nil {
+		if v := d.optionalVarint(); v != nil {
 			o := event.Offset(*v)
 			f.Requested = &o
 		}
@@ -136,7 +136,7 @@ func DecodeStream(b []byte) (*Stream, error) {
 // Generation names the stream among those that its name had.
 func (s *Stream) Generation() event.Generation { return event.Generation(s.SID.String()) }
 
-// Clocks are the two that a stream may end by: see meta.
+// Clocks are the two clocks by which a stream can expire: Now for its end time, and Uptime for its TTL. See [Meta].
 type Clocks struct {
 	Now    event.Time
 	Uptime int64

@@ -13,7 +13,7 @@ type Expiries struct {
 	ByUptime, ByTime ExpiryHeap
 }
 
-// Expiry is a stream that ends by itself, and when to look at it.
+// Expiry is a stream that ends by itself, and when to check it.
 type Expiry struct {
 	At   int64 // on the heap's clock
 	SID  StreamID
@@ -23,7 +23,7 @@ type Expiry struct {
 // RetryMs is after how long a stream that was reported overdue is reported again.
 const RetryMs = 1000
 
-// Add takes in a stream that ends by itself.
+// Add adds a stream that ends by itself.
 func (x *Expiries) Add(s *Stream) {
 	if s.TtlSeconds != nil {
 		heap.Push(&x.ByUptime, Expiry{s.Touched + s.ttlMs(), s.SID, s.Name})

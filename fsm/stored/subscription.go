@@ -24,7 +24,7 @@ type Subscription struct {
 	WakeID     string // empty: nobody is woken
 	Trigger    event.StreamName
 	Holder     string
-	Deadline   int64 // meta.uptime at which the woken consumer's lease is over; 0: it has none
+	Deadline   int64 // Meta.Uptime at which the woken consumer's lease is over; 0: it has none
 	Failing    bool
 	Owner      event.KeyID // the key that created it; empty: none
 
@@ -45,7 +45,7 @@ const (
 	subscriptionVersionOwned = 2 // of a subscription with an owner: only clusters of event.LevelAccess have it
 )
 
-// Forgotten stands where a deleted subscription or link was.
+// Forgotten is the value that overwrites a deleted subscription, link, schedule or access key.
 var Forgotten = []byte{0}
 
 // Encode returns the stored form.
@@ -159,9 +159,9 @@ func (s *Subscription) Watches(name event.StreamName) bool {
 	return MatchSegments(s.pattern, Segments(string(name)))
 }
 
-// MatchSegments matches "*" with one segment and "**" with any number of them. Where the path goes on differently, only
-// the last "**" is tried with one segment more: an earlier one could but reach the same later. So the time is
-// bounded by the product of both lengths, whatever a client asks for.
+// MatchSegments matches "*" with one segment and "**" with any number of them. After a mismatch, it backtracks only to the
+// last "**", which then takes one more segment. Backtracking to an earlier one could find no other match. So the time is
+// bounded by the product of both lengths, whatever pattern a client sends.
 func MatchSegments(pattern, path []string) bool {
 	at, n := 0, 0         // in pattern and path
 	after, taken := -1, 0 // in pattern, behind the last "**"; in path, behind what that took
@@ -208,7 +208,7 @@ func (s *Subscription) View() *event.Subscription {
 	return v
 }
 
-// Subscriptions are all there are, in order of id, and the cluster's keys once there was one.
+// Subscriptions has all subscriptions, in order of id. Keys is nil until the first subscription is created.
 type Subscriptions struct {
 	List []*Subscription
 	Keys *event.SigningKeys
@@ -226,7 +226,7 @@ func (s *Subscriptions) index(id event.SubscriptionID) (int, bool) {
 	return slices.BinarySearchFunc(s.List, id, func(a *Subscription, id event.SubscriptionID) int { return strings.Compare(string(a.ID), string(id)) })
 }
 
-// Insert takes in a new subscription.
+// Insert adds a new subscription.
 func (s *Subscriptions) Insert(sub *Subscription) {
 	i, _ := s.index(sub.ID)
 	s.List = slices.Insert(s.List, i, sub)

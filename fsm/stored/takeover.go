@@ -2,6 +2,9 @@ package stored
 
 import "github.com/runlog/runlog/event"
 
+// This file stores whether a run was taken over after its host died, with the counts that detect a crash loop: see
+// [event.Suspicion]. It is a part of the dispatch in a run's head.
+
 // The byte of a dispatch that says whether the run was taken over.
 const (
 	neverTakenOver = 0

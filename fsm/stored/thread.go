@@ -19,12 +19,12 @@ type ThreadHead struct {
 	Live     uint64         // how many runs there are
 	Activity event.Time     // of the last creation or end
 
-	Interrupts   uint64 // how many are remembered
+	Interrupts   uint64 // how many are stored
 	InterruptXor Fingerprint
 
 	Metadata string // a JSON object, or empty
 
-	First event.Ordinal // the places before it are forgotten
+	First event.Ordinal // the positions before it are forgotten
 	Cycle uint64        // in which the thread began
 
 	// These counts show whether an [event.Review] is outdated. They only grow while the thread has interrupts.
@@ -54,7 +54,7 @@ func (t *ThreadHead) version() byte {
 
 // encode returns the stored form.
 //
-// Layout: version u8, 1, or 2 and the metadata str, or 3, which is 2 with the first place that is not forgotten and the
+// Layout: version u8, 1, or 2 and the metadata str, or 3, which is 2 with the first position that is not forgotten and the
 // cycle, uvarint each, or 4, which is 3 with the counts of approvals and of lists of calls, uvarint each; id str, empty if
 // the thread has no runs; number of the next run uvarint; number of runs uvarint; last activity varint; number of
 // interrupts uvarint; XOR of fp of their ids, 16 bytes. The last activity is the time of the last creation or end of a run.
@@ -107,19 +107,19 @@ func decodeThread(b []byte) (ThreadHead, error) {
 // ThreadChange is a thread that changed within an overlay.
 type ThreadChange struct {
 	ThreadHead
-	// was is the activity before, under which Badger lists the thread; 0: it does not.
+	// Was is the previous time of activity, under which Badger lists the thread. It is 0 if Badger does not list it.
 	Was event.Time
 	// WasMetadata is the metadata before, whose labels Badger has.
 	WasMetadata string
 }
 
-// Place is a run's number in its thread.
+// Place is a position in a thread: the thread, and the ordinal of one of its runs.
 type Place struct {
 	Thread  Fingerprint
 	Ordinal event.Ordinal
 }
 
-// Placed is what stands at a place: a run, or what is left of one.
+// Placed is what a position in a thread has: a run, or the tombstone of a deleted one.
 type Placed struct {
 	SID StreamID // zero: the run was deleted
 	// Purged says that retention has deleted the run. Tail is the number of its events. A reader of the thread who has not
@@ -130,13 +130,13 @@ type Placed struct {
 	DeletedAt event.Time
 }
 
-const timedPlaceBytes = 17
+const timedTombstoneBytes = 17
 
-// Gone reports whether the run of that place was deleted.
+// Gone reports whether the run of that position was deleted.
 func (p *Placed) Gone() bool { return p.SID == StreamID{} }
 
 // encode returns 16 bytes for a run, none for one deleted by request, and for a purged one its tail,
-// which takes 1 to 9. With a time, it returns timedPlaceBytes.
+// which takes 1 to 9. With a time, it returns timedTombstoneBytes.
 func (p *Placed) encode() []byte {
 	switch {
 	case !p.Gone():
@@ -159,7 +159,7 @@ func decodePlaced(value []byte) (p Placed, err error) {
 	case 0:
 	case len(p.SID):
 		copy(p.SID[:], d.Take(16))
-	case timedPlaceBytes:
+	case timedTombstoneBytes:
 		p = Placed{Purged: d.Flag(), Tail: event.Offset(d.Uint64()), DeletedAt: event.Time(d.Uint64())}
 	default:
 		p = Placed{Purged: true, Tail: event.Offset(d.Uvarint())}
@@ -172,7 +172,7 @@ func ThreadHeadKey(thread Fingerprint) []byte {
 	return append(append(make([]byte, 0, 25), keyThreadHead), thread[:]...)
 }
 
-func placeKey(p Place) []byte {
+func positionKey(p Place) []byte {
 	return binary.BigEndian.AppendUint64(ThreadHeadKey(p.Thread), uint64(p.Ordinal))
 }
 
@@ -200,9 +200,9 @@ func FindThreadHead(txn *badger.Txn, thread Fingerprint, x NameIndex) (ThreadHea
 	return decodeThread(value)
 }
 
-// GetPlace reads which run has that place.
+// GetPlace reads which run has that position.
 func GetPlace(txn *badger.Txn, at Place) (Placed, error) {
-	value, err := badgerdb.Get(txn, placeKey(at))
+	value, err := badgerdb.Get(txn, positionKey(at))
 	if err != nil {
 		return Placed{}, err
 	}

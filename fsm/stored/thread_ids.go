@@ -49,7 +49,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 			p.from = append(key, 0)
 			seen++
 			if len(key) != len(ThreadHeadKey(Fingerprint{})) {
-				return seen < most, nil // a place in the thread
+				return seen < most, nil // a position in the thread
 			}
 			t, err := decodeThread(value)
 			if err == nil && t.Live > 0 {

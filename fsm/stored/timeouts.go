@@ -6,7 +6,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Timeouts has the runs with a [Head.Deadline]. It follows from their heads.
+// Timeouts has the runs with a [Head.Deadline] in a heap, so that the leader finds those that are due. It is derived from their
+// heads, and is only in memory.
 type Timeouts struct {
 	heap  deadlineHeap
 	bySID map[StreamID]*deadline
@@ -18,8 +19,8 @@ type deadline struct {
 	index int // in the heap
 }
 
-// note takes over a run's present deadline.
-func (t *Timeouts) note(r *Run) {
+// update records a run's present deadline.
+func (t *Timeouts) update(r *Run) {
 	switch at, _ := r.Deadline(); {
 	case at == 0:
 		t.forget(r.SID)

@@ -18,7 +18,7 @@ func TestTimeoutsKnowWhatIsDue(t *testing.T) {
 			r := &Run{Head: Head{Status: event.StatusRunning, LogHead: LogHead{SID: NewStreamID(1, rapid.IntRange(0, 20).Draw(t, "run"))}}}
 			want[r.SID] = event.Time(rapid.IntRange(0, 9).Draw(t, "deadline"))
 			r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = event.Timeout{Ms: 1, At: want[r.SID]} })
-			timeouts.note(r)
+			timeouts.update(r)
 		}
 		now := event.Time(rapid.IntRange(0, 9).Draw(t, "now"))
 		due := timeouts.Due(now, 100)

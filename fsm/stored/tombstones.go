@@ -12,7 +12,7 @@ import (
 // Tombstones reads what deleted runs have left in a view. One goroutine can use it, and must close it.
 type Tombstones struct {
 	txn            *badger.Txn
-	places         *badgerdb.Cursor
+	positions      *badgerdb.Cursor
 	names, parents *badgerdb.Prefixes
 }
 
@@ -23,7 +23,7 @@ func NewTombstones(txn *badger.Txn) *Tombstones {
 
 // Close ends the use of t.
 func (t *Tombstones) Close() {
-	t.places.Close()
+	t.positions.Close()
 	t.names.Close()
 	t.parents.Close()
 }
@@ -35,7 +35,7 @@ func (t *Tombstones) Time() (event.Time, error) {
 }
 
 // EachName calls f with the names of runs, from a key on, or from the beginning if that is nil. It returns the key for which
-// f has returned false, the place after a key that has caused an error, or nil at the end.
+// f has returned false, the position after a key that has caused an error, or nil at the end.
 func (t *Tombstones) EachName(from []byte, f func(event.RunID, NameEntry) (bool, error)) (next []byte, err error) {
 	return t.each(KeyName, from, func(key, value []byte) (bool, error) {
 		n, err := DecodeName(value)
@@ -81,9 +81,9 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 	return next, err
 }
 
-// Place is [GetPlace]. It costs less if the places come in order.
+// Position is [GetPlace]. It costs less if the positions come in order.
 func (t *Tombstones) Place(at Place) (Placed, error) {
-	value, found, err := t.places.LookUp(placeKey(at))
+	value, found, err := t.positions.LookUp(positionKey(at))
 	if !found {
 		p, missing := GetPlace(t.txn, at)
 		return p, cmp.Or(err, missing)
@@ -93,9 +93,9 @@ func (t *Tombstones) Place(at Place) (Placed, error) {
 
 // HasDescendant reports whether a run has this id as its parent, or whether the id of a child begins with it.
 func (t *Tombstones) HasDescendant(id event.RunID) (found bool) {
-	note := func(*badger.Item) bool { found = true; return false }
+	stopAtFirst := func(*badger.Item) bool { found = true; return false }
 	parent := FingerprintOf(id)
-	t.parents.EachKey(append([]byte{KeyParent}, parent[:]...), note)
-	t.names.EachKey(NameKey(id+"/"), note)
+	t.parents.EachKey(append([]byte{KeyParent}, parent[:]...), stopAtFirst)
+	t.names.EachKey(NameKey(id+"/"), stopAtFirst)
 	return found
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Report is what a check of a whole state found: how much, and that all of it is sound.
+// Report is the result of a successful check of a whole state: which state it is, and how much it contains.
 type Report struct {
 	ClusterID   string
 	Index, Term uint64 // of the last log entry that the state includes
 	StateHash   string
-	Names       uint64 // run ids that are or were
+	Names       uint64 // run ids in use, also by deleted runs
 	Runs        uint64
 	Records     uint64
 }
@@ -33,7 +33,7 @@ func VerifyState(ctx context.Context, dir string) (Report, error) {
 	quiet := slog.New(slog.DiscardHandler)
 	st, err := newStore(path, true, quiet)
 	if errors.Is(err, badger.ErrTruncateNeeded) || errors.Is(err, badger.ErrReadOnlyTxn) || err != nil && strings.Contains(err.Error(), badger.ErrTruncateNeeded.Error()) {
-		// The node was killed: what a start would do with its last write has to be done.
+		// The node was killed. Badger must finish its last write as at a normal start, which needs write access.
 		st, err = newStore(path, false, quiet)
 	}
 	if err != nil {

@@ -25,7 +25,7 @@ func NewStoreView(st *Store) *View {
 	return v
 }
 
-// Retire ends the use by whoever began the view. The store may be closed afterwards, as soon as all others are done.
+// Retire ends the use by the caller of [NewStoreView]. The store may be closed afterwards, as soon as all other users are done.
 func (v *View) Retire() {
 	if v != nil && v.users.Add(-1) == 0 {
 		v.Txn.Discard()

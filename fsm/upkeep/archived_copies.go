@@ -11,7 +11,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// droppedRuns is how many runs one step of dropping looks at. A flush can wait for the step.
+// A node keeps its own copy of an archived run for some time. This file removes those copies, after which reads go to the archive.
+
+// droppedRuns is how many runs one step of dropping checks. A flush can wait for the step.
 const droppedRuns = 256
 
 // copyKinds are the kinds of a run's keys that its pack replaces. The order matters: see [stored.HasCopy].
@@ -20,7 +22,7 @@ var copyKinds = [...]byte{stored.KeyUnmerged, stored.KeySegment, stored.KeyMerge
 // DropCopies does one step of removing this node's copies of runs in a pack: segments, used ids and checkpoints. It
 // returns how many of the runs are done. It skips runs that have left the pack. It is fastest if the runs are sorted.
 func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int, err error) {
-	d := debris{store: c.Store.DB}
+	d := removalBatch{store: c.Store.DB}
 	err = d.store.View(func(txn *badger.Txn) error {
 		finder := newCopyFinder(txn)
 		defer finder.close()
@@ -37,7 +39,7 @@ func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int
 	if len(d.keys) == 0 {
 		return done, nil
 	}
-	c.reclaimer.note(d.bytes)
+	c.reclaimer.recordRemoval(d.bytes)
 	return done, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
 }
 
@@ -69,7 +71,7 @@ func (f *copyFinder) close() {
 }
 
 // add adds the keys of a run to d, until d is full.
-func (f *copyFinder) add(d *debris, pack event.PackID, s stored.StreamID) error {
+func (f *copyFinder) add(d *removalBatch, pack event.PackID, s stored.StreamID) error {
 	value, _, err := f.pointers.LookUp(stored.LogKey(stored.KeyPointer, s))
 	if err != nil {
 		return err

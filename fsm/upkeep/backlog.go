@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// backlog contains the marks for one kind of upkeep. A mark is a key for each log that still needs this upkeep. Badger
+// backlog contains the marks for one kind of maintenance. A mark is a key for each log that still needs this maintenance. Badger
 // reads removed keys one by one until a compaction has removed them from its files. So the search for the next mark
 // continues after the last one, and starts from the beginning only if marks were added in the meantime.
 type backlog struct {

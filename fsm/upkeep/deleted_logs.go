@@ -11,30 +11,33 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// doomedKeys is how many keys of deleted logs one step removes.
-const doomedKeys = 1000
+// The deletion of a run or stream only overwrites its head, and writes a key that marks it as "doomed". The sweeps in this file
+// remove the other keys later, in small steps.
 
-// debris contains the keys of deleted logs that one step removes, and the approximate number of bytes.
-type debris struct {
+// keysPerStep is how many keys of deleted logs one step removes.
+const keysPerStep = 1000
+
+// removalBatch contains the keys that one step removes, and their approximate number of bytes.
+type removalBatch struct {
 	store *badgerdb.DB
 	keys  [][]byte
 	bytes int64
 }
 
-func (d *debris) full() bool { return len(d.keys) >= doomedKeys }
+func (d *removalBatch) full() bool { return len(d.keys) >= keysPerStep }
 
-// add adds the keys under a prefix until the debris is full.
-func (d *debris) add(prefix []byte) error {
-	return d.store.EachKey(prefix, doomedKeys-len(d.keys), d.take)
+// add adds the keys under a prefix until the batch is full.
+func (d *removalBatch) add(prefix []byte) error {
+	return d.store.EachKey(prefix, keysPerStep-len(d.keys), d.take)
 }
 
-func (d *debris) take(item *badger.Item) {
+func (d *removalBatch) take(item *badger.Item) {
 	d.keys = append(d.keys, item.KeyCopy(nil))
 	d.bytes += item.EstimatedSize()
 }
 
 // addOf adds the keys of a log that have these kinds.
-func (d *debris) addOf(s stored.StreamID, kinds ...byte) error {
+func (d *removalBatch) addOf(s stored.StreamID, kinds ...byte) error {
 	for _, kind := range kinds {
 		if err := d.add(stored.LogKey(kind, s)); err != nil {
 			return err
@@ -43,9 +46,9 @@ func (d *debris) addOf(s stored.StreamID, kinds ...byte) error {
 	return nil
 }
 
-// addFolds adds the checkpoints and the sum of a deleted run's thread, because they contain the run's text. The run's mark of
+// addThreadCheckpoints adds the checkpoints and the sum of a deleted run's thread, because they contain the run's text. The run's mark of
 // this kind names the thread. In older stores it does not.
-func (d *debris) addFolds(mark byte, s stored.StreamID) error {
+func (d *removalBatch) addThreadCheckpoints(mark byte, s stored.StreamID) error {
 	var thread []byte
 	err := d.store.View(func(txn *badger.Txn) (err error) {
 		thread, err = badgerdb.Get(txn, stored.LogKey(mark, s))
@@ -62,8 +65,8 @@ func (d *debris) addFolds(mark byte, s stored.StreamID) error {
 
 // sweep removes the data of the logs in a backlog. For each log it first removes the keys that rest adds. When there
 // are none left, it removes the keys of last, which include the mark.
-func (c *Chores) sweep(b *backlog, rest func(*debris, stored.StreamID) error, last func(*badgerdb.DB, stored.StreamID) ([][]byte, error)) (bool, error) {
-	d := debris{store: c.Store.DB}
+func (c *Chores) sweep(b *backlog, rest func(*removalBatch, stored.StreamID) error, last func(*badgerdb.DB, stored.StreamID) ([][]byte, error)) (bool, error) {
+	d := removalBatch{store: c.Store.DB}
 	for !d.full() && (len(d.keys) == 0 || c.until.IsZero() || time.Now().Before(c.until)) {
 		s, ok, err := b.next(d.store)
 		if err != nil {
@@ -88,18 +91,18 @@ func (c *Chores) sweep(b *backlog, rest func(*debris, stored.StreamID) error, la
 	if len(d.keys) == 0 {
 		return false, nil
 	}
-	c.reclaimer.note(d.bytes)
+	c.reclaimer.recordRemoval(d.bytes)
 	return true, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
 }
 
 // SweepDoomed removes keys of deleted runs. Older views can still read them, because they hold a transaction.
 func (c *Chores) SweepDoomed() (bool, error) {
-	return c.sweep(&c.doomed, func(d *debris, s stored.StreamID) error {
+	return c.sweep(&c.doomed, func(d *removalBatch, s stored.StreamID) error {
 		err := d.addOf(s, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyProducer, stored.KeySpan, stored.KeyMetadata, stored.KeyCheckpoint, stored.KeyUnmerged, stored.KeyOpenRun, stored.KeyPointer)
 		if err != nil {
 			return err
 		}
-		return d.addFolds(stored.KeyDoomed, s)
+		return d.addThreadCheckpoints(stored.KeyDoomed, s)
 	}, markOf(stored.KeyDoomed))
 }
 
@@ -109,7 +112,7 @@ func (c *Chores) SweepForgotten() (bool, error) {
 	if did, err := c.SweepDoomed(); did || err != nil {
 		return did, err
 	}
-	return c.sweep(&c.forgotten, func(d *debris, _ stored.StreamID) error {
+	return c.sweep(&c.forgotten, func(d *removalBatch, _ stored.StreamID) error {
 		d.bytes += forgottenBytes
 		return nil
 	}, func(_ *badgerdb.DB, s stored.StreamID) ([][]byte, error) {
@@ -129,12 +132,16 @@ func markOf(kind byte) func(*badgerdb.DB, stored.StreamID) ([][]byte, error) {
 
 // SweepFolds removes the checkpoints of threads with deleted runs that forks still read.
 func (c *Chores) SweepFolds() (bool, error) {
-	return c.sweep(&c.folds, func(d *debris, s stored.StreamID) error { return d.addFolds(stored.KeyDoomedFolds, s) }, markOf(stored.KeyDoomedFolds))
+	return c.sweep(&c.folds, func(d *removalBatch, s stored.StreamID) error {
+		return d.addThreadCheckpoints(stored.KeyDoomedFolds, s)
+	}, markOf(stored.KeyDoomedFolds))
 }
 
 // SweepStream removes keys of deleted streams.
 func (c *Chores) SweepStream() (bool, error) {
-	return c.sweep(&c.streams, func(d *debris, s stored.StreamID) error { return d.addOf(s, stored.KeySegment, stored.KeyProducer) }, lastKeysOfStream)
+	return c.sweep(&c.streams, func(d *removalBatch, s stored.StreamID) error {
+		return d.addOf(s, stored.KeySegment, stored.KeyProducer)
+	}, lastKeysOfStream)
 }
 
 // lastKeysOfStream returns the keys of a deleted stream that are removed last, in one step: its head, and the mark on
@@ -167,7 +174,7 @@ func (c *Chores) SweepChanges() (bool, error) {
 	if first == c.swept || err != nil {
 		return false, err
 	}
-	keys, err := st.AppendKeys(nil, stored.LogKey(stored.KeySegment, stored.ChangesID), doomedKeys)
+	keys, err := st.AppendKeys(nil, stored.LogKey(stored.KeySegment, stored.ChangesID), keysPerStep)
 	if err != nil {
 		return false, err
 	}

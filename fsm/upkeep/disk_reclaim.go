@@ -33,8 +33,8 @@ type reclaimer struct {
 	collected time.Time // when the value log was last checked
 }
 
-// owedMark exists while much was removed and its space is not free yet. So this is known after a restart.
-var owedMark = []byte{stored.KeyFiller}
+// pendingMark exists while much was removed and its space is not free yet. So this is known after a restart.
+var pendingMark = []byte{stored.KeyFiller}
 
 const (
 	// reclaimBytes is the minimum size of the removed data, and reclaimShare the minimum part of the store that it must
@@ -53,8 +53,8 @@ const (
 	collectEvery = time.Minute
 )
 
-// note records how much a sweep removed.
-func (r *reclaimer) note(bytes int64) {
+// recordRemoval records how much a sweep removed.
+func (r *reclaimer) recordRemoval(bytes int64) {
 	r.last = time.Now()
 	if r.removed == 0 {
 		r.first = r.last
@@ -71,7 +71,7 @@ func (r *reclaimer) mark() error {
 		return nil
 	}
 	r.marked = true
-	return r.store.Put(owedMark, nil)
+	return r.store.Put(pendingMark, nil)
 }
 
 // resume continues the work that was left when the node stopped. Its size is not known.
@@ -81,10 +81,10 @@ func (r *reclaimer) resume() error {
 	}
 	r.resumed = true
 	return r.store.View(func(txn *badger.Txn) error {
-		_, owed, err := badgerdb.LookUp(txn, owedMark)
-		if owed {
+		_, pending, err := badgerdb.LookUp(txn, pendingMark)
+		if pending {
 			r.marked = true
-			r.note(reclaimBytes + r.store.Bytes()/reclaimShare)
+			r.recordRemoval(reclaimBytes + r.store.Bytes()/reclaimShare)
 		}
 		return err
 	})
@@ -118,7 +118,7 @@ func (r *reclaimer) work() error {
 	r.removed, r.marked, r.earliest = 0, false, began.Add(reclaimRest)
 	st.StartCompact(ctx, func(err error) {
 		if err == nil {
-			err = st.Remove([][]byte{owedMark})
+			err = st.Remove([][]byte{pendingMark})
 		}
 		if err != nil {
 			if ctx.Err() == nil {

@@ -1,3 +1,4 @@
-// Package upkeep contains the work on the stored state that a node does while nothing else waits: it removes the data
-// of deleted logs, merges the segments of ended runs, and frees disk space. Readers see no difference.
+// Package upkeep contains the maintenance of the stored state, which a node does between flushes. It removes the data
+// of deleted logs, builds local indexes, merges the segments of ended runs, and frees disk space. Readers see no difference.
+// Begin with [Chores.Work].
 package upkeep

@@ -10,7 +10,7 @@ import (
 
 // StartErase starts to remove the content of deleted runs and streams from all files of the store. This includes every
 // deletion that is flushed. The work runs in the background until it is done, ctx ends or [Chores.Stop] is called. Then
-// ended gets the result. StartErase returns false and does nothing while Badger does other upkeep.
+// ended gets the result. StartErase returns false and does nothing while Badger does other maintenance.
 func (c *Chores) StartErase(ctx context.Context, ended func(error)) bool {
 	st := c.Store
 	if !st.Compacted(0) {
@@ -30,7 +30,7 @@ func removeDeletedContent(ctx context.Context, st *stored.Store) error {
 	var keys [][]byte
 	err := st.ViewWhole(func(txn *badger.Txn) error {
 		return stored.EachDeletedContent(ctx, txn, func(key []byte) error {
-			if keys = append(keys, key); len(keys) < doomedKeys {
+			if keys = append(keys, key); len(keys) < keysPerStep {
 				return nil
 			}
 			defer func() { keys = nil }()

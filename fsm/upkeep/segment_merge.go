@@ -47,8 +47,8 @@ func (c *Chores) MergeEnded() (bool, error) {
 	return true, err
 }
 
-// mergeFrom adds runs to a step until the step is full, or has worked for as long as upkeep may under load. That time begins
-// here. Otherwise slow searches of other chores would leave only one run for each synced transaction.
+// mergeFrom adds runs to a step until the step is full, or has worked for as long as maintenance may under load. That time begins
+// here. Otherwise slow searches of other tasks would leave only one run for each synced transaction.
 func (c *Chores) mergeFrom(s stored.StreamID, step *mergeStep) error {
 	for began := time.Now(); ; {
 		if done, err := step.add(s); !done || err != nil {
@@ -73,7 +73,7 @@ type mergeStep struct {
 	segments *badgerdb.Prefixes
 	progress *stored.Merging
 	writer   stored.Writer
-	old      debris
+	old      removalBatch
 	merged   int // runs
 }
 
@@ -102,7 +102,7 @@ func (m *mergeStep) add(s stored.StreamID) (done bool, err error) {
 }
 
 // firstSegments returns as many of a run's unmerged segments as one step removes.
-func firstSegments(segments *badgerdb.Prefixes, s stored.StreamID) (d debris) {
+func firstSegments(segments *badgerdb.Prefixes, s stored.StreamID) (d removalBatch) {
 	segments.EachKey(stored.LogKey(stored.KeySegment, s), func(item *badger.Item) bool {
 		d.take(item)
 		return !d.full()
@@ -110,7 +110,7 @@ func firstSegments(segments *badgerdb.Prefixes, s stored.StreamID) (d debris) {
 	return d
 }
 
-func worthMerging(segments debris) bool {
+func worthMerging(segments removalBatch) bool {
 	count := int64(len(segments.keys))
 	return count > 1 && segments.bytes <= count*smallSegment
 }

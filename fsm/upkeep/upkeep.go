@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Host contains what the chores need from the running state machine.
+// Host contains what the maintenance needs from the running state machine.
 type Host struct {
 	Store *stored.Store
 	Log   *slog.Logger
@@ -26,7 +26,7 @@ type Host struct {
 	Ended  *EndedIndex
 	Merged prometheus.Counter // runs whose segments were merged
 
-	// Deprecated: Leave it out. The chores read from Store.
+	// Deprecated: Leave it out. The maintenance reads from Store.
 	Meta func() stored.Meta
 }
 
@@ -36,7 +36,7 @@ type EndedIndex struct {
 	Moved atomic.Bool // a run's retention time has changed, so its entry can now be before the position of a search
 }
 
-// Chores is the upkeep that the flusher does in small steps. It is local: offsets, exports and the state hash do not
+// Chores is the maintenance that the flusher does in small steps. It is local: offsets, exports and the state hash do not
 // change.
 type Chores struct {
 	Host
@@ -53,7 +53,7 @@ type Chores struct {
 	reclaimer reclaimer
 }
 
-// New returns the chores of a store that was opened.
+// New returns the maintenance of a store that was opened.
 func New(h Host) *Chores {
 	return &Chores{Host: h, idleAt: ^uint64(0), doomed: newBacklog(stored.KeyDoomed), folds: newBacklog(stored.KeyDoomedFolds), forgotten: newBacklog(stored.KeyForgotten),
 		streams: newBacklog(stored.KeyDoomedStream), unmerged: newBacklog(stored.KeyUnmerged), reclaimer: reclaimer{store: h.Store.DB, log: h.Log, collected: time.Now()}}
@@ -89,14 +89,14 @@ func (c *Chores) NoteFlushed(o *stored.Overlay) {
 	}
 }
 
-// Upkeep gets half of the time on an idle node, and a tenth under load. No chore may wait for an idle node, because one chat
+// Maintenance gets half of the time on an idle node, and a tenth under load. No task may wait for an idle node, because one chat
 // is enough to keep a node busy.
 const (
 	idleShare   = 2
 	loadedShare = 10
 )
 
-// Work does chores for a part of the time until the next tick. It returns false if all was done before, and nothing was flushed
+// Work does maintenance for a part of the time until the next tick. It returns false if all was done before, and nothing was flushed
 // since.
 func (c *Chores) Work() (worked bool) {
 	share := c.Every / idleShare
@@ -121,10 +121,10 @@ func (c *Chores) Work() (worked bool) {
 	return worked
 }
 
-// Step does one step of the first chore that has work. It reports whether there was one.
+// Step does one step of the first task that has work. It reports whether there was one.
 func (c *Chores) Step(todo ...func() (bool, error)) bool {
-	for _, chore := range todo {
-		did, err := chore()
+	for _, task := range todo {
+		did, err := task()
 		if err != nil {
 			c.Fatal(fmt.Errorf("fsm: upkeep: %w", err))
 			return false
