@@ -86,7 +86,7 @@ func TestGrantsWithRuns(t *testing.T) {
 	for grant, reason := range map[string]string{
 		`"may":["read"],"thread":"t","runs":{}`: "needs create", `"may":["create"],"run":"r","runs":{}`: "needs create", `"may":["keys"],"runs":{}`: "needs create",
 		create + `null`: "runs without a value", create + `{"agent":null}`: "runs.agent without", create + `{"onBusy":""}`: "runs.onBusy without",
-		create + `{"startAt":1}`: `member "startAt"`, create + `{"limit":{"key":"k","max":1,"min":1}}`: `member "min"`, create + `{"agent":7}`: "wrong type in runs.agent",
+		create + `{"startAt":1}`: `field "startAt"`, create + `{"limit":{"key":"k","max":1,"min":1}}`: `field "min"`, create + `{"agent":7}`: "wrong type in runs.agent",
 		create + `{"agent":".."}`: "runs.agent", create + `{"onBusy":"queue"}`: "runs.onBusy", create + `{"limit":{"key":"k"}}`: "runs.limit.max",
 		create + `{"limit":{"max":1}}`: "runs.limit.key", create + `{"metadata":[]}`: "runs.metadata",
 		create + `{"metadata":{"a":"` + strings.Repeat("x", MaxFixedMetadataBytes) + `"}}`: "runs.metadata",

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The scenarios are in gateway/earlier_steps_test.go, where the real state machine accepts the runs.
+// The scenarios are in gateway/internal/apitest/earlier_steps_test.go, where the real state machine accepts the runs.
 
 type memoryLog map[*Run][]string
 
