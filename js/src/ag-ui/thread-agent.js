@@ -50,20 +50,15 @@ export class ThreadAgent extends HttpAgent {
   connect(input) {
     // HttpAgent renews it only in runAgent()
     if (this.abortController.signal.aborted) this.abortController = new AbortController();
-    const {
-      log,
-      abortController: { signal },
-    } = this;
+    const { log } = this;
+    const { signal } = this.abortController;
     return eventsOf(this, input, () => log.connect(input, { scope: "branch", signal }));
   }
 
   /** @param {RunAgentInput} input */
   run(input) {
-    const {
-      log,
-      shownRunId,
-      abortController: { signal },
-    } = this;
+    const { log, shownRunId } = this;
+    const { signal } = this.abortController;
     const { threadId } = input;
     return eventsOf(this, input, async () => {
       signal.throwIfAborted();
@@ -72,9 +67,8 @@ export class ThreadAgent extends HttpAgent {
       const { runId } = await this._asked;
       this.shownRunId = runId; // the page has its message, even if the user stops before the first event
       const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
-      return skipped && !takenBy
-        ? cancelledInQueue(log, input, runId, signal)
-        : log.connect(input, { scope: "branch", signal });
+      if (skipped && !takenBy) return cancelledInQueue(log, input, runId, signal);
+      return log.connect(input, { scope: "branch", signal });
     });
   }
 

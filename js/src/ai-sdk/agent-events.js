@@ -17,7 +17,8 @@ export async function* agentEvents(source, runId) {
   const isResult = typeof source?.toUIMessageStream === "function";
   const stream = isResult ? source.toUIMessageStream({ sendSources: true }) : source;
   const translation = new Translation(runId);
-  for await (const chunk of { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) }) {
+  const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
+  for await (const chunk of chunks) {
     yield* translation.of(chunk);
     if (translation.ended) return;
   }
@@ -79,7 +80,8 @@ class Translation {
         if (!chunk.isAutomatic) this.#approvals.set(chunk.approvalId, interruptOf(chunk));
         return;
       case "tool-approval-response":
-        return void this.#approvals.delete(chunk.approvalId);
+        this.#approvals.delete(chunk.approvalId);
+        return;
       case "start-step":
         return parts.startStep();
       case "finish-step":
@@ -122,8 +124,9 @@ class Translation {
     const interrupts = [...this.#approvals.values()].filter(
       (/** @type {any} */ { toolCallId }) => !this.#parts.isWithdrawn(toolCallId),
     );
-    const counted = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
-    const usage = usageByModel(counted.filter(({ usage }) => typeof usage?.totalTokens === "number").map(usageOf));
+    const modelCalls = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
+    const callsWithUsage = modelCalls.filter(({ usage }) => typeof usage?.totalTokens === "number");
+    const usage = usageByModel(callsWithUsage.map(usageOf));
     yield {
       type: "RUN_FINISHED",
       ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
@@ -181,8 +184,6 @@ const usageOf = ({ model, usage }) => ({
 function merged(before, change) {
   if (change === undefined) return before;
   if (before?.constructor !== Object || change?.constructor !== Object) return change;
-  return {
-    ...before,
-    ...Object.fromEntries(Object.entries(change).map(([name, value]) => [name, merged(before[name], value)])),
-  };
+  const mergedFields = Object.entries(change).map(([name, value]) => [name, merged(before[name], value)]);
+  return { ...before, ...Object.fromEntries(mergedFields) };
 }

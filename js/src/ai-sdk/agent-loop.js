@@ -79,11 +79,10 @@ export class Loop {
    */
   changeOf({ toolCallId, toolName, input }, more) {
     const { parts, calls } = this.answer;
-    const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
-    const [before, after] = [made?.input.trim() || "{}", input].map((text) =>
-      tryParseJson(text) === undefined ? text : canonicalJson(tryParseJson(text)),
-    );
-    if (!made || (made.toolName === toolName && before === after)) return [];
+    const original = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
+    const before = normalizeInput(original?.input.trim() || "{}");
+    const after = normalizeInput(input);
+    if (!original || (original.toolName === toolName && before === after)) return [];
     const mark = {
       ...markOf(calls[toolCallId]),
       dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined,
@@ -129,33 +128,60 @@ export class Loop {
     switch (part.type) {
       case "tool-call":
         if (!part.providerExecuted) this.#open.set(toolCallId, part.toolName);
-        return;
+        break;
       case "tool-approval-request":
-        if (!part.isAutomatic) this.#approvals.set(part.approvalId, interruptFor(part));
-        return part.isAutomatic || this.#open.delete(toolCallId);
+        if (!part.isAutomatic) {
+          this.#approvals.set(part.approvalId, interruptFor(part));
+          this.#open.delete(toolCallId);
+        }
+        break;
       case "tool-approval-response":
-        return part.approved || this.#denials.set(toolCallId, part.reason);
+        if (!part.approved) this.#denials.set(toolCallId, part.reason);
+        break;
       case "tool-output-denied":
-        return this.deny(toolCallId);
+        this.deny(toolCallId);
+        break;
       case "tool-error":
       case "tool-result":
-        // No step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch.
-        if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId))
-          return this.#open.delete(toolCallId);
-        return part.type === "tool-error"
-          ? this.#store(toolCallId, textOf(part.error), { failed: true })
-          : this.#store(toolCallId, part.output, outputMetadata(part.output));
-      case "finish-step": // the SDK runs no tool of an answer that a limit or a filter has cut off
-        for (const [id, name] of this.#open) {
-          if (this.tools?.[name]?.execute)
-            this.#store(id, `The tool did not run, because the answer ended with "${part.finishReason}".`, {
-              failed: true,
-            });
-        }
-        return this.#open.clear();
+        this.#handleOutcome(toolCallId, part);
+        break;
+      case "finish-step":
+        this.#failUnexecutedCalls(part.finishReason);
+        break;
       case "finish":
-        return this.scope.note({ metadata: { finishReason: part.finishReason } });
+        this.scope.note({ metadata: { finishReason: part.finishReason } });
     }
+  }
+
+  /**
+   * Stores the outcome of a call, unless a step has stored it. An invalid call has no step. Neither has a call of a
+   * tool that is built into the SDK, such as toolSearch.
+   * @param {string} toolCallId
+   * @param {any} part
+   */
+  #handleOutcome(toolCallId, part) {
+    if (part.providerExecuted || part.preliminary) {
+      this.#open.delete(toolCallId);
+    } else if (this.executed.has(toolCallId)) {
+      this.executed.delete(toolCallId);
+      this.#open.delete(toolCallId);
+    } else if (part.type === "tool-error") {
+      this.#store(toolCallId, textOf(part.error), { failed: true });
+    } else {
+      this.#store(toolCallId, part.output, outputMetadata(part.output));
+    }
+  }
+
+  /**
+   * If a limit or a filter cuts a reply off, the SDK runs none of its tools. This gives those calls an error result.
+   * @param {string} finishReason
+   */
+  #failUnexecutedCalls(finishReason) {
+    for (const [id, name] of this.#open) {
+      if (!this.tools?.[name]?.execute) continue;
+      this.#store(id, `The tool did not run, because the answer ended with "${finishReason}".`, { failed: true });
+    }
+    this.#open.clear();
   }
 
   /**
@@ -171,6 +197,15 @@ export class Loop {
     // The log refuses it only if the call has a result.
     this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
   }
+}
+
+/**
+ * Returns the input of a call in a form that can be compared. Invalid JSON stays as it is.
+ * @param {string} text
+ */
+function normalizeInput(text) {
+  const value = tryParseJson(text);
+  return value === undefined ? text : canonicalJson(value);
 }
 
 /**

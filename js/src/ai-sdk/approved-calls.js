@@ -23,14 +23,21 @@ export const endOfReply = (messages) =>
   messages.findLastIndex(({ role }) => !["user", "system", "developer"].includes(role)) + 1;
 
 /**
+ * Returns the parts of the message that ends the last reply. That message has the results and the approval responses.
+ * @param {any[]} messages
+ */
+const lastReplyParts = (messages) => partsOf(messages[endOfReply(messages) - 1]);
+
+/**
  * Reports whether the last reply of model messages has the approval of a call.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
-export const isApprovedIn = (messages, { interrupt }) =>
-  partsOf(messages[endOfReply(messages) - 1]).some(
-    ({ type, approvalId, approved }) => type === "tool-approval-response" && approvalId === interrupt.id && approved,
+export function isApprovedIn(messages, { interrupt }) {
+  return lastReplyParts(messages).some(
+    (part) => part.type === "tool-approval-response" && part.approvalId === interrupt.id && part.approved,
   );
+}
 
 /**
  * Returns the model messages of a conversation. A user's message does not close an approved call. If a later turn has
@@ -45,12 +52,18 @@ export async function promptOf(approved, calls, conversation, options) {
   const { messages, interrupts } = conversation;
   const end = endOfReply(messages);
   const denials = passedOver(conversation).map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
-  const prompt = await toModelMessages({ messages: withResults(messages.slice(0, end), denials), interrupts }, options);
-  const closed = calls.find((call) => !isApprovedIn(prompt, call));
-  if (closed) throw approved.reject(closed);
-  // No result comes before the message.
-  if (calls.every(({ name }) => runsElsewhere(options.tools?.[name]))) return toModelMessages(conversation, options);
-  return [...prompt, ...(await toModelMessages(messages.slice(end), options))];
+  const upToReply = withResults(messages.slice(0, end), denials);
+  const prompt = await toModelMessages({ messages: upToReply, interrupts }, options);
+
+  const closedCall = calls.find((call) => !isApprovedIn(prompt, call));
+  if (closedCall) throw approved.reject(closedCall);
+
+  // If the SDK executes none of the calls, no result will come before the later messages.
+  const executesNone = calls.every(({ name }) => runsElsewhere(options.tools?.[name]));
+  if (executesNone) return toModelMessages(conversation, options);
+
+  const laterMessages = await toModelMessages(messages.slice(end), options);
+  return [...prompt, ...laterMessages];
 }
 
 /**
@@ -77,7 +90,7 @@ export function isForOthers(tool, messages, { interrupt }) {
 export function inputsOf(call) {
   const sent = tryParseJson(call.arguments) ?? {};
   const { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
-  return [input, inputSchemaInput];
+  return { input, inputSchemaInput };
 }
 
 /**
@@ -90,11 +103,12 @@ function partsFor(messages, call) {
   const request = parts.findLast(
     ({ type, approvalId }) => type === "tool-approval-request" && approvalId === call.interrupt.id,
   );
-  const made = parts.findLast(({ type, toolCallId }) => type === "tool-call" && toolCallId === request?.toolCallId);
-  const hasResult = partsOf(messages[endOfReply(messages) - 1]).some(
-    ({ type, toolCallId }) => type === "tool-result" && toolCallId === made?.toolCallId,
+  const callPart = parts.findLast(({ type, toolCallId }) => type === "tool-call" && toolCallId === request?.toolCallId);
+  const hasResult = lastReplyParts(messages).some(
+    ({ type, toolCallId }) => type === "tool-result" && toolCallId === callPart?.toolCallId,
   );
-  return { request, made, isDue: made !== undefined && isApprovedIn(messages, call) && !hasResult };
+  const isDue = callPart !== undefined && isApprovedIn(messages, call) && !hasResult;
+  return { request, callPart, isDue };
 }
 
 /**
@@ -103,7 +117,7 @@ function partsFor(messages, call) {
  * @param {ApprovedCall} call
  * @returns {string}
  */
-export const idIn = (messages, call) => partsFor(messages, call).made?.toolCallId ?? call.id;
+export const idIn = (messages, call) => partsFor(messages, call).callPart?.toolCallId ?? call.id;
 
 /**
  * Throws if a program's messages change a call that the SDK would execute.
@@ -112,11 +126,12 @@ export const idIn = (messages, call) => partsFor(messages, call).made?.toolCallI
  * @param {any[]} messages
  */
 export function checkGivenCall(approved, call, messages) {
-  const { request, made, isDue } = partsFor(messages, call);
+  const { request, callPart, isDue } = partsFor(messages, call);
   if (!isDue) return;
-  for (const input of [made.input, request.inputSchemaInput ?? made.input]) {
-    const given = { name: made.toolName, input: tryParseJson(encode(input ?? {}).json) };
-    approved.checkGiven(call, given, [...inputsOf(call), call.editedArgs]);
+  for (const input of [callPart.input, request.inputSchemaInput ?? callPart.input]) {
+    const given = { name: callPart.toolName, input: tryParseJson(encode(input ?? {}).json) };
+    const approvedInputs = inputsOf(call);
+    approved.checkGiven(call, given, [approvedInputs.input, approvedInputs.inputSchemaInput, call.editedArgs]);
   }
 }
 
@@ -126,13 +141,13 @@ export function checkGivenCall(approved, call, messages) {
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, call) {
-  const { made } = partsFor(messages, call);
-  const [input, inputSchemaInput] = inputsOf(call);
-  if (!made) return messages;
-  // It can have values that JSON lacks.
-  const isSame = canonicalJson(tryParseJson(encode(made.input).json)) === canonicalJson(input);
-  const isParsed = canonicalJson(input) !== canonicalJson(inputSchemaInput);
-  return withInput(messages, call, isSame ? made.input : input, isParsed ? inputSchemaInput : undefined);
+  const { callPart } = partsFor(messages, call);
+  const { input, inputSchemaInput } = inputsOf(call);
+  if (!callPart) return messages;
+  // If both are equal as JSON, the input in the messages stays. It can have values that JSON lacks, such as a Date.
+  const isSame = canonicalJson(tryParseJson(encode(callPart.input).json)) === canonicalJson(input);
+  const isTransformed = canonicalJson(input) !== canonicalJson(inputSchemaInput);
+  return withInput(messages, call, isSame ? callPart.input : input, isTransformed ? inputSchemaInput : undefined);
 }
 
 /**
@@ -143,18 +158,18 @@ export function withCallAsShown(messages, call) {
  * @param {unknown} inputSchemaInput before it, or nothing
  */
 export function withInput(messages, call, input, inputSchemaInput) {
-  const { request, made } = partsFor(messages, call);
-  if (!made) return messages;
+  const { request, callPart } = partsFor(messages, call);
+  if (!callPart) return messages;
   const { inputSchemaInput: _, ...plainRequest } = request;
-  const shown = new Map([
-    [made, { ...made, toolName: call.name, input }],
+  const replacements = new Map([
+    [callPart, { ...callPart, toolName: call.name, input }],
     [request, inputSchemaInput === undefined ? plainRequest : { ...request, inputSchemaInput }],
   ]);
-  return messages.map((message) =>
-    partsOf(message).some((part) => shown.has(part))
-      ? { ...message, content: partsOf(message).map((part) => shown.get(part) ?? part) }
-      : message,
-  );
+  return messages.map((message) => {
+    const parts = partsOf(message);
+    if (!parts.some((part) => replacements.has(part))) return message;
+    return { ...message, content: parts.map((part) => replacements.get(part) ?? part) };
+  });
 }
 
 /**
@@ -168,8 +183,13 @@ export function expectCalls(approved, calls, { tools, prompt, messages = prompt 
   for (const call of calls) {
     const tool = tools?.[call.name];
     const { id, interrupt } = call;
-    if (isForOthers(tool, given, call)) approved.settled.add(id);
-    // A deploy can have removed the tool.
-    else if (tool || (markOf(interrupt).input !== undefined && partsFor(given, call).isDue)) approved.expect(call);
+    if (isForOthers(tool, given, call)) {
+      approved.settled.add(id);
+    } else if (tool) {
+      approved.expect(call);
+    } else if (markOf(interrupt).input !== undefined && partsFor(given, call).isDue) {
+      // The SDK has requested this approval, but a deploy has removed the tool since then.
+      approved.expect(call);
+    }
   }
 }

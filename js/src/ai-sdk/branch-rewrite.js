@@ -55,13 +55,10 @@ export class Rewrite {
       (/** @type {any} */ { toolCallId, approval }) =>
         approval && approval.approved !== true && !sources.some((source) => source.toolCallId === toolCallId),
     );
-    return [
-      ...sources.map((source) =>
-        source.role === "tool"
-          ? source
-          : { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } },
-      ),
-      ...denied.flatMap(resultOf),
-    ];
+    const withReplyId = (/** @type {any} */ source) => {
+      if (source.role === "tool") return source;
+      return { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } };
+    };
+    return [...sources.map(withReplyId), ...denied.flatMap(resultOf)];
   }
 }

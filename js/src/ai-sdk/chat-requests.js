@@ -96,12 +96,8 @@ export class Conversation {
    * @param {(signal: AbortSignal) => Promise<T>} work
    */
   unlessDown(work) {
-    return unlessDown(
-      this.#log._nodes,
-      this.threadId,
-      { waitMs: [...this.watchers].find(({ waitMs }) => waitMs)?.waitMs },
-      work,
-    );
+    const waitMs = [...this.watchers].find((watcher) => watcher.waitMs)?.waitMs;
+    return unlessDown(this.#log._nodes, this.threadId, { waitMs }, work);
   }
 
   /** @param {any} request of the SDK */
@@ -154,8 +150,8 @@ export class Conversation {
     const isWatched = this.watchers.size > 0;
     const isLoading = [...this.watchers].some(({ hasLoaded }) => !hasLoaded);
     const last = edits.shown[edits.shown.length - 1];
+    // `regenerate` sends an unchanged user message again.
     const repeats =
-      // As `regenerate` does.
       last?.role === "user" && last.parts.length > 0 && !edits.added.has(last.id) && !edits.changed.has(last.id);
     return async (/** @type {any[]} */ logged, /** @type {Thread} */ thread) => {
       if (repeats && !logged.some(({ id }) => id === last.id) && (await wasDeleted(this.#log._nodes, thread))) {
@@ -191,7 +187,9 @@ export class Conversation {
       if (joining) return joining;
       const thread = await readThread(this.#log._nodes, this.threadId);
       const [run] = thread.runs;
-      if (!run || (run.ended && Math.max(0, Date.now() - Number(run.endedAt)) >= endedWithinMs)) return undefined;
+      if (!run) return undefined;
+      const endedTooLongAgo = run.ended && Math.max(0, Date.now() - Number(run.endedAt)) >= endedWithinMs;
+      if (endedTooLongAgo) return undefined;
       return this.#newestReply(thread);
     });
     return this.#request(begun, signal, { given, replays: true, isShown: joining !== undefined });
@@ -255,11 +253,10 @@ export class Conversation {
       if (reply) {
         request.streams = true;
         this.version++;
-        const first = replays
-          ? [...earlierChunks(reply.parts)]
-          : earlier.length > 0 && reply.runId && reply.parts.length === 0
-            ? showsWork
-            : (reply.first ?? []);
+        let first;
+        if (replays) first = [...earlierChunks(reply.parts)];
+        else if (earlier.length > 0 && reply.runId && reply.parts.length === 0) first = showsWork;
+        else first = reply.first ?? [];
         return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {
@@ -411,10 +408,13 @@ export class Conversation {
       if (offset === 1 && event.type === "RUN_FINISHED" && (await this.#followTake(reply, signal))) {
         request.isCut = reply.isSilent;
         await this.#refresh();
-        return reply.isSilent ? undefined : yield* this.#events(request, reply);
-      }
-      if (offset > from && questionsIn(event) && (request.isCut = await this.#streamsAnswerTo(event.value.runId)))
+        if (!reply.isSilent) yield* this.#events(request, reply);
         return;
+      }
+      if (offset > from && questionsIn(event)) {
+        request.isCut = await this.#streamsAnswerTo(event.value.runId);
+        if (request.isCut) return;
+      }
       if (from > 0 && overlap.changesEarlier(event)) void this.#refresh();
       yield event;
     }
@@ -469,7 +469,9 @@ function streamOf(chunks, over) {
         over.abort();
         controller.close();
       },
-      cancel: () => void setTimeout(() => over.abort()), // the abort of the request may follow, and must still count
+      cancel() {
+        setTimeout(() => over.abort()); // the abort of the request may follow, and must still count
+      },
     },
     { highWaterMark: 0 },
   );

@@ -144,10 +144,9 @@ async function sendQuestion(log, request, known) {
   const [thread, canQueue] = await Promise.all([known ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread);
   const editsQueue = plan.unqueued.length > 0;
-  const runId =
-    plan.repeats ??
-    (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
-  if (!runId) return sendQuestion(log, request);
+  let runId = plan.repeats;
+  runId ??= await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue));
+  if (!runId) return sendQuestion(log, request); // the queue has changed, so plan again
   // An app can let replaced runs finish. A request is repeated if the first one has failed here.
   if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
     await cancelAhead(log, { runId, threadId: chatId }, signal);
@@ -158,10 +157,8 @@ async function sendQuestion(log, request, known) {
 function editQueued(log, request, thread, { unqueued }) {
   const last = request.messages.at(-1);
   const [{ messages }] = unqueued;
-  const kept = messages.slice(
-    0,
-    messages.findIndex(({ id }) => id === last.id),
-  );
+  const editedAt = messages.findIndex(({ id }) => id === last.id);
+  const kept = messages.slice(0, editedAt);
   return unqueue(thread, unqueued, {
     ask: (place) => ask(log, request, { messages: [...kept, fromQuestion(last)] }, place),
     cancel: (runId) => cancel(log, runId, request.signal),
@@ -236,17 +233,10 @@ async function sendDecisions(log, request, thread) {
   }
   checkShownCalls(answer, rewrite.logged, branch);
   if (sendsEdits) {
-    // A route has checked its last message.
+    // A route has checked its last message, so that one stays. The transport sends the frontend's version.
     const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]);
-    return {
-      ...reply,
-      runId: await ask(
-        log,
-        request,
-        { messages: versioned(messages), resume: resumeOf(branch, answer.parts) },
-        place ?? {},
-      ),
-    };
+    const editedInput = { messages: versioned(messages), resume: resumeOf(branch, answer.parts) };
+    return { ...reply, runId: await ask(log, request, editedInput, place ?? {}) };
   }
   if (!input) return reply;
   const place = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
@@ -299,9 +289,10 @@ async function continuation(log, run, branch, logged, answer) {
   const resume = resumeOf(branch, answer.parts);
   const messages = outputsIn([answer], logged);
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
-  if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length)
-    return undefined;
-  // If the model had nothing more to say, `sendAutomaticallyWhen` would ask it again for ever.
+  const haveSameResults =
+    endsWithResults(logged) && endsWithResults(answer) && callsOf(answer).length === callsOf(logged).length;
+  if (!haveSameResults) return undefined;
+  // If the model had nothing more to say, `sendAutomaticallyWhen` would call it again for ever.
   const isComplete =
     run.status === "completed" &&
     (await eventAt(log._nodes, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
@@ -316,11 +307,11 @@ async function continuation(log, run, branch, logged, answer) {
  */
 const outputsIn = (shown, logged) =>
   logged.parts.flatMap((/** @type {any} */ part) => {
-    const output =
-      part.state === "input-available" && sameCall(shown.findLast(({ id }) => id === logged.id)?.parts ?? [], part);
-    return output?.state === "output-available" || output?.state === "output-error"
-      ? resultOf({ ...output, toolCallId: part.toolCallId })
-      : [];
+    if (part.state !== "input-available") return [];
+    const frontendParts = shown.findLast(({ id }) => id === logged.id)?.parts ?? [];
+    const output = sameCall(frontendParts, part);
+    const hasOutput = output?.state === "output-available" || output?.state === "output-error";
+    return hasOutput ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
   });
 
 /** @param {{ parts: any[] }} answer */
@@ -334,7 +325,8 @@ const callsOf = ({ parts }) =>
 function endsWithResults({ parts }) {
   // A withdrawal leaves an empty step.
   const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1);
-  const calls = callsOf({ parts: used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1) });
+  const lastStep = used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1);
+  const calls = callsOf({ parts: lastStep });
   return calls.length > 0 && calls.every(({ state }) => state.startsWith("output"));
 }
 

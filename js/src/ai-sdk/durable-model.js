@@ -6,6 +6,9 @@ import { Answer, recall } from "./model-reply.js";
 /** @import { Recorded } from "./model-reply.js" */
 /** @import { Loop } from "./agent-loop.js" */
 
+/** How long a stream is read after an error, to get the tokens of the failed reply. */
+const finishAfterErrorMs = 250;
+
 /**
  * Returns a model whose calls are steps.
  * @param {Loop} loop
@@ -135,11 +138,14 @@ class ModelCall {
       Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
       abortSignal,
     );
-    const reader = (this.#reader = stream.getReader());
+    const reader = stream.getReader();
+    this.#reader = reader;
     const answer = new Answer(attempt, this.#loop.tools, this.#loop.takenIds);
     this.#open(response);
     try {
-      for (let next; !(next = await reader.read()).done;) {
+      for (;;) {
+        const next = await reader.read();
+        if (next.done) break;
         const { type, error, usage } = next.value;
         if (type === "finish") attempt.usage = [usageOf(this.#model, usage)];
         if (type === "error") {
@@ -148,7 +154,8 @@ class ModelCall {
           throw error;
         }
         const part = answer.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
-        if (this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish") this.#withheld.push(part);
+        const mustWait = this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish";
+        if (mustWait) this.#withheld.push(part);
         else this.#pass(part);
       }
       this.#own = answer.end(String(this.#model.provider));
@@ -161,7 +168,9 @@ class ModelCall {
   /** @param {object} response */
   #open(response) {
     const stream = new ReadableStream({
-      start: (controller) => void (this.#out = controller),
+      start: (controller) => {
+        this.#out = controller;
+      },
       cancel: (reason) => {
         this.#cancelled = true;
         this.#reader?.cancel(reason).catch(() => {});
@@ -222,9 +231,13 @@ function withNumberedCalls(prompt) {
  * @param {ReadableStreamDefaultReader} reader
  */
 async function finishAfterError(reader) {
-  const timer = setTimeout(() => reader.cancel().catch(() => {}), 250);
+  const timer = setTimeout(() => reader.cancel().catch(() => {}), finishAfterErrorMs);
   try {
-    for (let next; !(next = await reader.read()).done;) if (next.value.type === "finish") return next.value;
+    for (;;) {
+      const { done, value } = await reader.read();
+      if (done) return undefined;
+      if (value.type === "finish") return value;
+    }
   } catch {
     // the first error counts
   } finally {
@@ -239,15 +252,15 @@ async function finishAfterError(reader) {
  */
 function usageOf({ provider, modelId }, usage) {
   const { inputTokens: input, outputTokens: output, reasoningTokens, cachedInputTokens } = usage ?? {};
-  const [inputTokens, outputTokens] = [input, output].map((tokens) =>
-    typeof tokens === "number" ? tokens : tokens?.total,
-  );
+  const inputTokens = typeof input === "number" ? input : input?.total;
+  const outputTokens = typeof output === "number" ? output : output?.total;
+  const hasTokens = (inputTokens ?? outputTokens) !== undefined;
   return {
     provider,
     model: modelId,
     inputTokens,
     outputTokens,
-    totalTokens: (inputTokens ?? outputTokens) === undefined ? undefined : (inputTokens ?? 0) + (outputTokens ?? 0),
+    totalTokens: hasTokens ? (inputTokens ?? 0) + (outputTokens ?? 0) : undefined,
     reasoningTokens: output?.reasoning ?? reasoningTokens,
     cachedInputTokens: input?.cacheRead ?? cachedInputTokens,
     cacheWriteInputTokens: input?.cacheWrite,

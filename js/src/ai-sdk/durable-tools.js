@@ -26,8 +26,8 @@ export function durableTool(loop, name, tool, repeat) {
     const { toolCallId } = options;
     loop.executed.add(toolCallId);
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
-    const first = steps.reuse(toolCallId);
-    if (first) return first.then(({ output }) => output, asRecorded);
+    const earlierOutcome = steps.reuse(toolCallId); // this run may have executed an approved call already
+    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, asRecorded);
     const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
     return steps
       .tool(
@@ -36,12 +36,10 @@ export function durableTool(loop, name, tool, repeat) {
           const json = jsonOf(input);
           if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
           const { step } = attempt;
-          const abortSignal =
-            timeoutMs === undefined
-              ? options.abortSignal
-              : loop.limitsTools
-                ? AbortSignal.any([options.abortSignal, step.signal])
-                : step.signal;
+          let { abortSignal } = options;
+          if (timeoutMs !== undefined) {
+            abortSignal = loop.limitsTools ? AbortSignal.any([abortSignal, step.signal]) : step.signal;
+          }
           return lastOf(tool.execute(input, { ...options, abortSignal, step }));
         },
         { ...settings, edit },

@@ -91,9 +91,9 @@ export class EditedCalls {
  */
 function isEdited(call) {
   const { editedArgs } = call;
-  return (
-    editedArgs !== undefined && !inputsOf(call).some((input) => canonicalJson(input) === canonicalJson(editedArgs))
-  );
+  if (editedArgs === undefined) return false;
+  const { input, inputSchemaInput } = inputsOf(call);
+  return ![input, inputSchemaInput].some((shown) => canonicalJson(shown) === canonicalJson(editedArgs));
 }
 
 /**

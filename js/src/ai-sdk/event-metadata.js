@@ -41,7 +41,7 @@ export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
  */
 export function withoutItemIds(providerMetadata) {
   const copy = structuredClone(providerMetadata);
-  for (const own of Object.values(copy)) delete own?.itemId;
+  for (const fields of Object.values(copy)) delete fields?.itemId;
   return copy;
 }
 

@@ -14,11 +14,11 @@ export const fromUIMessage = (message) =>
 /** @param {readonly any[]} messages */
 export const fromUIMessages = (messages) =>
   messages.flatMap((message, index) => {
-    if (
-      !Array.isArray(message?.parts) ||
-      typeof message.id !== "string" ||
-      message.parts.some((/** @type {any} */ part) => part.toolInvocation)
-    ) {
+    const isValid =
+      Array.isArray(message?.parts) &&
+      typeof message.id === "string" &&
+      !message.parts.some((/** @type {any} */ part) => part.toolInvocation); // the form of the AI SDK 4
+    if (!isValid) {
       throw new TypeError(
         `runlog: message ${index} of fromUIMessages needs an id, and parts in the form of the AI SDK 5 or later`,
       );
@@ -49,14 +49,12 @@ export function fromQuestion(message) {
   const providerMetadata = isText
     ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata
     : undefined;
+  const needsMark = (answerId ?? metadata ?? providerMetadata) !== undefined;
   return {
     id,
     role,
     content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
-    metadata:
-      (answerId ?? metadata ?? providerMetadata) === undefined
-        ? undefined
-        : marked({ metadata, providerMetadata, answerId }),
+    metadata: needsMark ? marked({ metadata, providerMetadata, answerId }) : undefined,
   };
 }
 
@@ -116,16 +114,12 @@ function callOf(
  */
 export function resultOf({ toolCallId, state, output, errorText, approval, resultProviderMetadata: providerMetadata }) {
   const message = (/** @type {unknown} */ value, /** @type {Record<string, unknown> | undefined} */ outcome) => {
-    const {
-      messageId: id,
-      content,
-      metadata,
-    } = resultEvent(toolCallId, value, providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome);
+    const outcomeMetadata = providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome;
+    const { messageId: id, content, metadata } = resultEvent(toolCallId, value, outcomeMetadata);
     return [{ id, role: "tool", toolCallId, content, metadata }];
   };
   if (state === "output-available") return message(output, outputMetadata(output));
   if (state === "output-error") return message(errorText, { failed: true });
-  return state === "output-denied" || (approval && approval.approved !== true)
-    ? message({ status: "denied", reason: approval?.reason }, { denied: true })
-    : [];
+  const isDenied = state === "output-denied" || (approval && approval.approved !== true);
+  return isDenied ? message({ status: "denied", reason: approval?.reason }, { denied: true }) : [];
 }

@@ -31,9 +31,11 @@ export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }
   const redacts = flagOf("redactToolErrors", redactToolErrors ?? Boolean(onError));
   return (piece) => {
     const { type, errorText } = piece;
-    if ((!showsReasoning && type.startsWith("reasoning")) || (!showsSources && type.startsWith("source-"))) return [];
+    if (!showsReasoning && type.startsWith("reasoning")) return [];
+    if (!showsSources && type.startsWith("source-")) return [];
     const shown = showsReasoning ? piece : withoutLooseIds(piece);
-    if (errorText === undefined || !(type === "error" ? onError : redacts)) return [shown];
+    const replacesError = type === "error" ? onError : redacts;
+    if (errorText === undefined || !replacesError) return [shown];
     const code = codes.get(piece);
     const error = Object.assign(new Error(errorText), code !== undefined && { code });
     return [{ ...shown, errorText: onError?.(error) ?? "An error occurred." }];

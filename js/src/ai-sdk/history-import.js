@@ -67,14 +67,14 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const { before } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
   const sourced = [...sourcedMessages(branch)];
   const ids = sourced.map(([{ id }]) => id);
-  const cut = Math.max(
-    0,
-    sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before)),
-  );
+  const cutIndex = sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before));
+  const cut = Math.max(0, cutIndex);
   const older = new Set(ids.slice(0, cut));
   const newer = new Set(ids.slice(cut));
-  const end = rows.findIndex((row) => newer.has(row?.id));
-  return rows.slice(0, end < 0 ? rows.findLastIndex((row) => older.has(row?.id)) + 1 : end);
+  const firstNewer = rows.findIndex((row) => newer.has(row?.id));
+  if (firstNewer >= 0) return rows.slice(0, firstNewer);
+  const lastOlder = rows.findLastIndex((row) => older.has(row?.id));
+  return rows.slice(0, lastOlder + 1);
 }
 
 /**
@@ -87,11 +87,12 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
 export function keptBefore(logged, last, later) {
   const isEdit = later.some((row) => row?.role === "assistant");
   const replaced = new Set(isEdit ? later.map((row) => row?.id) : []);
-  const own = logged.findIndex(({ id }) => id === last.id);
-  const at = own < 0 ? logged.findIndex(({ id }) => replaced.has(id)) : own;
-  const kept = at < 0 ? logged : logged.slice(0, at);
-  // Only the rest of a purged answer would stay.
-  return own < 0 && isEdit && kept.length === 1 && kept[0].id === answerId() ? [] : kept;
+  const indexOfLast = logged.findIndex(({ id }) => id === last.id);
+  if (indexOfLast >= 0) return logged.slice(0, indexOfLast);
+  const firstReplaced = logged.findIndex(({ id }) => replaced.has(id));
+  const kept = firstReplaced < 0 ? logged : logged.slice(0, firstReplaced);
+  const isOnlyRestOfPurgedReply = isEdit && kept.length === 1 && kept[0].id === answerId();
+  return isOnlyRestOfPurgedReply ? [] : kept;
 }
 
 /**
@@ -145,8 +146,10 @@ function merged(logged, rows, added) {
   const before = new Map();
   for (const row of new Set(rows)) {
     if (added.has(row)) waiting.push(row);
-    else if (ids.has(row?.id) && !before.has(row.id))
-      before.set(before.size === 0 && beginsWithRest ? logged[0].id : row.id, waiting.splice(0));
+    else if (ids.has(row?.id) && !before.has(row.id)) {
+      const nextId = before.size === 0 && beginsWithRest ? logged[0].id : row.id;
+      before.set(nextId, waiting.splice(0));
+    }
   }
   return [...logged.flatMap((message) => [...(before.get(message.id) ?? []), message]), ...waiting];
 }

@@ -36,7 +36,8 @@ export const replyAfter = (runId, { offset, messages }) => ({ ...replyOf(runId, 
 /** Finds the takes of a run. It remembers those of the last run, so that it reads each event once. */
 export class Takes {
   #nodes;
-  #known = { runId: "", after: -1, hasSpoken: false, takes: /** @type {Take[]} */ ([]) };
+  /** What is known of the last run. `hasOutput` says whether the agent has had output since the last take. */
+  #known = { runId: "", after: -1, hasOutput: false, takes: /** @type {Take[]} */ ([]) };
 
   /** @param {Nodes} nodes */
   constructor(nodes) {
@@ -69,7 +70,7 @@ export class Takes {
    * @param {AbortSignal} [signal]
    */
   async #in(runId, signal) {
-    if (this.#known.runId !== runId) this.#known = { runId, after: -1, hasSpoken: false, takes: [] };
+    if (this.#known.runId !== runId) this.#known = { runId, after: -1, hasOutput: false, takes: [] };
     const known = this.#known;
     for await (const { offset, event } of conversationCacheOf(this.#nodes).tail(runId, {
       after: known.after,
@@ -78,23 +79,26 @@ export class Takes {
     })) {
       if (offset <= known.after) continue; // another call reads at the same time
       known.after = offset;
-      known.hasSpoken ||= isOutput(event);
+      known.hasOutput ||= isOutput(event);
       const messages = questionsIn(event);
       if (!messages) continue;
       const before = known.takes.at(-1);
-      if (before && !known.hasSpoken) before.answeredWith = event.value.runId;
-      known.hasSpoken = false;
+      if (before && !known.hasOutput) before.answeredWith = event.value.runId;
+      known.hasOutput = false;
       known.takes.push({ runId: event.value.runId, offset, messages });
     }
     return [...known.takes];
   }
 }
 
-/** @param {any} event */
-const isOutput = ({ type, role }) =>
-  type === "TEXT_MESSAGE_START"
-    ? (role ?? "assistant") === "assistant"
-    : /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type);
+/**
+ * Reports whether an event adds a part to the reply.
+ * @param {any} event
+ */
+function isOutput({ type, role }) {
+  if (type === "TEXT_MESSAGE_START") return (role ?? "assistant") === "assistant";
+  return /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type);
+}
 
 /** Notices the events that change an earlier answer: a tool or a text can be in progress when a message is taken. */
 export class Overlap {

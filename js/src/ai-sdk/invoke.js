@@ -59,21 +59,30 @@ export async function invoke(run, agent, given = {}) {
   rejectMistakes("invoke of the AI SDK", given);
   refuseUnrecorded(options);
   if (loop.scope.isStopped) await loop.scope.ready();
-  if (invoking.has(run[stepsSymbol]))
+  const runSteps = run[stepsSymbol];
+  if (invoking.has(runSteps))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
-  invoking.add(run[stepsSymbol]);
+  invoking.add(runSteps);
   const letGo = loop.scope.keepRun();
   try {
     await loop.scope.ready();
+
     for (const name of ["messages", "prompt"])
       if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
     /** @type {ReturnType<typeof run.history> | undefined} */
-    let read;
-    const history = () => (read ??= run[stepsSymbol].approved.historyOf(run));
+    let cachedHistory;
+    const history = () => {
+      cachedHistory ??= runSteps.approved.historyOf(run);
+      return cachedHistory;
+    };
+
+    // Find the approved calls that this run has not executed yet. The program's own messages must not change them.
     const approved = await approvedCallsOf(run, history);
     const own = [options.messages, options.prompt].find(Array.isArray) ?? [];
     const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
-    for (const call of due) checkGivenCall(run[stepsSymbol].approved, call, own);
+    for (const call of due) checkGivenCall(runSteps.approved, call, own);
+
+    // Without messages from the program, the prompt is the history of the run.
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
       // An earlier `invoke` of this run can have taken some.
@@ -82,16 +91,18 @@ export async function invoke(run, agent, given = {}) {
       const decided = interrupts
         .filter(({ byRunId }) => byRunId === run.runId)
         .map(({ interrupt }) => interrupt.toolCallId);
-      options.messages = await promptOf(run[stepsSymbol].approved, approved, conversation, {
+      options.messages = await promptOf(runSteps.approved, approved, conversation, {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
       });
       loop.isIdle =
-        onlyClosesOlder(conversation, run.runId, await run[stepsSymbol].decisions()) &&
+        onlyClosesOlder(conversation, run.runId, await runSteps.decisions()) &&
         (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
     }
+
+    // Give the SDK each approved call as its approver saw it, and deny forged approvals.
     for (const name of ["messages", "prompt"].filter((name) => Array.isArray(options[name]))) {
       const messages = approved.reduce(withCallAsShown, [...options[name]]);
       const end = endOfReply(messages);
@@ -100,22 +111,24 @@ export async function invoke(run, agent, given = {}) {
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.held = messages.splice(end);
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
+
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
     const allowsUntrusted = flagOf("allowUntrustedEdits", allowUntrustedEdits);
-    const edits = new EditedCalls(run[stepsSymbol].approved, history, allowsUntrusted);
+    const edits = new EditedCalls(runSteps.approved, history, allowsUntrusted);
     loop.edits = edits.events;
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
-      expectCalls(run[stepsSymbol].approved, due, settings);
+      expectCalls(runSteps.approved, due, settings);
       const edited = await edits.apply(settings, approved, due);
-      return withSteps(loop, steering, edited, noRepeat, notesOf(run[stepsSymbol], history, steering));
+      return withSteps(loop, steering, edited, noRepeat, notesOf(runSteps, history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
-    loop.scope.answerWith(result, () =>
-      (options.output ?? agent.settings?.output) && !loop.isIdle ? result.output : result.text,
-    );
+    loop.scope.answerWith(result, () => {
+      const hasStructuredOutput = (options.output ?? agent.settings?.output) && !loop.isIdle;
+      return hasStructuredOutput ? result.output : result.text;
+    });
     return result;
   } finally {
-    invoking.delete(run[stepsSymbol]);
+    invoking.delete(runSteps);
     loop.steps.close();
     letGo();
   }
@@ -227,13 +240,13 @@ function withSteps(loop, steering, options, noRepeat, noted) {
   watch(loop, options);
   loop.scope.restoreEarlier(loop.context);
   const repair = repairToolCall && durableRepair(loop, repairToolCall);
+  const wrapTool = (/** @type {[string, any]} */ [name, tool]) => [
+    name,
+    durableTool(loop, name, tool, !noRepeat.includes(name)),
+  ];
   return {
     ...rest,
-    tools:
-      tools &&
-      Object.fromEntries(
-        Object.entries(tools).map(([name, tool]) => [name, durableTool(loop, name, tool, !noRepeat.includes(name))]),
-      ),
+    tools: tools && Object.fromEntries(Object.entries(tools).map(wrapTool)),
     repairToolCall: repair,
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {

@@ -28,7 +28,8 @@ export class Given {
         edits.added.add(message.id);
     }
     const order = [...this.#gists.keys()].filter((id) => ids.has(id));
-    edits.reordered = [...ids].filter((id) => this.#gists.has(id)).some((id, i) => id !== order[i]);
+    const newOrder = [...ids].filter((id) => this.#gists.has(id));
+    edits.reordered = newOrder.some((id, i) => id !== order[i]);
     return edits;
   }
 
@@ -63,9 +64,11 @@ export class Given {
       const now = this.#gists;
       const ids = [...before.keys()];
       const kept = lastId !== undefined && before.has(lastId) ? ids.slice(0, ids.indexOf(lastId) + 1) : ids;
-      this.#gists = new Map(
-        kept.map((id) => [id, id === lastId || now.get(id) !== sent.get(id) ? now.get(id) : before.get(id)]),
-      );
+      const restoredGist = (/** @type {string} */ id) => {
+        const keepsCurrent = id === lastId || now.get(id) !== sent.get(id);
+        return keepsCurrent ? now.get(id) : before.get(id);
+      };
+      this.#gists = new Map(kept.map((id) => [id, restoredGist(id)]));
       for (const [id, gist] of now) if (!sent.has(id) && !this.#gists.has(id)) this.#gists.set(id, gist);
     };
   }
@@ -120,8 +123,8 @@ export class Edits {
    * questions.
    */
   dropInitial() {
-    for (const { id } of this.shown.slice(0, this.shown.findLastIndex(({ role }) => role !== "user") + 1))
-      this.added.delete(id);
+    const end = this.shown.findLastIndex(({ role }) => role !== "user") + 1;
+    for (const { id } of this.shown.slice(0, end)) this.added.delete(id);
   }
 
   /**
@@ -131,8 +134,9 @@ export class Edits {
    */
   compare(logged) {
     const places = logged.flatMap(({ id }, i) => (this.added.has(id) ? [i] : []));
-    // It has got others from runlog.
-    if (places.length !== logged.filter(({ id }) => this.shown.some((own) => own.id === id)).length) return;
+    // If the frontend has got some of its messages from runlog, the baseline already covers it.
+    const inBoth = logged.filter(({ id }) => this.shown.some((own) => own.id === id));
+    if (places.length !== inBoth.length) return;
     for (const message of logged.slice(places[0], places.at(-1) ?? 0)) {
       const own = this.shown.find(({ id }) => id === message.id);
       if (!own) this.removed.add(message.id);
@@ -203,7 +207,10 @@ export function addChunk(parts, chunk) {
 const gistOf = ({ role, parts }) => ({
   content: JSON.stringify([
     role,
-    ...parts.flatMap(({ type, text, url }) => (type === "text" && text) || (type === "file" && url) || []),
+    ...parts.flatMap(({ type, text, url }) => {
+      if (type === "text") return text || [];
+      return (type === "file" && url) || [];
+    }),
   ]),
   calls: parts
     .filter(({ toolCallId }) => toolCallId !== undefined)

@@ -25,25 +25,34 @@ export async function toModelMessages(history, options) {
   });
   for (const message of converted) {
     const { role, parts } = message;
-    if (role === "system")
-      prompt.add(
-        defined({
-          role,
-          content: parts.map((/** @type {any} */ { text }) => text ?? "").join(""),
-          providerOptions: parts[0]?.providerMetadata,
-        }),
-      );
-    if (role === "user")
-      prompt.add({ role, content: (message === converted.at(-1) ? parts : parts.map(readable)).flatMap(contentOf) });
+    if (role === "system") prompt.add(systemMessage(parts));
+    if (role === "user") prompt.add(userMessage(parts, message === converted.at(-1)));
     if (role === "assistant") await prompt.addAnswer(parts);
   }
   const hasLostReasoning = hasSummary(all) && !all.some(({ metadata }) => metadata?.["runlog.keepsReasoning"]);
-  const messages = prompt
-    .messages()
-    .map((message) =>
-      message.role === "system" ? message : { ...message, content: message.content.map(withoutRole) },
-    );
+  const messages = prompt.messages().map(withoutRoleOptions);
   return hasLostReasoning ? messages.map(withoutLooseIds) : messages;
+}
+
+/** @param {any[]} parts of a UI message */
+function systemMessage(parts) {
+  const content = parts.map(({ text }) => text ?? "").join("");
+  return defined({ role: "system", content, providerOptions: parts[0]?.providerMetadata });
+}
+
+/**
+ * @param {any[]} parts of a UI message
+ * @param {boolean} isNewest whether the message ends the conversation. Only then may an invalid file fail the run
+ */
+function userMessage(parts, isNewest) {
+  const usableParts = isNewest ? parts : parts.map(readable);
+  return { role: "user", content: usableParts.flatMap(contentOf) };
+}
+
+/** @param {any} message */
+function withoutRoleOptions(message) {
+  if (message.role === "system") return message;
+  return { ...message, content: message.content.map(withoutRole) };
 }
 
 /**
@@ -83,8 +92,9 @@ const withPlainCalls = (message) => ({
 });
 
 /**
- * @typedef {Array<{ place: number, part: object }>} Content the parts of a message, which `place` sorts
- * @typedef {{ assistant: Content, tool: Content }} Turn one answer of the model, and the outcomes of its calls
+ * @typedef {Array<{ position: number, part: object }>} Content the parts of a message, to be sorted by `position`
+ * @typedef {{ assistant: Content, tool: Content }} Turn one model call. It becomes an assistant message with the reply,
+ *   and a tool message with the outcomes of its calls
  */
 
 /** Collects the messages for a model. */
@@ -97,8 +107,9 @@ class Prompt {
    */
   #turns = new Map();
   /**
-   * The results of the provider's tools. One can come in a later answer than its call.
-   * @type {Array<{ step: string, otherwise: Turn } & Content[number]>}
+   * The results of tools that the provider has run. Such a result can come in a later model call than its tool call.
+   * `step` names that model call. If the conversation has no turn for it, the result goes into `fallback`.
+   * @type {Array<{ step: string, fallback: Turn } & Content[number]>}
    */
   #provided = [];
   #results;
@@ -110,7 +121,7 @@ class Prompt {
    */
   constructor(logged, tools) {
     this.#results = new Map(
-      logged.map((message, arrival) => [message.toolCallId, { metadata: message.metadata, arrival }]),
+      logged.map((message, logIndex) => [message.toolCallId, { metadata: message.metadata, logIndex }]),
     );
     this.#tools = tools;
   }
@@ -126,143 +137,152 @@ class Prompt {
      * For a model call that has sent nothing but results.
      * @type {Turn}
      */
-    const last = { assistant: [], tool: [] };
-    let turn = last;
+    const trailingTurn = { assistant: [], tool: [] };
+    let turn = trailingTurn;
     for (const part of parts) {
-      const { step, index: place = 0 } = places.get(part) ?? {};
+      const { step, index: position = 0 } = places.get(part) ?? {};
       if (part.type === "step-start") {
-        this.#entries.push((turn = { assistant: [], tool: [] }));
+        turn = { assistant: [], tool: [] };
+        this.#entries.push(turn);
         this.#turns.set(step, turn);
       } else if (part.toolCallId === undefined) {
-        turn.assistant.push(...contentOf(part).map((content) => ({ place, part: content })));
+        for (const content of contentOf(part)) turn.assistant.push({ position, part: content });
       } else {
-        await this.#addCall(turn, place, part, last);
+        await this.#addCall(turn, position, part, trailingTurn);
       }
     }
-    this.#entries.push(last);
+    this.#entries.push(trailingTurn);
   }
 
+  /** Returns the finished prompt, without empty messages. */
   messages() {
-    for (const { step, otherwise, ...result } of this.#provided)
-      (this.#turns.get(step) ?? otherwise).assistant.push(result);
-    const sorted = (/** @type {Content} */ content) =>
-      content.sort((a, b) => a.place - b.place).map(({ part }) => part);
-    return this.#entries
-      .flatMap((entry) =>
-        "message" in entry
-          ? [entry.message]
-          : [
-              { role: "assistant", content: sorted(entry.assistant) },
-              { role: "tool", content: sorted(entry.tool) },
-            ],
-      )
-      .filter(({ content }) => content.length > 0);
+    for (const { step, fallback, ...result } of this.#provided) {
+      const turn = this.#turns.get(step) ?? fallback;
+      turn.assistant.push(result);
+    }
+    const messages = [];
+    for (const entry of this.#entries) {
+      if ("message" in entry) {
+        messages.push(entry.message);
+      } else {
+        messages.push({ role: "assistant", content: sortedParts(entry.assistant) });
+        messages.push({ role: "tool", content: sortedParts(entry.tool) });
+      }
+    }
+    return messages.filter(({ content }) => content.length > 0);
   }
 
   /**
+   * Adds a tool call, and its approval and its result if it needs them.
    * @param {Turn} turn
-   * @param {number} place
-   * @param {any} part
-   * @param {Turn} last
+   * @param {number} position of the call in the reply
+   * @param {any} part of a UI message
+   * @param {Turn} trailingTurn
    */
-  async #addCall({ assistant, tool }, place, part, last) {
-    const {
-      toolCallId,
-      toolName = part.type.slice("tool-".length),
-      state,
-      approval,
-      providerExecuted,
-      callProviderMetadata,
-    } = part;
-    const input = state === "output-error" && typeof part.input !== "object" ? {} : part.input;
-    assistant.push({
-      place,
-      part: defined({
-        type: "tool-call",
-        toolCallId,
-        toolName,
-        input,
-        providerExecuted,
-        providerOptions: callProviderMetadata,
-      }),
-    });
-    if (state === "approval-responded" || (providerExecuted && approval?.approved !== undefined)) {
-      const { id: approvalId, approved, reason, signature, inputSchemaInput } = approval;
-      assistant.push({
-        place,
-        part: defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput }),
-      });
-      tool.push({
-        place: 0,
-        part: defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted }),
-      });
-    }
-    if (providerExecuted ? state !== "output-available" && state !== "output-error" : state === "approval-responded")
-      return;
-    const { metadata, arrival = 0 } = this.#results.get(toolCallId) ?? {};
-    const output = await outputOf(
-      { ...part, output: decode(part.output, metadata?.[typesKey]) },
-      this.#tools?.[toolName],
-    );
-    const result = defined({
-      type: "tool-result",
-      toolCallId,
-      toolName,
-      output,
-      providerOptions: part.resultProviderMetadata ?? callProviderMetadata,
-    });
+  async #addCall(turn, position, part, trailingTurn) {
+    const { toolCallId, toolName = part.type.slice("tool-".length), state, approval, providerExecuted } = part;
+    turn.assistant.push({ position, part: toolCallPart(part, toolName) });
+
+    // The SDK acts on a new decision. A provider also needs the old decisions about its own tools.
+    const hasNewDecision = state === "approval-responded";
+    if (hasNewDecision || (providerExecuted && approval?.approved !== undefined)) addApproval(turn, position, part);
+
+    const hasOutput = state === "output-available" || state === "output-error";
+    const needsResult = providerExecuted ? hasOutput : !hasNewDecision;
+    if (!needsResult) return;
+
+    const { metadata, logIndex = 0 } = this.#results.get(toolCallId) ?? {};
+    const decoded = decode(part.output, metadata?.[typesKey]);
+    const output = await outputOf({ ...part, output: decoded }, this.#tools?.[toolName]);
+    const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
+    const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions });
+
+    // The result of a provider's tool is a part of the assistant message. Its mark can say where it was.
     const { step, index = 0 } = markOf({ metadata });
-    if (!providerExecuted) tool.push({ place: placeOfResult(part, arrival), part: result });
-    else if (step === undefined) assistant.push({ place, part: result });
-    else this.#provided.push({ step, otherwise: last, place: index, part: result });
+    if (!providerExecuted) turn.tool.push({ position: positionOfResult(part, logIndex), part: result });
+    else if (step === undefined) turn.assistant.push({ position, part: result });
+    else this.#provided.push({ step, fallback: trailingTurn, position: index, part: result });
   }
 }
 
+/** @param {Content} content */
+const sortedParts = (content) => content.sort((a, b) => a.position - b.position).map(({ part }) => part);
+
 /**
- * Sorts results as the SDK does. Those without a question come first, in the order of their calls. The run with
- * the answers adds those of the approved calls as they end, and then the denials.
- * @param {any} part
- * @param {number} arrival
+ * Returns the part of a model message for a tool call.
+ * @param {any} part of a UI message
+ * @param {string} toolName
  */
-function placeOfResult({ approval, toolCallId }, arrival) {
-  if (!approval || approval.id === toolCallId) return 0;
-  return approval.approved ? 1 + arrival : Number.MAX_SAFE_INTEGER;
+function toolCallPart({ toolCallId, state, input, providerExecuted, callProviderMetadata }, toolName) {
+  const isInvalid = state === "output-error" && typeof input !== "object";
+  return defined({
+    type: "tool-call",
+    toolCallId,
+    toolName,
+    input: isInvalid ? {} : input,
+    providerExecuted,
+    providerOptions: callProviderMetadata,
+  });
+}
+
+/**
+ * Adds the approval request of a call, and the response to it.
+ * @param {Turn} turn
+ * @param {number} position of the call in the reply
+ * @param {any} part of a UI message
+ */
+function addApproval(turn, position, { toolCallId, approval, providerExecuted }) {
+  const { id: approvalId, approved, reason, signature, inputSchemaInput } = approval;
+  const request = defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput });
+  const response = defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted });
+  turn.assistant.push({ position, part: request });
+  turn.tool.push({ position: 0, part: response });
+}
+
+/**
+ * Returns a number that sorts results as the SDK does. Those without an approval request come first, in the order of
+ * their calls. The run with the decisions adds the results of the approved calls as they end, and then the denials.
+ * @param {any} part
+ * @param {number} logIndex the index of the result among the messages of the log
+ */
+function positionOfResult({ approval, toolCallId }, logIndex) {
+  // A denial without an interrupt has the id of its call.
+  const wasRequested = approval && approval.id !== toolCallId;
+  if (!wasRequested) return 0;
+  return approval.approved ? 1 + logIndex : Number.MAX_SAFE_INTEGER;
 }
 
 /**
  * Returns a note for a file without a valid URL. It has failed its own run, and must not fail the later ones.
  * @param {any} part
  */
-const readable = (part) =>
-  part.type !== "file" || part.providerReference || URL.canParse(part.url) ? part : leftOutNote;
+function readable(part) {
+  const isInvalidFile = part.type === "file" && !part.providerReference && !URL.canParse(part.url);
+  return isInvalidFile ? leftOutNote : part;
+}
 
 /**
  * Returns what a model gets of a part that is not a call. It gets no sources.
  * @param {any} part
  * @returns {object[]}
  */
-function contentOf({
-  type,
-  text,
-  url,
-  mediaType,
-  filename,
-  kind,
-  providerReference: reference,
-  providerMetadata: providerOptions,
-}) {
-  if (type === "text" || type === "reasoning") return [defined({ type, text, providerOptions })];
-  if (type === "file" || type === "reasoning-file")
-    return [
-      defined({
-        type,
-        data: reference ? { type: "reference", reference } : new URL(url),
-        mediaType,
-        filename,
-        providerOptions,
-      }),
-    ];
-  return type === "custom" ? [defined({ type, kind, providerOptions })] : [];
+function contentOf(part) {
+  const { type, providerMetadata: providerOptions } = part;
+  switch (type) {
+    case "text":
+    case "reasoning":
+      return [defined({ type, text: part.text, providerOptions })];
+    case "file":
+    case "reasoning-file": {
+      const { url, mediaType, filename, providerReference: reference } = part;
+      const data = reference ? { type: "reference", reference } : new URL(url);
+      return [defined({ type, data, mediaType, filename, providerOptions })];
+    }
+    case "custom":
+      return [defined({ type, kind: part.kind, providerOptions })];
+    default:
+      return [];
+  }
 }
 
 /**
@@ -274,12 +294,8 @@ function outputOf({ state, toolCallId, input, output, errorText, approval, provi
   if (state === "output-error") return { type: providerExecuted ? "error-json" : "error-text", value: errorText };
   if (state !== "output-available")
     return { type: "error-text", value: "This call has no result. It may have had an effect." };
-  return (
-    tool?.toModelOutput?.({ toolCallId, input, output }) ?? {
-      type: typeof output === "string" ? "text" : "json",
-      value: asJson(output),
-    }
-  );
+  const customOutput = tool?.toModelOutput?.({ toolCallId, input, output });
+  return customOutput ?? { type: typeof output === "string" ? "text" : "json", value: asJson(output) };
 }
 
 /**

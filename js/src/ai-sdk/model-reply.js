@@ -125,7 +125,8 @@ export class Answer {
       this.#attempt.endWith(messageId, marked(mark));
     }
     const last = this.#parts.at(-1);
-    if (!type.endsWith("-delta") || last?.type !== type || last.id !== id) return this.#keep(part);
+    const continuesLast = type.endsWith("-delta") && last?.type === type && last.id === id;
+    if (!continuesLast) return this.#keep(part);
     Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
     return part;
   }
@@ -137,11 +138,12 @@ export class Answer {
   #call(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
-    // The SDK does the same.
-    const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined;
-    let toolCallId = part.toolCallId || "call";
-    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++)
-      toolCallId = `${part.toolCallId || "call"}-${n}`;
+    // The SDK also counts a call of an unknown tool as dynamic.
+    const isUnknownTool = !providerExecuted && !this.#tools?.[toolName];
+    const dynamic = part.dynamic || type === "dynamic" || isUnknownTool || undefined;
+    const baseId = part.toolCallId || "call";
+    let toolCallId = baseId;
+    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${baseId}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
     const place = {
       parentMessageId: this.#parent,
@@ -200,7 +202,8 @@ function isCutOff({ finishReason, usage }, provider) {
   const { unified = finishReason, raw } = finishReason ?? {};
   if (unified === "interrupted") return true;
   const hasNoReason = unified === "unknown" || (finishReason?.unified === "other" && !raw);
-  return hasNoReason && (provider.startsWith("google") || !(usage?.outputTokens?.total ?? usage?.outputTokens > 0));
+  const hasOutputTokens = usage?.outputTokens?.total ?? usage?.outputTokens > 0;
+  return hasNoReason && (provider.startsWith("google") || !hasOutputTokens);
 }
 
 /**

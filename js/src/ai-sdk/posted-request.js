@@ -45,18 +45,17 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
   }
   const last = answeredAs(given.at(-1), answerId);
-  const earlier = given.slice(
-    0,
-    given.findIndex((message) => message?.id === last.id),
-  ); // the app's table can have the last one, too
+  // The app's table can have the last message, too. So the earlier ones end at its first copy.
+  const firstCopy = given.findIndex((message) => message?.id === last.id);
+  const earlier = given.slice(0, firstCopy);
   const later = given.slice(earlier.length + 1).filter((message) => message?.id !== last.id);
   const decides = (/** @type {string} */ id) =>
     last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
   function checkedLast() {
     if (trusted || last.role === "user") return last;
     const stored = given[earlier.length];
-    if (!isMessage(stored) || (posted.message && earlier.length === given.length - 1))
-      throw new Refusal(400, "The earlier messages lack this reply.");
+    const isOnlyPosted = posted.message && earlier.length === given.length - 1;
+    if (!isMessage(stored) || isOnlyPosted) throw new Refusal(400, "The earlier messages lack this reply.");
     return withDecisions(stored, last);
   }
   return {
@@ -68,13 +67,12 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     async edit(logged, thread, rewrite) {
       if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role))
         throw new Refusal(400, "A message with another role has this id.");
-      if (
-        !trusted &&
+      const decidesRestricted = () =>
         thread.interrupts.some(
           ({ interruptId, interrupt, status }) =>
             status === "pending" && isRestricted(interrupt) && decides(interruptId),
-        )
-      ) {
+        );
+      if (!trusted && decidesRestricted()) {
         throw new Refusal(403, "A decision for this interrupt needs the permission write.");
       }
       if (!fromTable) return logged;
@@ -83,8 +81,10 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
       const isAnswer = last.role === "assistant";
       if (isAnswer && later.some(isTurn)) return kept; // the chat has gone on without this tab
       const lacking = await lackingRows(nodes, thread, rewrite, kept, isAnswer ? [...earlier, last] : earlier);
-      // An approval must stay on the branch of its question.
-      if (isAnswer ? !lacking.delete(last.id) : lacking.size === 0) return kept;
+      // An approval must stay on the branch of its interrupt. So rows are copied for a reply only if the log lacks it.
+      const needsImport = isAnswer ? lacking.has(last.id) : lacking.size > 0;
+      if (!needsImport) return kept;
+      if (isAnswer) lacking.delete(last.id);
       checked([...lacking.values()]);
       // A new branch would lack their answers.
       const mayBranch = !thread.queued?.length && (onBusy !== "enqueue" || !thread.activeRun);
@@ -129,10 +129,14 @@ function messagesOf(posted) {
   const named = [];
   for (const [i, message] of given.entries()) {
     const repeatsRow = posted.message && i === given.length - 1 && given[i - 1]?.id === "";
-    if (["number", "bigint"].includes(typeof message?.id)) named.push({ ...message, id: String(message.id) });
-    else if (message?.id === "" && message.role === "assistant")
-      named.push({ ...message, id: repeatsRow ? named[i - 1].id : answerIdOf(named[i - 1]) });
-    else named.push(message);
+    if (["number", "bigint"].includes(typeof message?.id)) {
+      named.push({ ...message, id: String(message.id) });
+    } else if (message?.id === "" && message.role === "assistant") {
+      const previous = named[i - 1];
+      named.push({ ...message, id: repeatsRow ? previous.id : answerIdOf(previous) });
+    } else {
+      named.push(message);
+    }
   }
   return named;
 }
@@ -147,8 +151,7 @@ const withDecisions = (stored, posted) => ({
   parts: stored.parts.map((/** @type {any} */ part) => {
     const { state, approval, output, errorText } = (part.toolCallId && sameCall(posted.parts, part)) ?? {};
     if (part.state === "approval-requested" && state === "approval-responded") return { ...part, state, approval };
-    return part.state === "input-available" && ["output-available", "output-error"].includes(state)
-      ? { ...part, state, output, errorText }
-      : part;
+    const addsOutput = part.state === "input-available" && ["output-available", "output-error"].includes(state);
+    return addsOutput ? { ...part, state, output, errorText } : part;
   }),
 });

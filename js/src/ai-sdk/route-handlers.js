@@ -76,10 +76,11 @@ export async function resumeResponse(log, id, options) {
   const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
   const hide = hiding(hidden);
   if (typeof (lacks ?? "") !== "string") throw optionError("lacks", "the id of a message", lacks);
-  const respond = (/** @type {ReadableStream | null} */ chunks) =>
-    lacks && !chunks
-      ? new Response("This reply is not available. Reload the chat.", { status: 404 })
-      : responseOf(chunks, hide); // 204 would clear the page's error
+  const respond = (/** @type {ReadableStream | null} */ chunks) => {
+    // The usual 204 would clear the frontend's error.
+    if (lacks && !chunks) return new Response("This reply is not available. Reload the chat.", { status: 404 });
+    return responseOf(chunks, hide);
+  };
   return inChat(log, id, { waitMs, signal }, (thread) => {
     const conversation = new Conversation(log, id);
     return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);

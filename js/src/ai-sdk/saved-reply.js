@@ -53,10 +53,12 @@ async function leftBy(log, thread, runId) {
   const turns = [...sources.keys()];
   const message = turns.at(-1);
   if (message?.role !== "assistant") return undefined;
-  const lastIdOf = async (/** @type {string} */ id) =>
-    toUIMessages(
-      await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(fallback([], "run_deleted")),
-    ).at(-1)?.id;
+  const lastIdOf = async (/** @type {string} */ id) => {
+    const lastTurn = await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(
+      fallback([], "run_deleted"),
+    );
+    return toUIMessages(lastTurn).at(-1)?.id;
+  };
   // Only the runs of this answer count, because retention can purge earlier ones between two versions.
   let first = runIds.length - 1;
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
@@ -78,15 +80,12 @@ async function leftBy(log, thread, runId) {
  * @param {any} message
  */
 async function unlessReplaced(log, thread, runId, message) {
-  if (
-    thread.runs[0]?.runId === runId ||
-    (await readBranch(log._nodes, thread, { page: { turns: 1 } })).runIds.includes(runId)
-  )
-    return message;
+  if (thread.runs[0]?.runId === runId) return message;
+  const { runIds } = await readBranch(log._nodes, thread, { page: { turns: 1 } });
+  if (runIds.includes(runId)) return message;
   const newest = await readBranch(log._nodes, thread);
-  return newest.messages.some((source) => markOf(source).answer === message.id)
-    ? toUIMessages(newest).find(({ id }) => id === message.id)
-    : undefined;
+  const hasCopy = newest.messages.some((source) => markOf(source).answer === message.id);
+  return hasCopy ? toUIMessages(newest).find(({ id }) => id === message.id) : undefined;
 }
 
 /**
@@ -105,8 +104,9 @@ async function completedBy(log, thread, { row: next, turns, sources, runBefore }
     return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
   if (!runBefore) return undefined;
   const { row } = (await leftBy(log, thread, runBefore)) ?? {};
-  if (!row || row.message.id !== message.id || callsOf(row.message).every(({ state }) => state.startsWith("output")))
-    return undefined;
+  if (!row || row.message.id !== message.id) return undefined;
+  const wasComplete = callsOf(row.message).every(({ state }) => state.startsWith("output"));
+  if (wasComplete) return undefined;
   const { status } = (await runOf(log, runBefore)) ?? {};
   return status === "failed" || status === "lost" ? undefined : { ...row, message, version: row.version + 1 };
 }

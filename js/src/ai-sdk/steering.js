@@ -64,7 +64,9 @@ export class Steering {
     const { scope } = this.#loop;
     const model = scope.nextName("model");
     const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
-    if (!scope.past.wasCalled(scope.nextName(name)) && (!this.#options.steer || scope.past.wasCalled(model))) return [];
+    const hasReadBefore = scope.past.wasCalled(scope.nextName(name));
+    const mustRead = hasReadBefore || (this.#options.steer && !scope.past.wasCalled(model));
+    if (!mustRead) return [];
     await turn(); // the loop learns of the last results
     await this.#loop.resultsStored;
     return scope.forUsers().inbox(name);
@@ -77,14 +79,21 @@ export class Steering {
   async #take(inputs) {
     /** @type {Steps} */
     const steps = Reflect.get(this.#run, stepsSymbol);
-    const known = new Set([...(await steps.approved.historyOf(this.#run)).messages, ...this.taken].map(({ id }) => id));
-    const { runId, retryOf } = this.#run; // the answer of a retry also has messages of the failed runs
-    const isOwn = (/** @type {any} */ { id, role }) =>
-      role !== "user" &&
-      (String(id).includes(`${runId}-`) || (retryOf !== undefined && role !== "system" && role !== "developer"));
-    const messages = inputs
-      .flatMap((input) => input.messages ?? [])
-      .filter((message) => !known.has(message.id) && !isOwn(message) && known.add(message.id));
+    const history = await steps.approved.historyOf(this.#run);
+    const knownIds = new Set([...history.messages, ...this.taken].map(({ id }) => id));
+    const { runId, retryOf } = this.#run;
+    const isFromThisReply = (/** @type {any} */ { id, role }) => {
+      if (role === "user") return false;
+      if (String(id).includes(`${runId}-`)) return true;
+      // The reply of a retry also has messages of the failed runs.
+      return retryOf !== undefined && role !== "system" && role !== "developer";
+    };
+    const messages = [];
+    for (const message of inputs.flatMap((input) => input.messages ?? [])) {
+      if (knownIds.has(message.id) || isFromThisReply(message)) continue;
+      knownIds.add(message.id);
+      messages.push(message);
+    }
     this.taken.push(...messages);
     return toModelMessages(messages, {
       tools: this.#loop.tools,

@@ -80,7 +80,9 @@ export class Watcher {
     this.#onOlder = onOlder;
     this.#conversation = conversation;
     this.#chat = chat;
-    this.onError = (/** @type {unknown} */ error) => void (this.#stop.signal.aborted || onError(error));
+    this.onError = (/** @type {unknown} */ error) => {
+      if (!this.#stop.signal.aborted) onError(error);
+    };
     if (conversation.loaded.turns !== turns) conversation.loaded = new Loaded(log._nodes, turns);
     conversation.watchers.add(this);
     const first = this.#load(true);
@@ -110,12 +112,13 @@ export class Watcher {
   refresh() {
     if (this.#loadWaits) return this.#loading;
     this.#loadWaits = true;
-    return (this.#loading = this.#loading
+    this.#loading = this.#loading
       .then(() => {
         this.#loadWaits = false;
         return this.#load(false);
       })
-      .catch(this.onError));
+      .catch(this.onError);
+    return this.#loading;
   }
 
   /** Shows the next page in all chats of the conversation, after the load in progress. */
@@ -126,7 +129,11 @@ export class Watcher {
       if (!conversation.loaded.hasOlder) return;
       const thread = await readThread(this.#nodes, conversation.threadId, init);
       const older = await conversation.loaded.extend(thread, init).catch(fallback(undefined, "bad_request"));
-      if (!older) return void (await this.#load(false)); // an edit or retention has removed the turn before the page
+      if (!older) {
+        // An edit or retention has removed the turn at the cursor.
+        await this.#load(false);
+        return;
+      }
       conversation.version++;
       // The last answer of a conversation can wait for its tools. This one has a question after it.
       const messages = toUIMessages({
@@ -177,6 +184,7 @@ export class Watcher {
   async #tryLoad(isFirst) {
     const conversation = this.#conversation;
     for (; ; isFirst = false) {
+      // If a request changes during the reads, they are out of date, and the loop reads again.
       const { version } = conversation;
       await conversation.stopped;
       const thread = await readThread(this.#nodes, conversation.threadId, this.#init);
@@ -220,7 +228,10 @@ export class Watcher {
     if (takes.length > 0) {
       const reply = replyAfter(run.runId, takes[takes.length - 1]);
       const show = await this.#withTakes(reply, thread, takes);
-      return () => (show(), this.#join(reply));
+      return () => {
+        show();
+        this.#join(reply);
+      };
     }
     const messages = toUIMessages(
       await this.#conversation.loaded.read(thread, { ...this.#init, at: joins ? 1 : undefined }),
@@ -248,24 +259,27 @@ export class Watcher {
     const takes = isNewest ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
     if (takes.length > 0) return this.#withTakes(reply, thread, takes, streams);
     const answerIn = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
-    if (streams)
-      return () =>
-        isNewest &&
-        this.#show((shown) =>
-          answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread),
-        );
-    // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
+    if (streams) {
+      // The SDK writes the reply, so only the queue behind it changes.
+      const withNewQueue = (/** @type {any[]} */ shown) => {
+        const at = answerIn(shown);
+        return at < 0 ? shown : this.#withQueue(shown.slice(0, at + 1), thread);
+      };
+      return () => isNewest && this.#show(withNewQueue);
+    }
+    // The SDK can stop only its newest request. So this one must end before the chat joins the reply of another tab.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
     const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
     // The request finds the run that has taken its question.
     if (skipped) return takenBy ? undefined : () => over.abort();
-    const messages = withAnswer(
-      toUIMessages(await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 })),
-      reply,
-    );
+    const branch = await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 });
+    const messages = withAnswer(toUIMessages(branch), reply);
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
     return () =>
-      this.#show((shown) => joined(messages, shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1)));
+      this.#show((shown) => {
+        const afterLastReply = shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1);
+        return joined(messages, afterLastReply);
+      });
   }
 
   /**
@@ -316,7 +330,8 @@ export class Watcher {
    */
   #show(change) {
     const withEdits = (/** @type {any[]} */ shown) => {
-      const [edits, logged] = [this.given.editsIn(shown), change(shown)];
+      const edits = this.given.editsIn(shown);
+      const logged = change(shown);
       for (const id of this.#queued) edits.removed.delete(id); // only a cancel takes it out of the queue
       if (!this.hasLoaded && logged.length > 0) edits.dropInitial();
       if (!this.hasLoaded && this.#isDeleted) edits.added.clear();
@@ -347,7 +362,12 @@ const questionsOf = ({ messages }) => toUIMessages(messages.filter(({ role }) =>
  */
 function joined(messages, later) {
   const ids = new Set(messages.map(({ id }) => id));
-  return [...messages, ...later.filter(({ id }) => !ids.has(id) && ids.add(id))];
+  const all = [...messages];
+  for (const message of later) {
+    if (!ids.has(message.id)) all.push(message);
+    ids.add(message.id);
+  }
+  return all;
 }
 
 /**

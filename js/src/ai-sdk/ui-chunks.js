@@ -112,7 +112,8 @@ export class Chunks {
     if (kind) return yield* this.#message(kind.toLowerCase(), edge, event);
     switch (type) {
       case "TOOL_CALL_START":
-        return void this.#calls.set(toolCallId, { start: event, args: "" });
+        this.#calls.set(toolCallId, { start: event, args: "" });
+        return;
       case "TOOL_CALL_ARGS":
         if (call) call.args += event.delta;
         return;
@@ -121,11 +122,11 @@ export class Chunks {
       case "TOOL_CALL_RESULT":
         return yield* this.#result(event);
       case "ACTIVITY_SNAPSHOT":
-        return isPart(event) ? yield* this.#newPart(event, event.content) : undefined;
+        if (isPart(event)) yield* this.#newPart(event, event.content);
+        return;
       case "CUSTOM":
-        return event.name?.startsWith("data-")
-          ? yield { type: event.name, data: event.value, transient: true }
-          : undefined;
+        if (event.name?.startsWith("data-")) yield { type: event.name, data: event.value, transient: true };
+        return;
       case "RUN_ERROR":
         return yield errorChunk(event);
       case "RUN_FINISHED":
@@ -216,7 +217,8 @@ export class Chunks {
     if (toolCallId === undefined) return; // the call is in an earlier answer
     const { state, ...outcome } = resultState(event);
     const chunk = { type: `tool-${state}`, toolCallId, ...outcome, providerMetadata: markOf(event).providerMetadata };
-    yield this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId) ? this.#inStep(chunk) : chunk;
+    const isInLastStep = this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId);
+    yield isInLastStep ? this.#inStep(chunk) : chunk;
   }
 
   /** @param {any} event */

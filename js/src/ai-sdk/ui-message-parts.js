@@ -136,8 +136,8 @@ export class Parts {
     if (call.args === "") yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(input ?? {}) };
     call.state = "called";
     const end = { type: "TOOL_CALL_END", toolCallId, ...(fits && callMetadata(chunk)) };
-    if (chunk.providerExecuted)
-      call.ending = end; // its result belongs to the step, and only an open call can be withdrawn with a result
+    // The result of a provider's tool belongs to the step, and only an open call can be withdrawn with its result.
+    if (chunk.providerExecuted) call.ending = end;
     else yield end;
   }
 
@@ -190,12 +190,9 @@ export class Parts {
     for (const call of calls) {
       const { toolCallId, toolCallName } = call;
       const isOpen = call.state === "streaming" || call.ending !== undefined;
-      if (
-        call.state === "withdrawn" ||
-        this.#calls.get(toolCallId) !== call ||
-        (!isOpen && this.#answered.has(toolCallId))
-      )
-        continue;
+      const isReplaced = this.#calls.get(toolCallId) !== call;
+      const hasReturned = !isOpen && this.#answered.has(toolCallId);
+      if (call.state === "withdrawn" || isReplaced || hasReturned) continue;
       if (!isOpen) yield { type: "TOOL_CALL_START", toolCallId, toolCallName };
       Object.assign(call, { state: "withdrawn", ending: undefined });
       yield withdrawal("CALL", toolCallId);

@@ -78,7 +78,8 @@ export function sourcedMessages(history) {
     }
     for (const { from, part } of answerParts(message, calls)) {
       const last = converted.at(-1);
-      if (last?.role !== "assistant" || (answer ?? last.id) !== last.id)
+      const beginsReply = last?.role !== "assistant" || (answer ?? last.id) !== last.id;
+      if (beginsReply)
         converted.push({
           id: answer ?? last?.chosen ?? answerId(last),
           role: "assistant",
@@ -89,15 +90,18 @@ export function sourcedMessages(history) {
       add(converted.at(-1).steps, markOf(from), part);
       if (part.toolCallId !== undefined) callers.set(part.toolCallId, converted.at(-1));
     }
-    (callers.get(message.toolCallId) ?? converted.at(-1))?.sources.push(message);
+    // A tool result belongs to the reply with its call.
+    const owner = callers.get(message.toolCallId) ?? converted.at(-1);
+    owner?.sources.push(message);
   }
   return new Map(
-    converted.map(({ steps, chosen, sources, ...message }, i) => [
-      steps
-        ? defined({ ...message, parts: joined(steps, i === converted.length - 1) })
-        : answeredAs(defined(message), chosen),
-      sources,
-    ]),
+    converted.map(({ steps, chosen, sources, ...message }, i) => {
+      const isLast = i === converted.length - 1;
+      const uiMessage = steps
+        ? defined({ ...message, parts: joined(steps, isLast) })
+        : answeredAs(defined(message), chosen);
+      return [uiMessage, sources];
+    }),
   );
 }
 
@@ -165,7 +169,10 @@ function* answerParts(message, calls) {
 function add(steps, { step: id, index = 0 }, part) {
   const isCall = part.toolCallId !== undefined;
   let step = steps.at(-1);
-  if (!step || beginsStep(step, id, isCall)) steps.push((step = { id, hasCalls: false, parts: [] }));
+  if (!step || beginsStep(step, id, isCall)) {
+    step = { id, hasCalls: false, parts: [] };
+    steps.push(step);
+  }
   step.hasCalls ||= isCall;
   step.parts.push({ index, part });
 }
@@ -176,13 +183,19 @@ function add(steps, { step: id, index = 0 }, part) {
  * @param {boolean} isLast
  */
 function joined(steps, isLast) {
-  const placed = (/** @type {object} */ part, /** @type {Mark} */ place) => (places.set(part, place), part);
-  return steps.flatMap(({ id, parts }, i) => [
-    placed({ type: "step-start" }, { step: id }),
-    ...parts
-      .sort((a, b) => a.index - b.index)
-      .map(({ part, index }) => placed(defined(isLast && i === steps.length - 1 ? part : closed(part)), { index })),
-  ]);
+  const withPosition = (/** @type {object} */ part, /** @type {Mark} */ position) => {
+    places.set(part, position);
+    return part;
+  };
+  return steps.flatMap(({ id, parts }, i) => {
+    const canWait = isLast && i === steps.length - 1;
+    return [
+      withPosition({ type: "step-start" }, { step: id }),
+      ...parts
+        .sort((a, b) => a.index - b.index)
+        .map(({ part, index }) => withPosition(defined(canWait ? part : closed(part)), { index })),
+    ];
+  });
 }
 
 /**
@@ -235,9 +248,8 @@ class Calls {
     const asked = this.#interrupts.get(toolCallId);
     const sent = tryParseJson(args) ?? {};
     const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(asked?.interrupt);
-    const approval =
-      asked &&
-      approvalOf(asked, JSON.stringify(input) === JSON.stringify(inputSchemaInput) ? undefined : inputSchemaInput);
+    const isTransformed = JSON.stringify(input) !== JSON.stringify(inputSchemaInput);
+    const approval = asked && approvalOf(asked, isTransformed ? inputSchemaInput : undefined);
     const part = {
       ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }),
       toolCallId,
@@ -248,12 +260,7 @@ class Calls {
       callProviderMetadata: providerMetadata,
       resultProviderMetadata: markOf(result).providerMetadata,
     };
-    if (!result)
-      return {
-        ...part,
-        approval,
-        state: !approval ? "input-available" : "approved" in approval ? "approval-responded" : "approval-requested",
-      };
+    if (!result) return { ...part, approval, state: stateWithoutResult(approval) };
     const outcome = resultState(result);
     if (outcome.state !== "output-denied")
       return { ...part, ...outcome, approval: approval?.approved ? approval : undefined };
@@ -270,16 +277,22 @@ class Calls {
   }
 }
 
+/** @param {object | undefined} approval */
+function stateWithoutResult(approval) {
+  if (!approval) return "input-available";
+  return "approved" in approval ? "approval-responded" : "approval-requested";
+}
+
 /**
  * @param {History["interrupts"][number]} asked
  * @param {unknown} inputSchemaInput what the model has sent, if the schema of the tool has changed it
  * @returns {{ id: string, approved?: boolean, reason?: string }}
  */
 function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInput) {
-  const answer = /** @type {any} */ (response);
+  const payload = /** @type {any} */ (response);
   const decision = status !== "pending" && {
-    approved: status === "resolved" && answer?.approved === true,
-    reason: answer?.reason,
+    approved: status === "resolved" && payload?.approved === true,
+    reason: payload?.reason,
   };
   return defined({
     id: interruptId,

@@ -20,7 +20,8 @@ function locate(messages, id) {
     parts?.find((/** @type {Json} */ part) => part.id === id);
   const resultOf = (/** @type {Json} */ message) =>
     (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
-  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(resultOf);
+  const lastCallAt = messages.findLastIndex(callOf);
+  const older = messages.slice(0, lastCallAt).findLastIndex(resultOf);
   const newer = messages.slice(older + 1);
   return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
 }
@@ -33,8 +34,9 @@ function locate(messages, id) {
  */
 export function checkGivenCall(approved, call, messages) {
   const { first, result } = locate(messages, askedId(call.interrupt));
-  // Model messages have an approval as such a result.
-  if (!first || (result && !tryParseJson(result.content)?.pendingExecution)) return;
+  // In model messages, an approval is a result with `pendingExecution`.
+  const hasRealResult = result && !tryParseJson(result.content)?.pendingExecution;
+  if (!first || hasRealResult) return;
   const { name, arguments: args } = first.function ?? first;
   approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }
@@ -51,12 +53,12 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
   const { callOf, older, first } = locate(messages, id);
   return messages.flatMap((message, at) => {
     if (at <= older || !callOf(message)) return [message];
-    const [field, restored] = message.parts
-      ? ["parts", { ...first, ...shown }]
-      : ["toolCalls", { ...first, function: shown }];
-    const kept = message[field].flatMap((/** @type {Json} */ part) =>
-      part === first ? [restored] : part.id === id ? [] : [part],
-    );
+    const field = message.parts ? "parts" : "toolCalls";
+    const restored = message.parts ? { ...first, ...shown } : { ...first, function: shown };
+    const kept = message[field].flatMap((/** @type {Json} */ part) => {
+      if (part === first) return [restored];
+      return part.id === id ? [] : [part];
+    });
     return kept.length > 0 || message.content ? [{ ...message, [field]: kept }] : [];
   });
 }
@@ -92,8 +94,10 @@ export function settling(approved, calls, resumed, given = []) {
      * @param {unknown} _
      * @param {{ results: Json[] }} phase
      */
-    onToolPhaseComplete: (_, { results }) =>
-      settle(open.filter(({ interrupt }) => results.some(({ toolCallId }) => toolCallId === askedId(interrupt)))),
+    onToolPhaseComplete(_, { results }) {
+      const resultIds = results.map(({ toolCallId }) => toolCallId);
+      settle(open.filter(({ interrupt }) => resultIds.includes(askedId(interrupt))));
+    },
     /**
      * Says that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can
      * cause that.

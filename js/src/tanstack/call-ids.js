@@ -21,10 +21,11 @@ export function callNamer(takenIds, messages, suffix) {
     const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId";
     const sent = chunk[member];
     const isStart = chunk.type === "TOOL_CALL_START";
-    if (!sent)
-      return /^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)
-        ? { ...chunk, toolCallId: `call-${suffix}-${isStart ? ++unnamed : unnamed}` }
-        : chunk;
+    if (!sent) {
+      if (!/^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)) return chunk;
+      if (isStart) unnamed++;
+      return { ...chunk, toolCallId: `call-${suffix}-${unnamed}` };
+    }
     const short = await shortIdOf(sent);
     const id = short ?? sent;
     if (isStart) started.add(id);

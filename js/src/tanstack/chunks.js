@@ -31,10 +31,10 @@ export async function* tailChunks(log, runId, options) {
     const event = log._tenant.receivedEvent(stored);
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
+    // TanStack's client cannot apply these events, so it gets all messages again.
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
-    const { messages } = await copies
-      .of((threadId ??= (await readRun(log._nodes, id, { signal })).threadId))
-      .read(path, { signal }, "branch");
+    threadId ??= (await readRun(log._nodes, id, { signal })).threadId;
+    const { messages } = await copies.of(threadId).read(path, { signal }, "branch");
     yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
   }
 }
@@ -47,10 +47,10 @@ export function toChatMessages(messages, options) {
   const { allowUntrustedInstructions } = checkOptions("toChatMessages", options);
   const cutOff = new Set(messages.filter(({ metadata }) => metadata?.interrupted).map(({ toolCallId }) => toolCallId));
   return inOrderOfCalls(forModel(messages, allowUntrustedInstructions)).map((message) => {
-    if (message.role !== "tool")
-      return message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id))
-        ? withJsonArguments(message)
-        : message;
+    if (message.role !== "tool") {
+      const hasCutOffCall = message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id));
+      return hasCutOffCall ? withJsonArguments(message) : message;
+    }
     const result = withParts(resultOf(message));
     return result.metadata?.tanstack?.state === "output-error" ? { ...result, error: errorOf(result.content) } : result;
   });
@@ -79,8 +79,10 @@ function inOrderOfCalls(messages) {
  * @param {Json} message
  */
 export function withJsonArguments(message) {
-  const whole = (/** @type {string} */ text) =>
-    tryParseJson(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text;
+  const whole = (/** @type {string} */ text) => {
+    if (tryParseJson(text) !== undefined) return text;
+    return JSON.stringify(text ? { incomplete: text } : {});
+  };
   const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({
     ...call,
     function: { ...call.function, arguments: whole(call.function.arguments) },
@@ -127,9 +129,8 @@ function withParts(message) {
  */
 export function withPartsMark(content, metadata) {
   const parts = withParts({ content, metadata }).content;
-  return Array.isArray(parts) && parts.every(isPart) && parts.some(({ source }) => source)
-    ? { ...metadata, [partsKey]: true }
-    : metadata;
+  const hasFiles = Array.isArray(parts) && parts.every(isPart) && parts.some(({ source }) => source);
+  return hasFiles ? { ...metadata, [partsKey]: true } : metadata;
 }
 
 /** @param {any} part */

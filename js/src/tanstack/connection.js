@@ -100,9 +100,8 @@ class Connection {
    * @param {Json} context
    */
   async #submit(list, data, { threadId, runId, parentRunId: parent, resume, clientTools = [], forwardedProps }) {
-    const messages = uiMessagesToWire(list).filter(
-      ({ id }, i, { length }) => i === length - 1 || !this.#tooLarge.has(id),
-    );
+    const allMessages = uiMessagesToWire(list);
+    const messages = allMessages.filter(({ id }, i) => i === allMessages.length - 1 || !this.#tooLarge.has(id));
     const parentRunId = parent && (await this.#idOf(parent));
     const input = {
       threadId,
@@ -119,8 +118,9 @@ class Connection {
       })),
     };
     const shown = this.#shown.get(threadId);
-    // Only another view sends during a stream.
-    const shownRunId = shown?.stream?.aborted === false ? undefined : shown?.runId;
+    // A view does not send during its own stream. So this is another view, which may not have seen that run.
+    const isStreaming = shown?.stream?.aborted === false;
+    const shownRunId = isStreaming ? undefined : shown?.runId;
     try {
       return await this.#log.submit(input, { key: runId, threadId, parentRunId, shownRunId });
     } catch (error) {

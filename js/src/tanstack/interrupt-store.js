@@ -36,11 +36,9 @@ export function interruptStore(nodes, prefix) {
   /** @param {string} interruptId */
   async function get(interruptId) {
     const threadId = await list("interrupt", interruptId).last();
-    return (
-      (threadId !== undefined &&
-        (await ofThread(threadId)).find((interrupt) => interrupt.interruptId === interruptId)) ||
-      null
-    );
+    if (threadId === undefined) return null;
+    const interrupts = await ofThread(threadId);
+    return interrupts.find((interrupt) => interrupt.interruptId === interruptId) ?? null;
   }
 
   /**

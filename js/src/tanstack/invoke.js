@@ -27,6 +27,12 @@ import { withWaitingCallsClosed } from "./resumed-turns.js";
 /** @import { History, Json, RecordContext, Steps } from "../types.js" */
 
 /**
+ * @typedef {Object} CallIds the ids of a tool call that has raised an interrupt
+ * @property {string} idInChat the id that the call had in `chat`
+ * @property {string} idInTranscript the id that it has in the transcript
+ */
+
+/**
  * Runs a chat. tanstack.d.ts describes it.
  * @param {RecordContext & { input?: Json }} run
  * @param {(options: any) => any} chat
@@ -54,20 +60,22 @@ export async function invoke(run, chat, given) {
   const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), run.runId));
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
+
+  // Find the calls that this run has approved, and deny those that a later user message has passed over.
   const approved = await approvedCallsOf(runSteps, history, run.runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => askedId(interrupt)));
   const passed = options.messages ? [] : passedOver(history);
   const decided = askedCalls(
     history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)),
   );
-  loop.model.takenIds = new Set([
-    ...askedCalls(history.interrupts).map(([asked]) => asked),
-    ...openCallIds(history.messages),
-  ]);
+  const interruptedIds = askedCalls(history.interrupts).map(({ idInChat }) => idInChat);
+  loop.model.takenIds = new Set([...interruptedIds, ...openCallIds(history.messages)]);
   history.messages = withResults(
     history.messages,
     await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)),
   );
+
+  // `chat` gets only the decisions whose calls are still open.
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) =>
@@ -79,6 +87,8 @@ export async function invoke(run, chat, given) {
   // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
   if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, answers)) return "";
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
+
+  // Build the messages. A note replaces each attachment that the model has rejected.
   const readable = withNotes(
     options.messages ?? withWaitingCallsClosed(history, resume ?? []),
     history.messages,
@@ -96,6 +106,7 @@ export async function invoke(run, chat, given) {
     if (editedArgs !== null)
       loop.tools.edits.set(askedId(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
   }
+
   const letGo = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
@@ -164,12 +175,19 @@ async function approvedCallsOf(steps, history, runId, { messages }) {
  * Returns the cancelled questions that a message of the user follows, if their calls have no result yet. The input
  * of a queued run does not name them. If an input does, `chat` would put their results behind that message.
  * @param {History} history
+ * @returns {History["interrupts"]}
  */
 function passedOver({ messages, interrupts }) {
   const before = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
   const open = new Set(before.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
   for (const { toolCallId } of messages) open.delete(toolCallId);
-  return interrupts.filter(({ status, interrupt }) => status === "cancelled" && open.delete(interrupt.toolCallId));
+  const passed = [];
+  for (const entry of interrupts) {
+    if (entry.status !== "cancelled" || !open.has(entry.interrupt.toolCallId)) continue;
+    open.delete(entry.interrupt.toolCallId); // each call counts once
+    passed.push(entry);
+  }
+  return passed;
 }
 
 /**
@@ -185,15 +203,14 @@ function isSettled({ messages, interrupts }, id) {
 }
 
 /**
- * Returns the calls of interrupts: the id with which `chat` has asked, and that of the transcript.
- * They differ if the model has used an id before.
+ * Returns the two ids of the call of each interrupt. They differ if the model has used an id before.
  * @param {History["interrupts"]} interrupts
- * @returns {Array<[string, string]>}
+ * @returns {CallIds[]}
  */
 function askedCalls(interrupts) {
-  return interrupts.flatMap(({ interrupt }) =>
-    interrupt.toolCallId ? [[askedId(interrupt), interrupt.toolCallId]] : [],
-  );
+  return interrupts
+    .filter(({ interrupt }) => interrupt.toolCallId)
+    .map(({ interrupt }) => ({ idInChat: askedId(interrupt), idInTranscript: interrupt.toolCallId }));
 }
 
 /**
@@ -215,15 +232,14 @@ function editOf({ id, name, interrupt, editedArgs }, messages) {
 /**
  * Gives the decided calls the ids by which `chat` finds their answers. They swap ids with the older calls.
  * @param {History["messages"]} messages
- * @param {Array<[string, string]>} decided
+ * @param {CallIds[]} decided
  */
 function withAskedIds(messages, decided) {
-  const swaps = new Map(
-    decided.flatMap(([asked, id]) => [
-      [asked, id],
-      [id, asked],
-    ]),
-  );
+  const swaps = new Map();
+  for (const { idInChat, idInTranscript } of decided) {
+    swaps.set(idInChat, idInTranscript);
+    swaps.set(idInTranscript, idInChat);
+  }
   return messages.map(({ toolCallId, toolCalls, ...message }) => ({
     ...message,
     ...(toolCallId !== undefined && { toolCallId: swaps.get(toolCallId) ?? toolCallId }),
@@ -272,7 +288,9 @@ class Loop {
   restrict(needs, interrupts, runId) {
     this.#needs = needs;
     this.tools.isApproved = (id, toolName) => {
-      const questions = interrupts.filter((asked) => askedCalls([asked]).flat().includes(id));
+      const questions = interrupts.filter((asked) =>
+        askedCalls([asked]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
+      );
       if (!needs && !questions.some(({ interrupt }) => isRestricted(interrupt))) return true;
       return questions.some((asked) => isApprovedBy(asked, runId) && asked.interrupt.metadata?.toolName === toolName);
     };
@@ -352,7 +370,8 @@ class Loop {
  */
 function resultOf({ toolCallId, content, metadata }) {
   const { state, toolResultOutcome } = metadata?.tanstack ?? {};
-  const outcome =
-    toolResultOutcome === "denied" ? { denied: true } : state === "output-error" ? { failed: true } : undefined;
+  let outcome;
+  if (toolResultOutcome === "denied") outcome = { denied: true };
+  else if (state === "output-error") outcome = { failed: true };
   return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));
 }

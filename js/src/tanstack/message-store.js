@@ -11,6 +11,9 @@ import { Values, nameOf } from "./value-streams.js";
  * @property {string} [replaces] the run whose messages `loadThread` must no longer add from the log
  */
 
+/** A thread may have this many outdated messages more than current ones, before a save has all messages again. */
+const outdatedSlack = 16;
+
 /**
  * Keeps the saves of a thread. Each save has only what has changed. When most of what was saved is outdated,
  * a save has all messages again, and reading begins there.
@@ -76,18 +79,16 @@ export function messageStore(log, prefix) {
         let keep = 0;
         while (keep < before.length && keep < texts.length && before[keep] === texts[keep]) keep++;
         const replaces = run && isReplaced(run, texts.length, before.length) ? run.runId : replaced;
-        // Also after a lost answer.
-        if (next > 0 && keep === before.length && keep === texts.length && replaces === replaced) return;
-        if (total > 2 * texts.length + 16) keep = 0;
+        // Nothing may have changed. That is also the case if this save has been stored, and only its response was lost.
+        const isUnchanged = keep === before.length && keep === texts.length && replaces === replaced;
+        if (next > 0 && isUnchanged) return;
+        if (total > 2 * texts.length + outdatedSlack) keep = 0;
         const save = { base: keep === 0 ? next : base, keep, replaces };
         const json = `${JSON.stringify(save).slice(0, -1)},"add":[${texts.slice(keep).join(",")}]}`;
         if (!(await saves.addJson(json, next))) continue; // another process has saved
         const chars = texts.reduce((sum, { length }) => sum + length, 0);
-        cache.set(
-          threadId,
-          { texts, replaces, next: next + 1, base: save.base, total: texts.length - keep + (keep === 0 ? 0 : total) },
-          chars,
-        );
+        const newTotal = keep === 0 ? texts.length : total + texts.length - keep;
+        cache.set(threadId, { texts, replaces, next: next + 1, base: save.base, total: newTotal }, chars);
         return;
       }
     },

@@ -53,12 +53,10 @@ export class ModelCalls {
   adapter(adapter) {
     const chatStream = (/** @type {any} */ options) => this.#call(adapter, options);
     return new Proxy(adapter, {
-      get: (_, name) =>
-        name === "chatStream"
-          ? chatStream
-          : typeof adapter[name] === "function"
-            ? adapter[name].bind(adapter)
-            : adapter[name],
+      get(_, name) {
+        if (name === "chatStream") return chatStream;
+        return typeof adapter[name] === "function" ? adapter[name].bind(adapter) : adapter[name];
+      },
     });
   }
 
@@ -133,7 +131,8 @@ export class ModelCalls {
    * @param {OpenStep} step
    */
   async *#ask(adapter, options, { attempt, end, fail }) {
-    const answer = (this.#answer = new Answer(attempt));
+    const answer = new Answer(attempt);
+    this.#answer = answer;
     this.worked = true;
     attempt.usage = usageOf(adapter);
     attempt.mark = await markOf(options.messages, adapter.model);
@@ -202,7 +201,11 @@ export function errorOf(chunk) {
 async function* untilAborted(chunks, signal) {
   const iterator = iterate(chunks);
   try {
-    for (let next; !(next = await unlessAborted(Promise.resolve(iterator.next()), signal)).done;) yield next.value;
+    for (;;) {
+      const next = await unlessAborted(Promise.resolve(iterator.next()), signal);
+      if (next.done) break;
+      yield next.value;
+    }
   } finally {
     await unlessAborted(Promise.resolve(iterator.return?.()), signal);
   }
@@ -235,7 +238,10 @@ function keep(chunks, sent) {
     /_(CONTENT|ARGS)$/.test(chunk.type) &&
     last.messageId === chunk.messageId &&
     last.toolCallId === chunk.toolCallId;
-  if (!continues) return void chunks.push(chunk);
+  if (!continues) {
+    chunks.push(chunk);
+    return;
+  }
   const { lengths = [last.delta.length] } = last;
   lengths.push(chunk.delta.length);
   chunks[chunks.length - 1] = { ...chunk, delta: last.delta + chunk.delta, lengths };
@@ -247,13 +253,16 @@ function keep(chunks, sent) {
  * @returns {any[]}
  */
 function asSent(stored) {
+  // The first chunk also carries the attempt's mark, which `chat` must not get.
   const { lengths, textOnly: _, attachments: __, promptFor: ___, ...chunk } = stored;
-  let end = 0;
-  return (
-    lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [
-      chunk,
-    ]
-  );
+  if (!lengths) return [chunk];
+  const chunks = [];
+  let start = 0;
+  for (const length of lengths) {
+    chunks.push({ ...chunk, delta: chunk.delta.slice(start, start + length) });
+    start += length;
+  }
+  return chunks;
 }
 
 /** Stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
@@ -284,19 +293,7 @@ class Answer {
     const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
     const call = this.#calls.get(toolCallId);
     if (kind) {
-      const messageId = this.#own(chunk.messageId);
-      if (kind === "TEXT") this.#parent = messageId;
-      this.#attempt.say(
-        kind === "TEXT" ? kind : "REASONING",
-        messageId,
-        edge === "CONTENT" ? chunk.delta : "",
-        metadata,
-      );
-      if (edge === "END" && metadata) this.#attempt.endWith(messageId, metadata);
-      if (kind !== "TEXT") this.#layout.add({ type: "thinking", of: messageId });
-      else if (edge === "CONTENT") this.#layout.add({ type: "text", of: messageId, length: chunk.delta.length });
-      if (kind === "TEXT" && (chunk.delta || this.#texts.has(messageId)))
-        this.#texts.set(messageId, edge === "END" ? metadata : undefined);
+      this.#addText(kind, edge, chunk);
     } else if (type === "TOOL_CALL_START") {
       const parentMessageId = chunk.parentMessageId ? this.#own(chunk.parentMessageId) : this.#parent;
       if (call) return;
@@ -321,6 +318,27 @@ class Answer {
   }
 
   /**
+   * Streams a chunk of a text or of reasoning to the log.
+   * @param {string} kind TEXT or REASONING
+   * @param {string} edge START, CONTENT or END
+   * @param {any} chunk
+   */
+  #addText(kind, edge, chunk) {
+    const { delta, metadata } = chunk;
+    const messageId = this.#own(chunk.messageId);
+    const isText = kind === "TEXT";
+    if (isText) this.#parent = messageId;
+    this.#attempt.say(isText ? "TEXT" : "REASONING", messageId, edge === "CONTENT" ? delta : "", metadata);
+    if (edge === "END" && metadata) this.#attempt.endWith(messageId, metadata);
+    if (!isText) {
+      this.#layout.add({ type: "thinking", of: messageId });
+      return;
+    }
+    if (edge === "CONTENT") this.#layout.add({ type: "text", of: messageId, length: delta.length });
+    if (delta || this.#texts.has(messageId)) this.#texts.set(messageId, edge === "END" ? metadata : undefined);
+  }
+
+  /**
    * Keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event.
    * @param {any} chunk
    */
@@ -336,10 +354,15 @@ class Answer {
   /** @param {any} [finished] the last chunk of the adapter */
   end(finished) {
     const layout = this.#layout.metadata(finished?.metadata?.tanstack);
-    const [text] = this.#texts;
-    const [call] = this.#calls.values();
-    if (layout && text) this.#attempt.endWith(text[0], { ...text[1], ...layout });
-    else if (layout && call) call.metadata = { ...call.metadata, ...layout };
+    // The first text carries the layout. Without a text, the first call does.
+    const [firstText] = this.#texts;
+    const [firstCall] = this.#calls.values();
+    if (layout && firstText) {
+      const [messageId, metadata] = firstText;
+      this.#attempt.endWith(messageId, { ...metadata, ...layout });
+    } else if (layout && firstCall) {
+      firstCall.metadata = { ...firstCall.metadata, ...layout };
+    }
     this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#others);
   }
 

@@ -20,9 +20,11 @@ export class Layout {
   add(block) {
     const last = this.#blocks.at(-1);
     const { type, of, length } = block;
-    if (length === 0 || (type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type)))
-      return;
-    if (length && last?.length && last.of === of) last.length += length;
+    if (length === 0) return;
+    const isKnownThinking = type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type);
+    if (isKnownThinking) return;
+    if (length && last?.length && last.of === of)
+      last.length += length; // the same text goes on
     else this.#blocks.push(block);
   }
 
@@ -37,7 +39,8 @@ export class Layout {
     const isUsual =
       speakers.size < 2 &&
       blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
-    return isUsual && !tanstack ? undefined : { [member]: { blocks: isUsual ? undefined : blocks, tanstack } };
+    if (isUsual && !tanstack) return undefined;
+    return { [member]: { blocks: isUsual ? undefined : blocks, tanstack } };
   }
 }
 
@@ -76,21 +79,17 @@ export function asAnswered(messages) {
  * @param {Map<string, Json>} byId
  */
 function fits(blocks, owner, byId) {
-  return (
-    Array.isArray(blocks) &&
-    blocks.every((block) => usualOrder.includes(block?.type)) &&
-    blocks.some(({ of }) => of === owner.id) &&
-    blocks.every(({ type, of }) => {
-      const { role, content, toolCalls } = byId.get(of) ?? {};
-      const own = blocks.filter((block) => block.of === of);
-      if (type === "thinking") return role === "reasoning";
-      return (
-        role === "assistant" &&
-        own.reduce((sum, { length = 0 }) => sum + length, 0) === (content?.length ?? 0) &&
-        own.filter((block) => block.type === "tool-call").length === (toolCalls?.length ?? 0)
-      );
-    })
-  );
+  if (!Array.isArray(blocks) || !blocks.every((block) => usualOrder.includes(block?.type))) return false;
+  if (!blocks.some(({ of }) => of === owner.id)) return false;
+  return blocks.every(({ type, of }) => {
+    const { role, content, toolCalls } = byId.get(of) ?? {};
+    if (type === "thinking") return role === "reasoning";
+    if (role !== "assistant") return false;
+    const ofMessage = blocks.filter((block) => block.of === of);
+    const textLength = ofMessage.reduce((sum, { length = 0 }) => sum + length, 0);
+    const callCount = ofMessage.filter((block) => block.type === "tool-call").length;
+    return textLength === (content?.length ?? 0) && callCount === (toolCalls?.length ?? 0);
+  });
 }
 
 /**
@@ -116,11 +115,15 @@ function segmentsOf(head, blocks, byId) {
       else last.blockOrder.push({ type, length });
     } else if (type === "tool-call") {
       last.blockOrder.push({ type, id: rest.calls[0].id });
-      (last.toolCalls ??= []).push(rest.calls.shift());
+      last.toolCalls ??= [];
+      last.toolCalls.push(rest.calls.shift());
     } else if (rest.text || byId.get(of)?.encryptedValue) {
-      if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted))
-        segments.push((last = empty()));
-      last.blockOrder.push({ type, index: last.thoughts.push(byId.get(of)) - 1 });
+      if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted)) {
+        last = empty();
+        segments.push(last);
+      }
+      last.blockOrder.push({ type, index: last.thoughts.length });
+      last.thoughts.push(byId.get(of));
     }
   }
   return segments.flatMap(({ thoughts, ...segment }, i) => [

@@ -50,7 +50,10 @@ export function withResultsInTheirTurns(messages) {
   const turnOfCall = new Map();
   for (const message of messages) {
     let turn = message.role === "tool" ? turnOfCall.get(message.toolCallId) : continuedBy(message, turns.at(-1));
-    if (!turn) turns.push((turn = []));
+    if (!turn) {
+      turn = [];
+      turns.push(turn);
+    }
     turn.push(message);
     for (const { id } of message.toolCalls ?? []) turnOfCall.set(id, turn);
   }

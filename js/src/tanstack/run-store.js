@@ -91,9 +91,8 @@ export function runStore(log) {
         ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
         : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
     try {
-      await heldRun.append(
-        [...(heldRun.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }] : []), last].map(serializeEvent),
-      );
+      const events = heldRun.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }, last] : [last];
+      await heldRun.append(events.map(serializeEvent));
     } catch {
       await heldRun.release().catch(() => {});
     }

@@ -155,15 +155,21 @@ class Writer {
       if (this.#ended || chunk.type === "RUN_STARTED") return -1;
       this.#finished = undefined;
       if (chunk.type === "RUN_FINISHED") {
-        this.#finished = this.#turns = { ...withAllUsage(this.#turns, chunk), ...ids };
+        this.#turns = { ...withAllUsage(this.#turns, chunk), ...ids };
+        this.#finished = this.#turns;
         return -1;
       }
       this.#ended = chunk.type === "RUN_ERROR";
-      return events.push(this.#log._tenant.sentEvent(this.#ended ? withAllUsage(this.#turns, chunk) : chunk)) - 1;
+      const event = this.#ended ? withAllUsage(this.#turns, chunk) : chunk;
+      events.push(this.#log._tenant.sentEvent(event));
+      return events.length - 1;
     });
     const first = await this.#write(events);
     return places.map((place) => {
-      if (place < 0 || first === undefined) return `${this.#last}+${this.#heldRun.epoch}.${++this.#unstored}`;
+      if (place < 0 || first === undefined) {
+        this.#unstored++;
+        return `${this.#last}+${this.#heldRun.epoch}.${this.#unstored}`;
+      }
       this.#last = first + place;
       return String(this.#last);
     });

@@ -63,20 +63,18 @@ export class ToolCalls {
       if (phase !== "beforeModel") return { tools: wrapped };
       return { tools: wrapped, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
     };
+    const durableRepair = async (/** @type {any} */ failed) => {
+      const repair = async () => ({ input: await repairToolInput(failed) });
+      const { input } = await steps.step(`repair:${failed.toolCall.id}`, repair, { endsWith: steps.signal });
+      return input;
+    };
     /**
      * The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add.
      */
     this.options = {
       tools: wrap(tools),
       middleware: [...middleware, { name: "runlog", onConfig }],
-      ...(typeof repairToolInput === "function" && {
-        repairToolInput: async (/** @type {any} */ failed) =>
-          (
-            await steps.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }), {
-              endsWith: steps.signal,
-            })
-          ).input,
-      }),
+      ...(typeof repairToolInput === "function" && { repairToolInput: durableRepair }),
     };
   }
 
@@ -119,22 +117,16 @@ export class ToolCalls {
     let metadata;
     const run = async (/** @type {Attempt} */ { step }) => {
       this.worked = true;
-      const setResultMetadata = (/** @type {object} */ more) => void (metadata = { ...metadata, ...more });
+      const setResultMetadata = (/** @type {object} */ more) => {
+        metadata = { ...metadata, ...more };
+      };
       try {
-        return await checked(
-          tool,
-          await tool.execute(input, {
-            ...context,
-            ...(timeoutMs && { abortSignal: step.signal }),
-            step,
-            setResultMetadata,
-          }),
-        );
+        const toolContext = { ...context, ...(timeoutMs && { abortSignal: step.signal }), step, setResultMetadata };
+        return await checked(tool, await tool.execute(input, toolContext));
       } catch (cause) {
-        throw asksForInput(cause)
-          ? cause
-          : // The text that TanStack gives the model.
-            new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause });
+        if (asksForInput(cause)) throw cause;
+        // This is the text that TanStack gives the model.
+        throw new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause });
       }
     };
     try {
@@ -148,7 +140,8 @@ export class ToolCalls {
       }
       // 06136c83 has used this name
       const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
-      if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
+      const resultCanChange = this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
+      if (resultCanChange) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
           (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf),

@@ -47,23 +47,19 @@ export function merge(saved, others) {
   const places = new Map();
   for (const message of others) {
     if (message.role === "tool") {
-      const caller = [...places.keys()].findLast(({ toolCalls }) =>
-        toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId),
-      );
-      const at =
-        places.get(caller) ??
-        saved.findLastIndex(({ toolCalls }) =>
-          toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId),
-        );
+      const hasCall = (/** @type {any} */ candidate) =>
+        candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
+      const caller = [...places.keys()].findLast(hasCall);
+      const at = places.get(caller) ?? saved.findLastIndex(hasCall);
       const results = merged.slice(at + 1, endOfResults(merged, at));
-      const id = merged[at]?.toolCalls?.some((/** @type {any} */ call) => call.id === message.toolCallId)
-        ? message.toolCallId
-        : asSent(message.toolCallId);
+      // A saved call can have the id that the model has sent, and not that of the transcript.
+      const id = hasCall(merged[at]) ? message.toolCallId : asSent(message.toolCallId);
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {
       const taken = new Set(places.values());
       const at = saved.findLastIndex((own, i) => !taken.has(i) && isSame(own, message, i > question));
-      places.set(message, at < 0 ? merged.push(message) - 1 : at);
+      if (at < 0) merged.push(message);
+      places.set(message, at < 0 ? merged.length - 1 : at);
     }
   }
   return merged;
@@ -86,20 +82,21 @@ function endOfResults(messages, at) {
  * @param {boolean} isRecent whether it follows the last message of the user
  */
 function isSame(saved, logged, isRecent) {
-  const [own, call] = [saved, logged].map(({ toolCalls }) => toolCalls?.[0]);
+  const savedCall = saved.toolCalls?.[0];
+  const loggedCall = logged.toolCalls?.[0];
   if (saved.role !== "assistant") return false;
-  const hasId = saved.id === logged.id && logged.id !== call?.id; // a call without a parent gives its id to its message
-  if (!own)
-    return hasId
-      ? typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content)
-      : isRecent && !call && saved.content === logged.content;
-  return (
-    (isRecent || hasId) &&
-    call !== undefined &&
-    asSent(own.id) === asSent(call.id) &&
-    own.function?.name === call.function.name &&
-    (hasId || withoutSpaces(own.function.arguments) === withoutSpaces(call.function.arguments))
-  );
+  // A call without a parent gives its id to its message. Such an id proves nothing, because models repeat call ids.
+  const hasSameId = saved.id === logged.id && logged.id !== loggedCall?.id;
+
+  if (!savedCall) {
+    if (hasSameId) return typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content);
+    return isRecent && !loggedCall && saved.content === logged.content;
+  }
+
+  if (!isRecent && !hasSameId) return false;
+  if (loggedCall === undefined || asSent(savedCall.id) !== asSent(loggedCall.id)) return false;
+  if (savedCall.function?.name !== loggedCall.function.name) return false;
+  return hasSameId || withoutSpaces(savedCall.function.arguments) === withoutSpaces(loggedCall.function.arguments);
 }
 
 /** @param {string} args */

@@ -106,11 +106,10 @@ export class Values {
       ...(index !== undefined && { "Stream-Seq": offsetOf(index) }),
     };
     try {
-      await this.#nodes.send(
-        this.#path,
-        { method: "POST", headers, body: `[${json}]` },
-        async (response) => (await nextOf(response), response.text()),
-      );
+      await this.#nodes.send(this.#path, { method: "POST", headers, body: `[${json}]` }, async (response) => {
+        await nextOf(response);
+        return response.text();
+      });
       return true;
     } catch (error) {
       if (hasCode(error, "stream_seq_conflict")) return false;
