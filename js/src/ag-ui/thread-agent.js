@@ -1,3 +1,5 @@
+// Lets AG-UI's client, and the frontends that are built on it, talk to a thread of runlog directly. ThreadAgent
+// replaces the HTTP request of an HttpAgent with `submit` and `connect`.
 import { HttpAgent } from "@ag-ui/client";
 import { optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
@@ -9,7 +11,7 @@ import { abortWith } from "../platform/abort-signals.js";
 const queuePollMs = 3000;
 
 /**
- * ag-ui.d.ts describes ThreadAgent. It has no `#private` members, because AG-UI makes a clone without calling the
+ * ag-ui.d.ts describes ThreadAgent. It has no `#private` fields, because AG-UI makes a clone without calling the
  * constructor.
  */
 export class ThreadAgent extends HttpAgent {
@@ -35,8 +37,8 @@ export class ThreadAgent extends HttpAgent {
     this.log = log;
     this.subscribe({
       onRunStartedEvent({ agent, event: { runId }, input }) {
-        // clones share this subscriber
-        // An empty thread only repeats the id of the input.
+        // Clones share this subscriber, so it uses `agent` and not `this`. An empty thread only repeats the id of the
+        // input.
         if (runId !== input.runId) Object.assign(agent, { shownRunId: runId });
       },
     });
@@ -48,7 +50,7 @@ export class ThreadAgent extends HttpAgent {
 
   /** @param {RunAgentInput} input */
   connect(input) {
-    // HttpAgent renews it only in runAgent()
+    // HttpAgent replaces an aborted controller only in runAgent().
     if (this.abortController.signal.aborted) this.abortController = new AbortController();
     const { log } = this;
     const { signal } = this.abortController;
@@ -62,10 +64,10 @@ export class ThreadAgent extends HttpAgent {
     const { threadId } = input;
     return eventsOf(this, input, async () => {
       signal.throwIfAborted();
-      // Without the signal, because a cancel needs the id.
+      // This request does not get the signal, because `abortRun` needs the id of the run to cancel it.
       this._asked = log.submit(input, { key: input.runId, threadId, shownRunId });
       const { runId } = await this._asked;
-      this.shownRunId = runId; // the page has its message, even if the user stops before the first event
+      this.shownRunId = runId; // the frontend has its message, even if the user stops before the first event
       const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
       if (skipped && !takenBy) return cancelledInQueue(log, input, runId, signal);
       return log.connect(input, { scope: "branch", signal });

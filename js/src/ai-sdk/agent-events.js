@@ -1,9 +1,9 @@
-// The UI message stream of the Vercel AI SDK as AG-UI events.
+// Translates the UI message stream of the Vercel AI SDK into AG-UI events. It is for agents that use no steps.
 import { resultEvent } from "../events.js";
 import { usageByModel } from "../records/terminal-event.js";
 import { iterate } from "../event-sources/iteration.js";
 import { outputMetadata } from "./event-metadata.js";
-import { Parts, metadataOf } from "./ui-message-parts.js";
+import { PartTranslator, metadataOf } from "./ui-message-parts.js";
 
 /**
  * Translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.
@@ -28,7 +28,10 @@ export async function* agentEvents(source, runId) {
 /** Turns the chunks of one stream into the events of one run. */
 class Translation {
   #parts;
-  /** @type {Map<string, object>} */
+  /**
+   * The interrupts of the open approval requests, by id.
+   * @type {Map<string, object>}
+   */
   #approvals = new Map();
   /** @type {string | undefined} */
   #finishReason;
@@ -41,7 +44,7 @@ class Translation {
 
   /** @param {string} runId */
   constructor(runId) {
-    this.#parts = new Parts(runId);
+    this.#parts = new PartTranslator(runId);
   }
 
   /**
@@ -89,10 +92,10 @@ class Translation {
       case "reset-step":
         return yield* parts.resetStep();
       case "start":
-        return this.#note(chunk);
+        return this.#mergeMetadata(chunk);
       case "finish":
         this.#finishReason = chunk.finishReason ?? this.#finishReason;
-        return this.#note(chunk);
+        return this.#mergeMetadata(chunk);
       case "abort":
         this.ended = true;
         yield* parts.endAll();
@@ -101,12 +104,13 @@ class Translation {
         this.ended = true;
         return yield { type: "RUN_ERROR", message: chunk.errorText };
     }
-    this.#note(chunk);
+    // AG-UI has no event for any other chunk.
+    this.#mergeMetadata(chunk);
     if (!chunk.transient) yield parts.custom(chunk);
   }
 
   /**
-   * Ends the run. If the user must approve a call, the run waits for the answer.
+   * Ends the run. If the user must approve a call, the run waits for the decision.
    * @param {any[]} [steps] of the result of `streamText`. A UI message stream has the usage only as metadata of its
    *   message
    * @returns {Generator<any, void, void>}
@@ -136,9 +140,9 @@ class Translation {
   }
 
   /** @param {{ messageMetadata?: any }} chunk */
-  #note({ messageMetadata }) {
+  #mergeMetadata({ messageMetadata }) {
     if (messageMetadata !== undefined && messageMetadata !== null)
-      this.#metadata = merged(this.#metadata, messageMetadata);
+      this.#metadata = deepMerge(this.#metadata, messageMetadata);
   }
 
   /**
@@ -147,7 +151,7 @@ class Translation {
    * @param {Record<string, unknown>} [outcome]
    */
   *#result({ toolCallId, providerMetadata }, output, outcome) {
-    if (!this.#parts.answer(toolCallId)) return; // the SDK may report an error twice
+    if (!this.#parts.recordResult(toolCallId)) return; // the SDK may report an error twice
     const { metadata: _, ...event } = resultEvent(toolCallId, output);
     yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, outcome) };
   }
@@ -181,9 +185,9 @@ const usageOf = ({ model, usage }) => ({
  * @param {any} change
  * @returns {any}
  */
-function merged(before, change) {
+function deepMerge(before, change) {
   if (change === undefined) return before;
   if (before?.constructor !== Object || change?.constructor !== Object) return change;
-  const mergedFields = Object.entries(change).map(([name, value]) => [name, merged(before[name], value)]);
+  const mergedFields = Object.entries(change).map(([name, value]) => [name, deepMerge(before[name], value)]);
   return { ...before, ...Object.fromEntries(mergedFields) };
 }

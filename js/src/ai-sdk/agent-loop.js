@@ -1,3 +1,5 @@
+// The state of one `invoke`. The AI SDK calls the model and its tools in a loop. durable-model.js and durable-tools.js
+// make those calls steps. This file reads the SDK's stream, and stores the outcomes that no such step has produced.
 import { ChangeTracker } from "../context/change-tracker.js";
 import { needsOf, withNeeds } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
@@ -8,24 +10,24 @@ import { encode } from "../value-codec.js";
 import { markOf, marked, outputMetadata } from "./event-metadata.js";
 
 /** One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
-export class Loop {
+export class AgentLoop {
   /**
-   * The last answer of the model that has its record.
+   * The last reply of the model whose step record is stored.
    * @type {import("./model-reply.js").Recorded}
    */
-  answer = { parts: [], calls: {} };
+  lastReply = { parts: [], calls: {} };
   /**
-   * The calls of the current model call that have no result, and wait for no approval.
+   * The tool calls of the last reply that have no result, and wait for no approval. It maps ids to tool names.
    * @type {Map<string, string>}
    */
-  #open = new Map();
+  #openCalls = new Map();
   /**
    * The interrupts for approvals, by id.
    * @type {Map<string, any>}
    */
   #approvals = new Map();
   /**
-   * Why the SDK has denied a call by itself.
+   * The reasons why the SDK has denied calls by itself, by call id.
    * @type {Map<string, string>}
    */
   #denials = new Map();
@@ -36,7 +38,7 @@ export class Loop {
   resultsStored = Promise.resolve();
   #needs;
   /**
-   * The calls that a step of a tool answers, until the SDK has reported their outcome.
+   * The calls that get their result from the step of a tool. A call leaves the set when the SDK reports its outcome.
    * @type {Set<string>}
    */
   executed = new Set();
@@ -55,11 +57,11 @@ export class Loop {
    * @type {Record<string, any> | undefined}
    */
   tools;
-  /** The objects in which tools can keep something for later ones. */
+  /** Tracks the context objects, in which tools can keep values for later tools. */
   context = new ChangeTracker();
   /** Whether the signal of a tool can abort while the loop goes on. */
   limitsTools = false;
-  /** Whether the model must not be asked, because its answer would close a call that waits for an approval. */
+  /** Whether the model must not be called, because its reply would close a call that waits for an approval. */
   isIdle = false;
 
   /**
@@ -73,12 +75,12 @@ export class Loop {
   }
 
   /**
-   * Returns the events that give a call of the last answer another name or input, if it has not got them.
+   * Returns the events that give a call of the last reply another name or input. It returns none if nothing changes.
    * @param {{ toolCallId: string, toolName: string, input: string }} call
-   * @param {import("./event-metadata.js").Mark} [more]
+   * @param {import("./event-metadata.js").Mark} [extraMark]
    */
-  changeOf({ toolCallId, toolName, input }, more) {
-    const { parts, calls } = this.answer;
+  changeOf({ toolCallId, toolName, input }, extraMark) {
+    const { parts, calls } = this.lastReply;
     const original = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
     const before = normalizeInput(original?.input.trim() || "{}");
     const after = normalizeInput(input);
@@ -86,7 +88,7 @@ export class Loop {
     const mark = {
       ...markOf(calls[toolCallId]),
       dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined,
-      ...more,
+      ...extraMark,
     };
     return callEvents({
       ...calls[toolCallId],
@@ -102,7 +104,7 @@ export class Loop {
    * @param {string} toolCallId
    */
   deny(toolCallId) {
-    this.#store(toolCallId, { status: "denied", reason: this.#denials.get(toolCallId) }, { denied: true });
+    this.#storeResult(toolCallId, { status: "denied", reason: this.#denials.get(toolCallId) }, { denied: true });
     this.#denials.delete(toolCallId);
   }
 
@@ -115,7 +117,7 @@ export class Loop {
     for await (const part of parts) {
       if (part.type === "error") errors.push(part.error);
       else if (part.type === "abort") errors.push(new Error(`the AI SDK has stopped: ${part.reason}`));
-      else this.#take(part);
+      else this.#handlePart(part);
     }
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
@@ -123,16 +125,16 @@ export class Loop {
   }
 
   /** @param {any} part */
-  #take(part) {
+  #handlePart(part) {
     const toolCallId = part.toolCallId ?? part.toolCall?.toolCallId;
     switch (part.type) {
       case "tool-call":
-        if (!part.providerExecuted) this.#open.set(toolCallId, part.toolName);
+        if (!part.providerExecuted) this.#openCalls.set(toolCallId, part.toolName);
         break;
       case "tool-approval-request":
         if (!part.isAutomatic) {
           this.#approvals.set(part.approvalId, interruptFor(part));
-          this.#open.delete(toolCallId);
+          this.#openCalls.delete(toolCallId);
         }
         break;
       case "tool-approval-response":
@@ -161,14 +163,14 @@ export class Loop {
    */
   #handleOutcome(toolCallId, part) {
     if (part.providerExecuted || part.preliminary) {
-      this.#open.delete(toolCallId);
+      this.#openCalls.delete(toolCallId);
     } else if (this.executed.has(toolCallId)) {
       this.executed.delete(toolCallId);
-      this.#open.delete(toolCallId);
+      this.#openCalls.delete(toolCallId);
     } else if (part.type === "tool-error") {
-      this.#store(toolCallId, textOf(part.error), { failed: true });
+      this.#storeResult(toolCallId, textOf(part.error), { failed: true });
     } else {
-      this.#store(toolCallId, part.output, outputMetadata(part.output));
+      this.#storeResult(toolCallId, part.output, outputMetadata(part.output));
     }
   }
 
@@ -177,11 +179,11 @@ export class Loop {
    * @param {string} finishReason
    */
   #failUnexecutedCalls(finishReason) {
-    for (const [id, name] of this.#open) {
+    for (const [id, name] of this.#openCalls) {
       if (!this.tools?.[name]?.execute) continue;
-      this.#store(id, `The tool did not run, because the answer ended with "${finishReason}".`, { failed: true });
+      this.#storeResult(id, `The tool did not run, because the answer ended with "${finishReason}".`, { failed: true });
     }
-    this.#open.clear();
+    this.#openCalls.clear();
   }
 
   /**
@@ -189,12 +191,12 @@ export class Loop {
    * @param {unknown} value
    * @param {Record<string, unknown> | undefined} metadata
    */
-  #store(toolCallId, value, metadata) {
-    this.#open.delete(toolCallId);
+  #storeResult(toolCallId, value, metadata) {
+    this.#openCalls.delete(toolCallId);
     const stored = this.steps.step(`result:${toolCallId}`, (attempt) =>
       attempt.emit(resultEvent(toolCallId, value, metadata)),
     );
-    // The log refuses it only if the call has a result.
+    // The log rejects this result only if the call has one already, so a failure does not matter.
     this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
   }
 }

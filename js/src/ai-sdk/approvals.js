@@ -1,3 +1,4 @@
+// Guards that keep the AI SDK from running a tool without a real approval.
 import { asSent } from "../conversation/call-ids.js";
 import { isApprovedBy, isRestricted, denies } from "../conversation/interrupt-options.js";
 /** @import { History } from "../types.js" */
@@ -24,19 +25,20 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
 }
 
 /**
- * Denies the calls that the messages approve although they need an answer that this run has not got. A page can
- * write such messages. The SDK would also take the text "false" for a yes.
+ * Denies forged approvals. The SDK reads approvals from its messages, and a frontend can write those. So an approval
+ * counts only if this run has got the decision that it needs. The SDK would also treat the text "false" as a yes.
  * @param {any[]} messages for the model
  * @param {string} runId
  * @param {() => Promise<History>} readHistory
- * @param {boolean} all whether each approval must come from `resume`, and not only those of restricted questions
- * @param {import("../steps/approved-calls.js").ApprovedCall[]} shown the calls that the messages have as their
+ * @param {boolean} needsResumeForAll whether each approval must come from `resume`, and not only those of restricted
+ *   interrupts
+ * @param {import("../steps/approved-calls.js").ApprovedCall[]} approvedCalls the calls that the messages have as their
  *   approvers saw them
  */
-export async function withRealApprovals(messages, runId, readHistory, all, shown) {
+export async function withRealApprovals(messages, runId, readHistory, needsResumeForAll, approvedCalls) {
   const parts = messages.flatMap(({ content }) => (Array.isArray(content) ? content : []));
   const isYes = (/** @type {any} */ part) => part.type === "tool-approval-response" && part.approved;
-  const last = messages.at(-1); // the SDK acts only on these answers
+  const last = messages.at(-1); // the SDK acts only on the decisions in the last message
   if (!Array.isArray(last?.content) || !last.content.some(isYes)) return messages;
   const history = await readHistory();
   const isReal = (/** @type {any} */ { approvalId }) => {
@@ -44,15 +46,17 @@ export async function withRealApprovals(messages, runId, readHistory, all, shown
     const call = parts.findLast((part) => part.type === "tool-call" && part.toolCallId === requests[0]?.toolCallId);
     const isAboutCall = (/** @type {any} */ { interrupt }) =>
       call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
-    const questions = history.interrupts.filter((asked) => asked.interruptId === approvalId || isAboutCall(asked));
-    if (!all && !questions.some(({ interrupt }) => isRestricted(interrupt))) return true;
-    const asked = questions.find(({ interruptId }) => interruptId === approvalId);
+    const relevantInterrupts = history.interrupts.filter(
+      (entry) => entry.interruptId === approvalId || isAboutCall(entry),
+    );
+    if (!needsResumeForAll && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
+    const entry = relevantInterrupts.find(({ interruptId }) => interruptId === approvalId);
     return (
       requests.length === 1 &&
-      asked !== undefined &&
-      isAboutCall(asked) &&
-      isApprovedBy(asked, runId) &&
-      shown.some(({ interrupt }) => interrupt.id === approvalId)
+      entry !== undefined &&
+      isAboutCall(entry) &&
+      isApprovedBy(entry, runId) &&
+      approvedCalls.some(({ interrupt }) => interrupt.id === approvalId)
     );
   };
   const content = last.content.map((/** @type {any} */ part) =>

@@ -1,12 +1,13 @@
-// How the SDK gets the calls that a run has approved. It takes them from its messages, and only if the last one has the
-// decisions.
+// Hands the tool calls that a person has approved to the AI SDK. The SDK finds such a call in its model messages, as
+// three parts: the call, the approval request and the approval response. It executes the call only if that response is
+// in the last message. The functions here find these parts, check them, and restore what the approver saw.
 import { resultEvent } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { withResults } from "../records/unfinished-steps.js";
 import { encode } from "../value-codec.js";
 import { markOf } from "./event-metadata.js";
 import { toModelMessages } from "./model-messages.js";
-import { passedOver } from "./ui-messages.js";
+import { implicitlyDeniedCalls } from "./ui-messages.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 
 /**
@@ -16,7 +17,7 @@ import { passedOver } from "./ui-messages.js";
 const partsOf = (message) => (Array.isArray(message?.content) ? message.content : []);
 
 /**
- * Returns the index after the last reply and its results.
+ * Returns the index after the last reply and its tool results. Only user and system messages follow it.
  * @param {any[]} messages
  */
 export const endOfReply = (messages) =>
@@ -40,8 +41,9 @@ export function isApprovedIn(messages, { interrupt }) {
 }
 
 /**
- * Returns the model messages of a conversation. A user's message does not close an approved call. If a later turn has
- * closed one, it throws.
+ * Returns the model messages of a conversation in which this run has approved `calls`. Normally, a user message closes
+ * the open calls before it. An approved call must stay open, so the messages after the last reply are converted on
+ * their own. It throws if a later turn has already closed an approved call.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {import("../types.js").History} conversation
@@ -51,7 +53,9 @@ export async function promptOf(approved, calls, conversation, options) {
   if (calls.length === 0) return toModelMessages(conversation, options);
   const { messages, interrupts } = conversation;
   const end = endOfReply(messages);
-  const denials = passedOver(conversation).map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
+  const denials = implicitlyDeniedCalls(conversation).map((id) =>
+    resultEvent(id, { status: "denied" }, { denied: true }),
+  );
   const upToReply = withResults(messages.slice(0, end), denials);
   const prompt = await toModelMessages({ messages: upToReply, interrupts }, options);
 
@@ -78,13 +82,14 @@ const runsElsewhere = (tool) => tool !== undefined && !tool.execute;
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
-export function isForOthers(tool, messages, { interrupt }) {
+export function isExecutedElsewhere(tool, messages, { interrupt }) {
   const isOfProvider = (/** @type {any} */ part) => part.approvalId === interrupt.id && part.providerExecuted;
   return runsElsewhere(tool) || messages.flatMap(partsOf).some(isOfProvider);
 }
 
 /**
- * Returns the input of a call after and before the schema of its tool.
+ * Returns the two forms of a call's input. The schema of a tool can transform what the model has sent.
+ * `inputSchemaInput` is the SDK's name for the value before that, and `input` is the value after it.
  * @param {ApprovedCall} call
  */
 export function inputsOf(call) {
@@ -94,7 +99,8 @@ export function inputsOf(call) {
 }
 
 /**
- * Returns the parts of model messages with a call and its approval request, and whether the SDK would execute it.
+ * Finds the parts for a call and for its approval request in model messages. `isDue` says whether the SDK would
+ * execute the call: it is approved, and has no result yet.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
@@ -120,7 +126,8 @@ function partsFor(messages, call) {
 export const idIn = (messages, call) => partsFor(messages, call).callPart?.toolCallId ?? call.id;
 
 /**
- * Throws if a program's messages change a call that the SDK would execute.
+ * Checks the messages that a program has passed to `invoke`. It throws if the SDK would execute an approved call with
+ * another name or input than the approver saw.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall} call
  * @param {any[]} messages
@@ -151,7 +158,7 @@ export function withCallAsShown(messages, call) {
 }
 
 /**
- * Returns model messages in which a call has an input.
+ * Returns a copy of model messages in which a call has the given input.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  * @param {unknown} input after the schema of the tool
@@ -173,7 +180,7 @@ export function withInput(messages, call, input, inputSchemaInput) {
 }
 
 /**
- * Notes the approved calls that the SDK must execute.
+ * Records which approved calls the SDK must execute, so that the run notices if it skips one.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {any} options of `streamText`
@@ -183,7 +190,7 @@ export function expectCalls(approved, calls, { tools, prompt, messages = prompt 
   for (const call of calls) {
     const tool = tools?.[call.name];
     const { id, interrupt } = call;
-    if (isForOthers(tool, given, call)) {
+    if (isExecutedElsewhere(tool, given, call)) {
       approved.settled.add(id);
     } else if (tool) {
       approved.expect(call);

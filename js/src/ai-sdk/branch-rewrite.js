@@ -1,4 +1,5 @@
-// The log never changes. So a conversation that a page has changed becomes a new branch.
+// The log is append-only. So if a frontend edits or removes earlier messages, the conversation continues on a new
+// branch. This file finds the point at which that branch begins, and the messages that its first run must bring.
 import { branchPointFor } from "../cluster/branches.js";
 import { fromUIMessage, resultOf } from "./from-ui-messages.js";
 import { markOf, marked } from "./event-metadata.js";
@@ -6,8 +7,8 @@ import { sourcedMessages } from "./ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 /** @import { BranchPoint } from "../cluster/branches.js" */
 
-/** Turns a branch of a thread into the conversation that a page wants. */
-export class Rewrite {
+/** Turns a branch of a thread into the conversation that a frontend wants. */
+export class BranchRewrite {
   #nodes;
   #thread;
   /**
@@ -31,21 +32,25 @@ export class Rewrite {
   }
 
   /**
-   * Returns the input of the run that has this conversation. The run has no `place` if it only adds to the branch.
+   * Returns the input messages of the run that makes the conversation equal to `wanted`, and its branch point.
+   * There is no branch point if the run only adds to the branch.
    * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
-   * @returns {Promise<{ messages: any[], place?: BranchPoint }>}
+   * @returns {Promise<{ messages: any[], branchPoint?: BranchPoint }>}
    */
   async to(wanted) {
     const at = this.logged.findIndex((message, i) => message !== wanted[i]);
     if (at < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
     const kept = wanted.slice(0, at).flatMap((message) => this.#sources.get(message) ?? []);
-    const { point: place, missing } = await branchPointFor(this.#nodes, this.#thread, this.branch, kept);
-    return { place, messages: [...missing, ...wanted.slice(at).flatMap((message) => this.#copy(message))] };
+    const { point: branchPoint, missing } = await branchPointFor(this.#nodes, this.#thread, this.branch, kept);
+    return {
+      branchPoint,
+      messages: [...missing, ...wanted.slice(at).flatMap((message) => this.#copy(message))],
+    };
   }
 
   /**
-   * Returns a message for the new branch. An answer keeps its id without its question, and its denials without their
-   * interrupts.
+   * Returns the AG-UI messages that copy a UI message to the new branch. The id of a reply normally comes from its user
+   * message, and its denials come from interrupts. The new branch may lack both, so the copy stores them itself.
    * @param {any} message
    */
   #copy(message) {

@@ -1,5 +1,5 @@
-// One form for the chats of all frameworks. React has `setMessages`, Vue's `useChat` has refs, and a `Chat` has plain
-// fields.
+// Gives the chats of all UI frameworks one interface, which the thread watcher uses. React has `setMessages`, Vue's
+// `useChat` has refs, and a `Chat` has plain fields.
 
 /**
  * @typedef {Object} WatchedChat
@@ -16,7 +16,7 @@
 export const idOf = (chat) => chat?.id?.value ?? chat?.id;
 
 /**
- * Takes a Chat, or what `useChat` returns. In React, only the functions of that are up to date.
+ * Wraps a Chat, or what `useChat` returns. In React, only the functions of that object stay up to date.
  * @param {any} chat
  * @returns {WatchedChat}
  */

@@ -1,17 +1,18 @@
-// The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
-// So the requests take turns here, and an abort ends all of them.
+// Runs the requests of one chat: each one sends a message or resumes a reply, and then streams that reply to the SDK.
+// The SDK starts a request for each message at once, and `stop()` aborts only the newest one. So the requests are
+// queued here, and an abort ends all of them.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readThread } from "../cluster/history.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause, unlessAborted } from "../platform/timers.js";
-import { Chunks, earlierChunks } from "./ui-chunks.js";
-import { Given, addChunk } from "./message-edits.js";
-import { Loaded } from "./loaded-history.js";
+import { ChunkTranslator, earlierChunks } from "./ui-chunks.js";
+import { MessageBaseline, addChunk } from "./message-edits.js";
+import { LoadedHistory } from "./loaded-history.js";
 import { unlessDown } from "./outage-timeout.js";
 import { cancel, replyOf, send } from "./chat-turn.js";
-import { Overlap, Takes, questionsIn, replyAfter } from "./inbox-messages.js";
-import { answerId, toUIMessages } from "./ui-messages.js";
+import { OverlapDetector, TakeFinder, takenMessagesIn, replyAfter } from "./inbox-messages.js";
+import { replyIdOf, toUIMessages } from "./ui-messages.js";
 /** @import { Thread } from "../types.js" */
 /** @import { Reply } from "./chat-turn.js" */
 
@@ -19,26 +20,28 @@ import { answerId, toUIMessages } from "./ui-messages.js";
  * @typedef {Object} Request
  * @property {Promise<Reply | undefined>} begun resolves when the run exists
  * @property {Reply} [reply] the result of `begun`
- * @property {boolean} streams whether the SDK writes the answer into the messages of the chat
- * @property {boolean} [isCut] whether the answer has ended because its run has taken a question. That run goes on
+ * @property {boolean} streams whether the SDK writes the reply into the messages of the chat
+ * @property {boolean} [isCut] whether the reply has ended because its run has taken a user message. That run goes on
  * @property {AbortController} over ends the request
  */
 
 /**
- * The end of an answer sets the status `ready`, although the next request is open. Only a new part changes it again.
+ * Chunks that keep the chat looking busy, and leave no part behind. The end of a reply sets the status `ready`,
+ * although the next request is open. Only a new part changes the status again.
  */
-const showsWork = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
+const busyChunks = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
 
-/** After any other reason, `sendAutomaticallyWhen` could send the answer again. */
-const unfinished = { type: "finish", finishReason: "interrupted" };
+/** Ends a reply early. After any other finish reason, `sendAutomaticallyWhen` could send the reply again. */
+const earlyFinish = { type: "finish", finishReason: "interrupted" };
 
-/** Has the requests of one chat. Only the oldest one streams. */
-export class Conversation {
+/** The open requests and the watchers of one chat. Only the oldest request streams. */
+export class ChatRequests {
   #log;
+  /** Counts the calls of `resume`. */
   #resumes = 0;
   #hasSent = false;
   /**
-   * Runs are created in the order of their messages.
+   * Resolves when the last message is sent. The next one waits for it, so runs are created in the order of messages.
    * @type {Promise<unknown>}
    */
   #sending = Promise.resolve();
@@ -47,7 +50,7 @@ export class Conversation {
    * @type {Request[]}
    */
   requests = [];
-  /** @type {Set<import("./thread-watcher.js").Watcher>} */
+  /** @type {Set<import("./thread-watcher.js").ThreadWatcher>} */
   watchers = new Set();
   /** Goes up with each change of a request. A history that was read before that may be out of date. */
   version = 0;
@@ -58,21 +61,21 @@ export class Conversation {
   stopped = Promise.resolve();
   /**
    * What a watcher wants the next `resume` to stream, or to fail with.
-   * @type {{ reply: Reply | Error, given: Given } | undefined}
+   * @type {{ reply: Reply | Error, given: MessageBaseline } | undefined}
    */
   joining;
   /**
-   * The questions that are on their way to the log.
+   * The user messages that are on their way to the log.
    * @type {Set<any>}
    */
   unsent = new Set();
   /**
-   * The ids of the questions that would fail each request. Only the user sends one again.
+   * The ids of the user messages that would fail each request. They are left out, unless the user sends one again.
    * @type {Set<string>}
    */
   #rejected = new Set();
-  /** What a chat has got while it was not watched. */
-  #unwatched = new Given();
+  /** The baseline of a chat that is not watched. */
+  #unwatched = new MessageBaseline();
 
   /**
    * @param {import("../types.js").Client} log
@@ -81,17 +84,17 @@ export class Conversation {
   constructor(log, chatId) {
     this.#log = log;
     this.threadId = log._tenant.inCluster(chatId);
-    this.takes = new Takes(log._nodes);
-    this.loaded = new Loaded(log._nodes);
+    this.takes = new TakeFinder(log._nodes);
+    this.loaded = new LoadedHistory(log._nodes);
   }
 
-  /** What each chat of this conversation has got. */
-  get #given() {
+  /** The baseline of each chat that shows this conversation. */
+  get #baselines() {
     return this.watchers.size > 0 ? [...this.watchers].map(({ given }) => given) : [this.#unwatched];
   }
 
   /**
-   * Bounds a wait by the `waitMs` of `watch`.
+   * Runs `work`, and rejects if runlog is down for longer than the `waitMs` of `watch`.
    * @template T
    * @param {(signal: AbortSignal) => Promise<T>} work
    */
@@ -100,17 +103,20 @@ export class Conversation {
     return unlessDown(this.#log._nodes, this.threadId, { waitMs }, work);
   }
 
-  /** @param {any} request of the SDK */
+  /**
+   * Creates the run for the last message, and returns the stream of its reply.
+   * @param {any} request of the SDK
+   */
   send({ messages: [...messages], abortSignal, ...request }) {
     abortSignal?.throwIfAborted();
     const last = messages.at(-1);
-    const { given, edits } = this.#sender(messages);
+    const { given, edits } = this.#findSender(messages);
     this.#rejected.delete(last?.id);
     for (const id of this.#rejected) edits.added.delete(id);
-    const edit = this.#editOf(edits);
+    const edit = this.#editFunction(edits);
     const undo = given.reset(messages);
-    const questions = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
-    for (const question of questions) this.unsent.add(question);
+    const userMessages = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
+    for (const userMessage of userMessages) this.unsent.add(userMessage);
     const turn = Promise.all([this.#sending, this.stopped]);
     const begun = this.unlessDown((signal) =>
       turn.then(() => send(this.#log, { ...request, messages, edit, signal, loaded: this.loaded })),
@@ -122,31 +128,35 @@ export class Conversation {
           return reply;
         },
         (error) => {
-          for (const { id } of blamed(questions, error)) this.#rejected.add(id);
-          // A refused question stays on the page, and a refused edit brings back what followed it.
+          for (const { id } of suspectMessages(userMessages, error)) this.#rejected.add(id);
+          // A rejected user message stays in the chat. A rejected edit brings back the messages that followed it.
           undo(last?.role === "user" ? last.id : undefined);
           throw error;
         },
       )
       .finally(() => {
-        for (const question of questions) this.unsent.delete(question);
+        for (const userMessage of userMessages) this.unsent.delete(userMessage);
       });
     this.#sending = begun.catch(() => {});
     return this.#request(begun, abortSignal, { given, earlier: [...this.requests] });
   }
 
   /**
-   * Finds the chat that has sent these messages. A request does not name it, and several can share a transport.
+   * Finds the chat that has sent these messages. A request does not name it, and several chats can share a transport.
+   * So it is the chat whose baseline differs least from the messages.
    * @param {any[]} messages
    */
-  #sender(messages) {
-    return this.#given
+  #findSender(messages) {
+    return this.#baselines
       .map((given) => ({ given, edits: given.editsIn(messages) }))
       .sort((a, b) => a.edits.size - b.edits.size)[0];
   }
 
-  /** @param {import("./message-edits.js").Edits} edits */
-  #editOf(edits) {
+  /**
+   * Returns a function that applies the frontend's edits to the messages of the log.
+   * @param {import("./message-edits.js").Edits} edits
+   */
+  #editFunction(edits) {
     const isWatched = this.watchers.size > 0;
     const isLoading = [...this.watchers].some(({ hasLoaded }) => !hasLoaded);
     const last = edits.shown[edits.shown.length - 1];
@@ -159,7 +169,7 @@ export class Conversation {
       }
       if (!isWatched) edits.compare(logged);
       if (isLoading && logged.length > 0) edits.dropInitial();
-      // The page has loaded them by itself.
+      // The frontend may have loaded its messages by itself. They must not bring a deleted thread back.
       const mayBeOld = isWatched ? isLoading : !this.#hasSent || logged.length === 0;
       if (mayBeOld && edits.addsHistoryTo(logged) && (await wasDeleted(this.#log._nodes, thread))) edits.added.clear();
       return edits.apply(logged);
@@ -167,7 +177,7 @@ export class Conversation {
   }
 
   /**
-   * Streams the answer to a request that a route has sent.
+   * Streams the reply to a request that a route has sent.
    * @param {Reply} reply
    */
   relay(reply) {
@@ -175,12 +185,13 @@ export class Conversation {
   }
 
   /**
+   * Streams the reply that a watcher wants to join, or else the newest reply of the thread.
    * @param {AbortSignal | undefined} signal
-   * @param {number} [endedWithinMs] for so long after its end, an answer is still streamed
+   * @param {number} [endedWithinMs] for so long after its end, a reply is still streamed
    */
   resume(signal, endedWithinMs = 0) {
     signal?.throwIfAborted();
-    const { reply: joining, given = this.#given[0] } = this.joining ?? {};
+    const { reply: joining, given = this.#baselines[0] } = this.joining ?? {};
     if (joining instanceof Error) throw joining;
     this.#resumes++;
     const begun = this.stopped.then(async () => {
@@ -211,15 +222,15 @@ export class Conversation {
    */
   async #replyFor(thread, id) {
     const isMeant = (/** @type {any} */ message) =>
-      message.id === id || (message.role === "user" && answerId(message) === id);
+      message.id === id || (message.role === "user" && replyIdOf(message) === id);
     const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
     if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
     const logged = toUIMessages(await this.loaded.read(thread));
     const at = logged.findLastIndex(isMeant);
     if (at < 0) return undefined;
     if (at >= logged.findLastIndex(({ role }) => role === "user")) return this.#newestReply(thread);
-    const answer = logged.slice(at, at + 2).find(({ role }) => role === "assistant"); // another tab has gone on
-    return answer && { messageId: answer.id, parts: answer.parts };
+    const replyMessage = logged.slice(at, at + 2).find(({ role }) => role === "assistant"); // another tab has gone on
+    return replyMessage && { messageId: replyMessage.id, parts: replyMessage.parts };
   }
 
   /** @param {Thread} thread */
@@ -231,13 +242,14 @@ export class Conversation {
   }
 
   /**
+   * Waits for the turn of a request, and returns the stream of its reply, or null if there is no reply.
    * @param {Promise<Reply | undefined>} begun
    * @param {AbortSignal | undefined} signal
    * @param {object} options
-   * @param {Given} options.given of the chat that reads the answer
-   * @param {Request[]} [options.earlier] they must end first. Their answers would also hide an error of this request
-   * @param {boolean} [options.replays] whether the chat builds the answer from its start
-   * @param {boolean} [options.isShown] whether the chat has the history before the answer
+   * @param {MessageBaseline} options.given of the chat that reads the reply
+   * @param {Request[]} [options.earlier] they must end first. Their replies would also hide an error of this request
+   * @param {boolean} [options.replays] whether the chat builds the reply from its start
+   * @param {boolean} [options.isShown] whether the chat has the history before the reply
    */
   async #request(begun, signal, { given, earlier = [], replays = false, isShown = false }) {
     const request = this.#open(begun);
@@ -255,12 +267,12 @@ export class Conversation {
         this.version++;
         let first;
         if (replays) first = [...earlierChunks(reply.parts)];
-        else if (earlier.length > 0 && reply.runId && reply.parts.length === 0) first = showsWork;
+        else if (earlier.length > 0 && reply.runId && reply.parts.length === 0) first = busyChunks;
         else first = reply.first ?? [];
         return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {
-      // The SDK no longer listens.
+      // After an abort, the SDK no longer listens for errors. So a watcher reports a failed send.
       if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure));
       over.abort();
       throw error;
@@ -289,7 +301,7 @@ export class Conversation {
     request.over.signal.addEventListener("abort", () => {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
-      if (request.streams && !request.isCut) this.#seen(request);
+      if (request.streams && !request.isCut) this.#markStreamed(request);
       void this.#refresh();
     });
     return request;
@@ -303,7 +315,7 @@ export class Conversation {
    * Keeps the watchers from joining the run of a request.
    * @param {Request} request
    */
-  #seen({ begun }) {
+  #markStreamed({ begun }) {
     for (const watcher of this.watchers)
       begun.then(
         (reply) => reply?.runId && watcher.streamed.add(reply.runId),
@@ -314,7 +326,7 @@ export class Conversation {
   /** Ends all requests. The runs behind the oldest one stay in the queue, and a watcher joins them at their turn. */
   #abort() {
     const [oldest] = this.requests;
-    this.#seen(oldest);
+    this.#markStreamed(oldest);
     this.stopped = Promise.all([this.stopped, this.#cancel(oldest)]).then(() => {});
     for (const { over } of this.requests) over.abort();
   }
@@ -343,7 +355,8 @@ export class Conversation {
   }
 
   /**
-   * Reports whether another run has taken the run of a reply. The reply is then a part of that run.
+   * Checks whether another run has taken the reply's run from its inbox. If so, it changes `reply` to point into that
+   * run, and returns true.
    * @param {Reply} reply
    * @param {AbortSignal} signal
    */
@@ -351,28 +364,30 @@ export class Conversation {
     const taken = reply.runId !== undefined && reply.from === undefined && (await this.takes.of(reply.runId, signal));
     if (!taken) return false;
     const { takenBy, take } = taken;
-    const isSilent = !take || (take.answeredWith !== undefined && (await this.#streamsAnswerTo(take.answeredWith)));
+    const isSilent =
+      !take || (take.sharesReplyWith !== undefined && (await this.#streamsReplyTo(take.sharesReplyWith)));
     Object.assign(reply, { runId: takenBy, from: take?.offset ?? 0, isSilent });
     this.version++;
     return true;
   }
 
   /**
+   * Yields the chunks of a reply, and tells the baseline what the chat has got.
    * @param {Request} request
    * @param {Reply} reply
    * @param {any[]} first the chunks before those of the run
-   * @param {Given} given
+   * @param {MessageBaseline} given
    * @returns {AsyncGenerator<any, void, void>}
    */
   async *#chunks(request, reply, first, given) {
     const { runId, messageId, parts, isSilent } = reply;
     request.isCut = isSilent;
-    if (isSilent) return yield unfinished;
+    if (isSilent) return yield earlyFinish;
     if (runId) given.streaming(messageId);
     yield { type: "start", messageId };
-    if (!runId) return yield* [...first, unfinished];
-    const chunks = new Chunks(parts);
-    const answer = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
+    if (!runId) return yield* [...first, earlyFinish];
+    const chunks = new ChunkTranslator(parts);
+    const replyMessage = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
     let hasBegun = false;
     for await (const event of this.#events(request, reply)) {
       if (!hasBegun) {
@@ -381,17 +396,17 @@ export class Conversation {
         yield* first;
       }
       for (const chunk of chunks.of(event)) {
-        addChunk(answer.parts, chunk);
+        addChunk(replyMessage.parts, chunk);
         yield chunk;
       }
     }
-    if (request.isCut) yield unfinished;
-    if (!request.over.signal.aborted) given.streamed(answer);
+    if (request.isCut) yield earlyFinish;
+    if (!request.over.signal.aborted) given.streamed(replyMessage);
   }
 
   /**
-   * Yields the events of an answer, up to the next question that its run takes. A request of the SDK can write only one
-   * message.
+   * Yields the events of a reply, up to the next user message that its run takes from the inbox. That message begins
+   * another reply, and a request of the SDK can write only one.
    * @param {Request} request
    * @param {Reply} reply
    * @returns {AsyncGenerator<any, void, void>}
@@ -399,20 +414,21 @@ export class Conversation {
   async *#events(request, reply) {
     const { runId = "", from = 0 } = reply;
     const { signal } = request.over;
-    const overlap = new Overlap();
+    const overlap = new OverlapDetector();
     for await (const { offset, event } of conversationCacheOf(this.#log._nodes).tail(runId, {
       after: from - 1,
       signal,
       threadId: this.threadId,
     })) {
+      // A run that another run has taken from its inbox ends directly after its start.
       if (offset === 1 && event.type === "RUN_FINISHED" && (await this.#followTake(reply, signal))) {
         request.isCut = reply.isSilent;
         await this.#refresh();
         if (!reply.isSilent) yield* this.#events(request, reply);
         return;
       }
-      if (offset > from && questionsIn(event)) {
-        request.isCut = await this.#streamsAnswerTo(event.value.runId);
+      if (offset > from && takenMessagesIn(event)) {
+        request.isCut = await this.#streamsReplyTo(event.value.runId);
         if (request.isCut) return;
       }
       if (from > 0 && overlap.changesEarlier(event)) void this.#refresh();
@@ -421,10 +437,10 @@ export class Conversation {
   }
 
   /**
-   * Reports whether another request will stream the answer to a taken run. If not, the current answer goes on.
+   * Reports whether another request will stream the reply to a taken run. If not, the current reply goes on.
    * @param {string} runId
    */
-  async #streamsAnswerTo(runId) {
+  async #streamsReplyTo(runId) {
     if (this.watchers.size > 0) return true;
     const replies = await Promise.all(this.requests.map(({ begun }) => begun.catch(() => undefined)));
     return replies.some((reply) => reply?.runId === runId);
@@ -432,23 +448,26 @@ export class Conversation {
 }
 
 /**
- * Returns the questions that can be the reason why their request has failed. A proxy can also refuse a large body by
- * closing the connection, or with an answer that a browser hides.
- * @param {any[]} questions
+ * Returns the user messages that can be the reason why their request has failed. A proxy can also reject a large body
+ * by closing the connection, or with a response that a browser hides. So after `unreachable`, all files are suspects.
+ * @param {any[]} userMessages
  * @param {any} error
  */
-function blamed(questions, error) {
+function suspectMessages(userMessages, error) {
   if (hasCode(error, "unreachable"))
-    return questions.filter(({ parts }) => parts.some((/** @type {any} */ { type }) => type === "file"));
+    return userMessages.filter(({ parts }) => parts.some((/** @type {any} */ { type }) => type === "file"));
   if (hasCode(error, "too_large"))
-    return questions
-      .map((question) => ({ ...question, size: JSON.stringify(question).length }))
+    return userMessages
+      .map((userMessage) => ({ ...userMessage, size: JSON.stringify(userMessage).length }))
       .sort((a, b) => b.size - a.size)
       .slice(0, 1);
-  return [400, 422].includes(error?.problem?.status) ? questions.slice(-1) : [];
+  return [400, 422].includes(error?.problem?.status) ? userMessages.slice(-1) : [];
 }
 
-/** @param {Request} request */
+/**
+ * Returns something to await for the end of a request.
+ * @param {Request} request
+ */
 const endOf = ({ over: { signal } }) => signal.aborted || new Promise((done) => signal.addEventListener("abort", done));
 
 /**

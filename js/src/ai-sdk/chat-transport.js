@@ -1,4 +1,5 @@
-// A ChatTransport of the AI SDK. The id of a chat is the id of its thread.
+// A ChatTransport of the AI SDK, with which `useChat` talks to runlog directly. The id of a chat is the id of its
+// thread. chat-requests.js sends and streams, and thread-watcher.js keeps the chat up to date. The edge cases are:
 //
 //   - A queued message that the user edits moves to the end of the queue.
 //   - A message that was too large or invalid stays in the chat, but the next request leaves it out.
@@ -9,9 +10,9 @@
 //   - A chat whose thread is deleted sends only its new message, until the cluster forgets the id.
 import { checkCount, timeoutOf } from "../options/value-checks.js";
 import { checkOptions, warnOfOptions } from "../options/option-names.js";
-import { Conversation } from "./chat-requests.js";
+import { ChatRequests } from "./chat-requests.js";
 import { idOf, watchedChat } from "./chat-bindings.js";
-import { Watcher } from "./thread-watcher.js";
+import { ThreadWatcher } from "./thread-watcher.js";
 
 /**
  * Returns the transport for `useChat`. ai-sdk.d.ts describes it.
@@ -21,10 +22,10 @@ import { Watcher } from "./thread-watcher.js";
 export function chatTransport(log, ...extra) {
   warnOfOptions("chatTransport", extra, "The ticket chooses the agent, and `body` of a request has further input");
   if (!log?._nodes) throw new TypeError("chatTransport: give the client that `runlog(urls)` returns");
-  /** @type {Map<string, Conversation>} */
+  /** @type {Map<string, ChatRequests>} */
   const conversations = new Map();
   const conversationOf = (/** @type {string} */ id) => {
-    const conversation = conversations.get(id) ?? new Conversation(log, id);
+    const conversation = conversations.get(id) ?? new ChatRequests(log, id);
     conversations.set(id, conversation);
     return conversation;
   };
@@ -36,7 +37,7 @@ export function chatTransport(log, ...extra) {
       const chat = watchedChat(given);
       const checked = checkOptions("watch", options);
       if (checked.turns !== undefined) checkCount("turns", checked.turns);
-      const watcher = new Watcher(log, conversationOf(chat.id), chat, {
+      const watcher = new ThreadWatcher(log, conversationOf(chat.id), chat, {
         ...checked,
         waitMs: timeoutOf("waitMs", checked.waitMs),
       });

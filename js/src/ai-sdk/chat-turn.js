@@ -1,4 +1,5 @@
-// What a request of a chat asks the log for.
+// Turns one request of a chat into a run. The last message of the request is either a user message, which begins a
+// turn, or a reply with approvals and tool outputs, which continues a turn. The transport and the routes both use this.
 import { askAsAllowed } from "../client/ask.js";
 import { cancelAhead, cancelsOf, readPlan, unqueue } from "../client/posted-messages.js";
 import { branchPointAfter } from "../cluster/branches.js";
@@ -11,36 +12,38 @@ import { tail } from "../cluster/tail.js";
 import { askedBy } from "../conversation/interrupt-options.js";
 import { fallback, hasCode } from "../errors.js";
 import { digest } from "../platform/digest.js";
-import { fromQuestion, resultOf } from "./from-ui-messages.js";
+import { fromUserMessage, resultOf } from "./from-ui-messages.js";
 import { markOf, marked } from "./event-metadata.js";
 import { withoutOldApprovals } from "./imported-approvals.js";
-import { Rewrite } from "./branch-rewrite.js";
+import { BranchRewrite } from "./branch-rewrite.js";
 import { checkAlreadyApproved, checkShownCalls } from "./stale-approvals.js";
-import { answerId, chosenIds, sameCall } from "./ui-messages.js";
+import { replyIdOf, chosenReplyIds, sameCall } from "./ui-messages.js";
 /** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo, Thread } from "../types.js" */
 
 /**
  * @typedef {Object} ChatRequest
  * @property {string} chatId
  * @property {any[]} messages
- * @property {any[]} [shown] the messages of the page, if `messages` has only the last one
+ * @property {any[]} [shown] all messages of the frontend, if `messages` has only the last one
  * @property {AbortSignal} [signal] no run is created after it has aborted
  * @property {object} [body]
- * @property {import("./loaded-history.js").Loaded} [loaded] the part of the thread that the page has
- * @property {AskOptions} [asking] the options of a route
- * @property {(logged: any[]) => number | undefined} [endIn] with it, a question follows the end of the page's list, on
- *   any branch
+ * @property {import("./loaded-history.js").LoadedHistory} [loaded] the part of the thread that the frontend has
+ * @property {AskOptions} [asking] the options for `ask`. Only the request of a route has them
+ * @property {(logged: any[]) => number | undefined} [endIn] finds the end of the frontend's list in the log. With it, a
+ *   user message follows that end, on any branch
  * @property {() => any[]} [oldChat] returns the messages for an empty thread
- * @property {(logged: any[], thread: Thread, rewrite: Rewrite) => Promise<any[]>} edit makes the page's edits in a
- *   conversation
- * @typedef {import("../conversation/posted-messages-plan.js").Plan<Rewrite>} Plan
- * @typedef {Object} Reply the answer that a request of a chat streams
+ * @property {(logged: any[], thread: Thread, rewrite: BranchRewrite) => Promise<any[]>} edit applies the frontend's
+ *   edits to
+ *   the messages of the log
+ * @typedef {import("../conversation/posted-messages-plan.js").Plan<BranchRewrite>} Plan
+ * @typedef {Object} Reply the reply that a request of a chat streams
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
- * @property {any[]} [first] the chunks that give the page these parts, if it has others
+ * @property {any[]} [first] the chunks that give the frontend these parts, if it has others
  * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before, or has gone on
- * @property {number} [from] the offset at which the run has taken the question, if it has not begun with it
- * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together
+ * @property {number} [from] the offset at which the run has taken the user message, if it has not begun with it
+ * @property {boolean} [isSilent] whether the user message has no reply of its own, because the run has taken it
+ *   together
  *   with the next one
  */
 
@@ -61,7 +64,7 @@ export async function send(log, request, thread) {
   }
   for (let retries = 3; ; retries--) {
     try {
-      return { runId: await sendQuestion(log, request, thread), messageId: answerId(last), parts: [] };
+      return { runId: await sendUserMessage(log, request, thread), messageId: replyIdOf(last), parts: [] };
     } catch (error) {
       if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
       thread = undefined;
@@ -73,7 +76,7 @@ export async function send(log, request, thread) {
 const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inCluster(chatId));
 
 /**
- * Resolves when a run has ended.
+ * Cancels a run, and resolves when it has ended.
  * @param {Client} log
  * @param {string} runId
  * @param {AbortSignal} [signal]
@@ -84,6 +87,7 @@ export async function cancel(log, runId, signal) {
 }
 
 /**
+ * Creates a run in the thread of the chat, and returns the id that it has in the cluster.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {object} input
@@ -99,7 +103,7 @@ async function ask(log, { chatId, body, asking, signal }, input, options) {
 }
 
 /**
- * Applies the rule for posted lists to UI messages.
+ * Plans how the request changes the thread. The rules are those of posted-messages-plan.js, applied to UI messages.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread
@@ -113,8 +117,8 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
     oldChat,
     endIn: (logged) => endIn?.(logged),
     compare(queued) {
-      if (JSON.stringify(queued.content) !== JSON.stringify(fromQuestion(last).content)) return "edited";
-      return markOf(queued).answerId === chosenIds.get(last) ? "same" : "resent";
+      if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
+      return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
     },
     resultsFor: ({ logged }) =>
       logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
@@ -126,7 +130,7 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
     {
       thread,
       newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
-      convert: (branch) => new Rewrite(nodes, thread, branch),
+      convert: (branch) => new BranchRewrite(nodes, thread, branch),
       edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
     },
   );
@@ -136,41 +140,52 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
  * Follows the plan for the last message, and returns the id of its run.
  * @param {Client} log
  * @param {ChatRequest} request
- * @param {Thread} [known]
+ * @param {Thread} [knownThread]
  * @returns {Promise<string>}
  */
-async function sendQuestion(log, request, known) {
+async function sendUserMessage(log, request, knownThread) {
   const { chatId, asking, signal } = request;
-  const [thread, canQueue] = await Promise.all([known ?? threadOf(log, request), log._level.has(claimsLevel)]);
+  const [thread, canQueue] = await Promise.all([knownThread ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread);
   const editsQueue = plan.unqueued.length > 0;
   let runId = plan.repeats;
-  runId ??= await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue));
-  if (!runId) return sendQuestion(log, request); // the queue has changed, so plan again
-  // An app can let replaced runs finish. A request is repeated if the first one has failed here.
+  runId ??= await (editsQueue
+    ? editQueued(log, request, thread, plan)
+    : startTurn(log, request, thread, plan, canQueue));
+  if (!runId) return sendUserMessage(log, request); // the queue has changed, so plan again
+  // Cancel the runs ahead only with `interrupt`, because an app can let replaced runs finish. A repeated request
+  // cancels them, too, because the first request may have failed at this point.
   if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
     await cancelAhead(log, { runId, threadId: chatId }, signal);
   return runId;
 }
 
-/** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>} */
+/**
+ * Replaces a user message that still waits in the queue.
+ * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>}
+ */
 function editQueued(log, request, thread, { unqueued }) {
   const last = request.messages.at(-1);
   const [{ messages }] = unqueued;
   const editedAt = messages.findIndex(({ id }) => id === last.id);
   const kept = messages.slice(0, editedAt);
   return unqueue(thread, unqueued, {
-    ask: (place) => ask(log, request, { messages: [...kept, fromQuestion(last)] }, place),
+    ask: (branchPoint) => ask(log, request, { messages: [...kept, fromUserMessage(last)] }, branchPoint),
     cancel: (runId) => cancel(log, runId, request.signal),
   });
 }
 
-/** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>} */
-async function start(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
+/**
+ * Creates the run for a user message. It appends to the branch, or begins a new one.
+ * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>}
+ */
+async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
   const { asking, shown = [] } = request;
   const row = before.at(-1);
-  const { messages, place } = await parent.to([...before, ...added]);
-  messages.splice(place ? -1 : 0, 0, ...results);
+  const { messages, branchPoint } = await parent.to([...before, ...added]);
+  // The outputs of the frontend's tools follow their calls. On a new branch, the copies of those calls come first.
+  messages.splice(branchPoint ? -1 : 0, 0, ...results);
+  // If the reply before is a row that the log lacks, the frontend can have outputs for its calls, too.
   if (row?.role === "assistant" && !parent.logged.includes(row))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
   const appended =
@@ -179,13 +194,13 @@ async function start(log, request, thread, { parent, before, results, added, rep
     log,
     request,
     { messages, resume: cancelsOf(dismissed) },
-    { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) },
+    { ...(branchPoint ?? appended), ...(asking && { onBusy: asking.onBusy }) },
   );
 }
 
 /**
- * Marks the messages that continue a row of an app's table. The runs that have given the row its version can be
- * purged, but they were at most all runs of the thread.
+ * Marks the last of the messages that continue a row of an app's table, so that the row's next version is higher than
+ * all before. The runs that have given the row its version may be purged. But they were at most all runs of the thread.
  * @param {any[]} messages
  * @param {Thread} thread
  */
@@ -199,49 +214,55 @@ function withRowVersion(messages, { cursor }) {
 }
 
 /**
- * Continues the last answer.
+ * Continues the last reply with the frontend's approvals and tool outputs. The result has no `runId` if there was
+ * nothing to send, or if another tab was faster.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread
  * @returns {Promise<Reply>}
  */
 async function sendDecisions(log, request, thread) {
-  const answer = request.messages.at(-1);
-  const reply = { messageId: answer.id, parts: answer.parts };
+  const replyMessage = request.messages.at(-1);
+  const reply = { messageId: replyMessage.id, parts: replyMessage.parts };
   const [run] = thread.runs;
   if (run && !run.ended) return reply;
   const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread);
   const { branch } = rewrite;
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
-  const again = withoutOldApprovals(edited, answer, thread);
-  if (again) {
-    const { messages, place } = await rewrite.to(again.messages);
-    const { parts, first } = again;
-    return ask(log, request, { messages: versioned(messages), resume: cancelsOf(branch.interrupts) }, place ?? {}).then(
-      (runId) => ({ ...reply, runId, parts, first }),
-      fallback(reply, "thread_busy"),
-    );
+  // An imported chat can end with approvals that no run has requested. The reply goes on without those calls.
+  const withoutImported = withoutOldApprovals(edited, replyMessage, thread);
+  if (withoutImported) {
+    const { messages, branchPoint } = await rewrite.to(withoutImported.messages);
+    const { parts, first } = withoutImported;
+    return ask(
+      log,
+      request,
+      { messages: versioned(messages), resume: cancelsOf(branch.interrupts) },
+      branchPoint ?? {},
+    ).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
   }
-  const continues = rewrite.logged.at(-1)?.id === answer.id;
-  const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
+  const continues = rewrite.logged.at(-1)?.id === replyMessage.id;
+  const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), replyMessage) : undefined;
   const isEdited = replaces || edited.length > rewrite.logged.length;
-  const sendsEdits = isEdited && edited.at(-1)?.id === answer.id && (input || !continues);
+  const sendsEdits = isEdited && edited.at(-1)?.id === replyMessage.id && (input || !continues);
   if (sendsEdits && input?.resume?.some(({ payload }) => payload?.approved === true)) {
     throw new TypeError(
       "chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat",
     );
   }
-  checkShownCalls(answer, rewrite.logged, branch);
+  checkShownCalls(replyMessage, rewrite.logged, branch);
   if (sendsEdits) {
     // A route has checked its last message, so that one stays. The transport sends the frontend's version.
-    const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]);
-    const editedInput = { messages: versioned(messages), resume: resumeOf(branch, answer.parts) };
-    return { ...reply, runId: await ask(log, request, editedInput, place ?? {}) };
+    const { messages, branchPoint } = await rewrite.to(
+      request.asking ? edited : [...edited.slice(0, -1), replyMessage],
+    );
+    const editedInput = { messages: versioned(messages), resume: resumeOf(branch, replyMessage.parts) };
+    return { ...reply, runId: await ask(log, request, editedInput, branchPoint ?? {}) };
   }
   if (!input) return reply;
-  const place = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
+  const branchPoint = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
   try {
-    return { ...reply, runId: await ask(log, request, input, place) };
+    return { ...reply, runId: await ask(log, request, input, branchPoint) };
   } catch (error) {
     if (!hasCode(error, "interrupt_not_pending", "thread_busy") || error.problem?.interruptStatus === "replaced")
       throw error;
@@ -250,6 +271,7 @@ async function sendDecisions(log, request, thread) {
 }
 
 /**
+ * Reads one event of a run.
  * @param {Nodes} nodes
  * @param {string} runId
  * @param {number} offset
@@ -261,9 +283,10 @@ export async function eventAt(nodes, runId, offset, init) {
 }
 
 /**
- * Answers all open interrupts. The conversation goes on, so those without a decision are cancelled.
+ * Returns a decision for each open interrupt. The conversation goes on, so those that the user has not decided on are
+ * cancelled.
  * @param {Branch} branch
- * @param {any[]} parts of the page's answer
+ * @param {any[]} parts of the frontend's reply
  */
 function resumeOf({ interrupts }, parts) {
   const resume = interrupts
@@ -277,20 +300,20 @@ function resumeOf({ interrupts }, parts) {
 }
 
 /**
- * Returns the input with the page's approvals and tool outputs. It returns nothing if the log has them
- * already, unless the answer has stopped after its tools: then the page wants the next model call.
+ * Returns the input with the frontend's approvals and tool outputs. It returns nothing if the log has them
+ * already, unless the reply has stopped after its tools: then the frontend wants the next model call.
  * @param {Client} log
  * @param {RunInfo} run the last one of the branch
  * @param {Branch} branch
- * @param {any} logged the answer in the log
- * @param {any} answer of the page
+ * @param {any} logged the reply in the log
+ * @param {any} replyMessage of the frontend
  */
-async function continuation(log, run, branch, logged, answer) {
-  const resume = resumeOf(branch, answer.parts);
-  const messages = outputsIn([answer], logged);
+async function continuation(log, run, branch, logged, replyMessage) {
+  const resume = resumeOf(branch, replyMessage.parts);
+  const messages = outputsIn([replyMessage], logged);
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
   const haveSameResults =
-    endsWithResults(logged) && endsWithResults(answer) && callsOf(answer).length === callsOf(logged).length;
+    endsWithResults(logged) && endsWithResults(replyMessage) && callsOf(replyMessage).length === callsOf(logged).length;
   if (!haveSameResults) return undefined;
   // If the model had nothing more to say, `sendAutomaticallyWhen` would call it again for ever.
   const isComplete =
@@ -300,9 +323,9 @@ async function continuation(log, run, branch, logged, answer) {
 }
 
 /**
- * Returns the tool messages for the open calls that the page has answered.
- * @param {any[]} shown the messages of the page
- * @param {any} logged an answer
+ * Returns the tool messages for the open calls to which the frontend has given an output.
+ * @param {any[]} shown the messages of the frontend
+ * @param {any} logged a reply
  * @returns {any[]}
  */
 const outputsIn = (shown, logged) =>
@@ -314,13 +337,13 @@ const outputsIn = (shown, logged) =>
     return hasOutput ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
   });
 
-/** @param {{ parts: any[] }} answer */
+/** @param {{ parts: any[] }} reply */
 const callsOf = ({ parts }) =>
   parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
 
 /**
- * Reports whether the last model call of an answer has called tools, and all of them have their results.
- * @param {{ parts: any[] }} answer
+ * Reports whether the last model call of a reply has called tools, and all of them have their results.
+ * @param {{ parts: any[] }} reply
  */
 function endsWithResults({ parts }) {
   // A withdrawal leaves an empty step.
@@ -331,14 +354,14 @@ function endsWithResults({ parts }) {
 }
 
 /**
- * Returns the answer that a run writes.
+ * Returns the reply that a run writes.
  * @param {string} runId
- * @param {any[]} messages the conversation up to the question of the run
+ * @param {any[]} messages the conversation up to the user message of the run
  * @returns {Reply}
  */
 export function replyOf(runId, messages) {
   const last = messages.at(-1);
   return last?.role === "assistant"
     ? { runId, messageId: last.id, parts: last.parts }
-    : { runId, messageId: answerId(last), parts: [] };
+    : { runId, messageId: replyIdOf(last), parts: [] };
 }

@@ -1,17 +1,19 @@
+// Wraps a language model of the AI SDK, so that each of its calls is a step. The first host streams the reply from the
+// provider and stores it. A later host gives the SDK the stored reply.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
-import { Answer, recall } from "./model-reply.js";
+import { ReplyRecorder, recall } from "./model-reply.js";
 /** @import { Recorded } from "./model-reply.js" */
-/** @import { Loop } from "./agent-loop.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
 
 /** How long a stream is read after an error, to get the tokens of the failed reply. */
 const finishAfterErrorMs = 250;
 
 /**
  * Returns a model whose calls are steps.
- * @param {Loop} loop
+ * @param {AgentLoop} loop
  * @param {any} model
  */
 export function durableModel(loop, model) {
@@ -42,12 +44,15 @@ export function silentModel({ specificationVersion, provider, modelId }) {
   return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
 }
 
-/** One call of the SDK to a model. The answer comes from a record, or from the provider. */
+/** One call of the SDK to a model. The reply comes from a record, or from the provider. */
 class ModelCall {
   #loop;
   #model;
   #options;
-  /** @type {(response: object) => void} */
+  /**
+   * Resolves `doStream`.
+   * @type {(response: object) => void}
+   */
   #respond = () => {};
   /**
    * The stream that the SDK reads, once it has one.
@@ -60,21 +65,22 @@ class ModelCall {
    */
   #reader;
   #cancelled = false;
-  /** Whether this host has asked the provider. */
-  #asked = false;
+  /** Whether this host has called the provider. */
+  #calledProvider = false;
   /**
-   * The SDK starts tools when it gets these parts. So they wait until the record is stored.
+   * The parts from the first tool call on. The SDK starts tools when it gets them, so they wait until the record is
+   * stored.
    * @type {any[]}
    */
   #withheld = [];
   /**
-   * The answer that this host has got.
+   * The reply as this host has got it from the provider.
    * @type {Recorded | undefined}
    */
-  #own;
+  #ownReply;
 
   /**
-   * @param {Loop} loop
+   * @param {AgentLoop} loop
    * @param {any} model
    * @param {any} options
    */
@@ -88,46 +94,46 @@ class ModelCall {
   start() {
     return new Promise((respond, reject) => {
       this.#respond = respond;
-      this.#answer().then(
+      this.#sendReply().then(
         () => this.#close(),
         (error) => {
           if (!this.#out) return reject(error);
-          this.#pass({ type: "error", error });
+          this.#enqueue({ type: "error", error });
           this.#close();
         },
       );
     });
   }
 
-  async #answer() {
-    const { parts, calls } = await this.#recorded();
-    this.#loop.answer = this.#own ?? { parts, calls };
-    if (!this.#asked) this.#open({});
-    for (const part of this.#asked ? this.#withheld : parts) this.#pass(part);
+  async #sendReply() {
+    const { parts, calls } = await this.#runStep();
+    this.#loop.lastReply = this.#ownReply ?? { parts, calls };
+    if (!this.#calledProvider) this.#open({});
+    for (const part of this.#calledProvider ? this.#withheld : parts) this.#enqueue(part);
   }
 
-  async #recorded() {
+  async #runStep() {
     await this.#loop.resultsStored;
     const tokens = (/** @type {Recorded} */ { parts = [] }) =>
       parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
     for (;;) {
       try {
-        return await this.#loop.steps.model((attempt) => this.#ask(attempt), {
+        return await this.#loop.steps.model((attempt) => this.#callProvider(attempt), {
           recall,
           streams: true,
           usageOf: tokens,
         });
       } catch (error) {
         if (!(error instanceof StepFailed)) throw error;
-        if (this.#asked) throw thrownIn(error); // the SDK decides about a retry from the provider's own error
-        // An earlier host has seen this failure. If its SDK has tried again, the next step has the answer.
+        if (this.#calledProvider) throw thrownIn(error); // the SDK decides about a retry from the provider's own error
+        // An earlier host has seen this failure. If its SDK has tried again, the next step has the reply.
       }
     }
   }
 
   /** @param {import("../steps/attempt.js").Attempt} attempt */
-  async #ask(attempt) {
-    this.#asked = true;
+  async #callProvider(attempt) {
+    this.#calledProvider = true;
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
@@ -140,7 +146,7 @@ class ModelCall {
     );
     const reader = stream.getReader();
     this.#reader = reader;
-    const answer = new Answer(attempt, this.#loop.tools, this.#loop.takenIds);
+    const recorder = new ReplyRecorder(attempt, this.#loop.tools, this.#loop.takenIds);
     this.#open(response);
     try {
       for (;;) {
@@ -153,13 +159,13 @@ class ModelCall {
           if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
           throw error;
         }
-        const part = answer.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
+        const part = recorder.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
         const mustWait = this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish";
         if (mustWait) this.#withheld.push(part);
-        else this.#pass(part);
+        else this.#enqueue(part);
       }
-      this.#own = answer.end(String(this.#model.provider));
-      return attempt.fitted({ ...this.#own, ...attempt.mark });
+      this.#ownReply = recorder.end(String(this.#model.provider));
+      return attempt.fitted({ ...this.#ownReply, ...attempt.mark });
     } finally {
       reader.cancel().catch(() => {});
     }
@@ -180,10 +186,11 @@ class ModelCall {
   }
 
   /**
-   * A stream can call its readers at once. Their steps must not count as steps inside the model's.
+   * Gives the SDK a part. A stream can call its readers synchronously, and the steps that they start must not count as
+   * steps inside the model's step. So this enters the scope of the loop.
    * @param {any} part
    */
-  #pass(part) {
+  #enqueue(part) {
     if (!this.#cancelled) this.#loop.scope.enter(() => this.#out?.enqueue(part));
   }
 
@@ -193,22 +200,26 @@ class ModelCall {
 }
 
 /**
- * Replaces a long id in a part of an answer. The SDK and the page carry the metadata of a call into later prompts.
+ * Shortens a call id that is too long for the log. The long id goes into the metadata of the call, which the SDK and
+ * the frontend carry into later prompts.
  * @param {any} part
  */
 async function withShortId(part) {
-  const member = "toolCallId" in part ? "toolCallId" : "id";
-  const callId = part[member];
+  const idField = "toolCallId" in part ? "toolCallId" : "id";
+  const callId = part[idField];
   const short = await shortIdOf(callId);
   if (!short) return part;
   return {
     ...part,
-    [member]: short,
+    [idField]: short,
     ...(part.type === "tool-call" && { providerMetadata: { ...part.providerMetadata, runlog: { callId } } }),
   };
 }
 
-/** @param {any[]} prompt */
+/**
+ * Returns a prompt with the call ids that the provider gets, and without runlog's metadata.
+ * @param {any[]} prompt
+ */
 function withNumberedCalls(prompt) {
   const { ofCall, ofResult } = numberedCalls();
   const numbered = (/** @type {any} */ part) => {
@@ -227,7 +238,7 @@ function withNumberedCalls(prompt) {
 }
 
 /**
- * Returns the part with which a provider reports the tokens of a failed answer, if it comes soon.
+ * Returns the part with which a provider reports the tokens of a failed reply, if it comes soon.
  * @param {ReadableStreamDefaultReader} reader
  */
 async function finishAfterError(reader) {

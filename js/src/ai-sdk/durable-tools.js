@@ -1,11 +1,12 @@
+// Wraps the tools and the `repairToolCall` of the AI SDK, so that each of their calls is a step.
 import { StepFailed } from "../steps/errors.js";
 import { encode } from "../value-codec.js";
 import { outputMetadata } from "./event-metadata.js";
-/** @import { Loop } from "./agent-loop.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
 
 /**
- * Returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.
- * @param {Loop} loop
+ * Returns a tool whose calls are steps. A tool of the frontend or of the provider stays as it is.
+ * @param {AgentLoop} loop
  * @param {string} name
  * @param {any} tool
  * @param {boolean} repeat
@@ -27,12 +28,13 @@ export function durableTool(loop, name, tool, repeat) {
     loop.executed.add(toolCallId);
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
     const earlierOutcome = steps.reuse(toolCallId); // this run may have executed an approved call already
-    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, asRecorded);
+    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
     const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
     return steps
       .tool(
         toolCallId,
         (attempt) => {
+          // The schema of the tool can have changed the input. The log gets what the tool gets.
           const json = jsonOf(input);
           if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
           const { step } = attempt;
@@ -40,24 +42,24 @@ export function durableTool(loop, name, tool, repeat) {
           if (timeoutMs !== undefined) {
             abortSignal = loop.limitsTools ? AbortSignal.any([abortSignal, step.signal]) : step.signal;
           }
-          return lastOf(tool.execute(input, { ...options, abortSignal, step }));
+          return finalOutputOf(tool.execute(input, { ...options, abortSignal, step }));
         },
         { ...settings, edit },
       )
-      .catch(asRecorded);
+      .catch(rethrowAsRecorded);
   };
   return { ...tool, execute };
 }
 
 /**
  * Returns a `repairToolCall` whose calls are steps. The repaired call replaces the model's in the log.
- * @param {Loop} loop
+ * @param {AgentLoop} loop
  * @param {(failure: any) => any} repair
  */
 export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
     const { toolCallId, providerMetadata } = failure.toolCall;
-    const runlog = providerMetadata?.runlog; // it has a long id
+    const runlog = providerMetadata?.runlog; // it has the original id, if that was too long for the log
     return loop.steps
       .step(
         `repair:${toolCallId}`,
@@ -69,12 +71,12 @@ export function durableRepair(loop, repair) {
         },
         { endsWith: loop.steps.signal },
       )
-      .catch(asRecorded);
+      .catch(rethrowAsRecorded);
   };
 }
 
 /**
- * Returns the input that a schema has made. It can be any value.
+ * Returns the JSON for an input, or nothing if it has none. A schema can turn an input into any value.
  * @param {unknown} input
  */
 export function jsonOf(input) {
@@ -89,7 +91,7 @@ export function jsonOf(input) {
  * Returns the result of a tool. A tool that is a generator yields preliminary results before it.
  * @param {any} returned
  */
-async function lastOf(returned) {
+async function finalOutputOf(returned) {
   if (!returned?.[Symbol.asyncIterator]) return returned;
   let last;
   for await (const output of returned) last = output;
@@ -101,7 +103,7 @@ async function lastOf(returned) {
  * @param {unknown} error
  * @returns {never}
  */
-function asRecorded(error) {
+function rethrowAsRecorded(error) {
   if (error instanceof StepFailed) error.toString = () => error.message;
   throw error;
 }

@@ -1,8 +1,9 @@
-// An approver's `editedArgs`. The SDK gets the edited call in its messages, so its policy and the model see it.
+// An approver can change the arguments of a tool call, with `editedArgs` in the decision. This file validates the edit
+// and puts the edited call into the SDK's messages, so that the SDK's approval policy and the model see it.
 import { callIn } from "../cluster/interrupt-calls.js";
 import { callEvents } from "../events.js";
 import { canonicalJson, isObject } from "../json.js";
-import { idIn, inputsOf, isApprovedIn, isForOthers, withInput } from "./approved-calls.js";
+import { idIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-calls.js";
 import { markOf, marked } from "./event-metadata.js";
 import { jsonOf } from "./durable-tools.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
@@ -56,7 +57,8 @@ export class EditedCalls {
   }
 
   /**
-   * Returns what the tool gets for an edit, or else the end of the error's text.
+   * Returns the input that the tool gets for an edit. If the edit cannot be applied, `obstacle` is the end of the error
+   * message.
    * @param {ApprovedCall} call
    * @param {any} options
    * @param {any[]} messages
@@ -65,7 +67,7 @@ export class EditedCalls {
   async #inputOf(call, options, messages) {
     const tool = options.tools?.[call.name];
     const asItIs = "Approve the call as it is, or deny it.";
-    if (!tool || isForOthers(tool, messages, call)) {
+    if (!tool || isExecutedElsewhere(tool, messages, call)) {
       return { obstacle: `but invoke does not execute ${call.name}. ${asItIs}` };
     }
     if (options.experimental_toolApprovalSecret) {

@@ -1,10 +1,11 @@
-// What the events of the AI SDK carry in their metadata, so that its messages can be built again.
+// Messages of the AI SDK have details for which AG-UI has no fields. Events carry them in `metadata["ai-sdk"]`, which
+// is called the mark. So the SDK's messages can be built again from the log.
 import { tryParseJson } from "../json.js";
 
 /**
  * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call
  * @property {string} [step] the same for all parts of one model call
- * @property {number} [index] the place of the part in the model's answer
+ * @property {number} [index] the position of the part in the model's reply
  * @property {any} [providerMetadata]
  * @property {any} [providerReference] of a file that was uploaded to a provider
  * @property {any} [citations] of a text
@@ -18,14 +19,17 @@ import { tryParseJson } from "../json.js";
  * @property {unknown} [input] of an interrupt: the input after the tool's schema has changed it
  * @property {unknown} [inputSchemaInput] of an interrupt: what the model has sent, if the call has the changed input
  * @property {string} [id] of a data part
- * @property {string} [answer] the id of the UI message, if a page has sent this part of an answer
- * @property {string} [answerId] of a question: the id that an app has chosen for its answer
+ * @property {string} [answer] the id of the UI message, if a frontend has sent this part of a reply
+ * @property {string} [answerId] of a user message: the id that an app has chosen for its reply
  * @property {number} [rowVersion] of the last message that was copied from a row: the highest version that this row can
  *   have
  * @property {unknown} [metadata] of the UI message
  */
 
-/** @param {Mark} mark */
+/**
+ * Returns the metadata that carries a mark.
+ * @param {Mark} mark
+ */
 export const marked = (mark) => ({ "ai-sdk": mark });
 
 /**
@@ -35,8 +39,8 @@ export const marked = (mark) => ({ "ai-sdk": mark });
 export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
 
 /**
- * withoutItemIds is for the parts of an answer that has lost its reasoning. OpenAI accepts the id of an item only
- * together with that.
+ * Removes the provider's item ids from the metadata of a part. Use it for a reply that has lost its reasoning, because
+ * OpenAI accepts the id of an item only together with that.
  * @param {Record<string, any>} providerMetadata
  */
 export function withoutItemIds(providerMetadata) {
@@ -56,7 +60,7 @@ export const isPart = (activity) =>
     /^(file|source-url|source-document)$/.test(activity.activityType));
 
 /**
- * Marks a result that is a string, if a reader could take it for JSON.
+ * Returns the metadata for a tool's result. It flags a string that a reader could mistake for JSON.
  * @param {unknown} output
  */
 export const outputMetadata = (output) =>

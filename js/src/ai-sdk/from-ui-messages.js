@@ -1,7 +1,7 @@
-// UI messages of the AI SDK as AG-UI messages, for the input of a run.
+// Converts UI messages of the AI SDK into AG-UI messages, for the input of a run. ui-messages.js does the reverse.
 import { resultEvent } from "../events.js";
 import { marked, outputMetadata } from "./event-metadata.js";
-import { chosenIds } from "./ui-messages.js";
+import { chosenReplyIds } from "./ui-messages.js";
 
 /**
  * Returns the messages from which `toUIMessages` builds this one again.
@@ -9,7 +9,7 @@ import { chosenIds } from "./ui-messages.js";
  * @returns {any[]}
  */
 export const fromUIMessage = (message) =>
-  message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)];
+  message.role === "assistant" ? fromReply(message) : [fromUserMessage(message)];
 
 /** @param {readonly any[]} messages */
 export const fromUIMessages = (messages) =>
@@ -27,9 +27,9 @@ export const fromUIMessages = (messages) =>
   });
 
 /** @param {any} message of a user, or a system message */
-export function fromQuestion(message) {
+export function fromUserMessage(message) {
   const { id, role, parts, metadata } = message;
-  const answerId = chosenIds.get(message);
+  const answerId = chosenReplyIds.get(message);
   const content = parts.flatMap((/** @type {any} */ part) => {
     const { providerMetadata, providerReference, filename } = part;
     const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
@@ -58,30 +58,33 @@ export function fromQuestion(message) {
   };
 }
 
-/** @param {{ id: string, parts: any[], metadata?: unknown }} answer */
-function fromAnswer({ id: answer, parts, metadata }) {
+/**
+ * Returns one AG-UI message for each part of a reply, and one more for each tool result.
+ * @param {{ id: string, parts: any[], metadata?: unknown }} reply
+ */
+function fromReply({ id: replyId, parts, metadata }) {
   let steps = 0;
   return parts.flatMap((part, index) => {
     const { type, text, providerMetadata, citations, toolCallId } = part;
     if (type === "step-start") steps++;
     if (type === "step-start" || part.state === "input-streaming") return [];
-    const id = `${answer}-${index}`;
-    const place = { step: `${answer}-${steps}`, index };
+    const id = `${replyId}-${index}`;
+    const position = { step: `${replyId}-${steps}`, index };
     const message = {
       id,
       role: "assistant",
-      metadata: marked({ ...place, answer, metadata, providerMetadata, citations }),
+      metadata: marked({ ...position, answer: replyId, metadata, providerMetadata, citations }),
     };
     if (type === "text") return [{ ...message, content: text }];
     if (type === "reasoning") return [{ ...message, role: "reasoning", content: text }];
     if (toolCallId === undefined) return [{ ...message, role: "activity", activityType: type, content: part }];
-    return [{ ...message, toolCalls: [callOf(part, place)] }, ...resultOf(part)];
+    return [{ ...message, toolCalls: [callOf(part, position)] }, ...resultOf(part)];
   });
 }
 
 /**
  * @param {any} part
- * @param {import("./event-metadata.js").Mark} place
+ * @param {import("./event-metadata.js").Mark} position
  */
 function callOf(
   {
@@ -94,10 +97,10 @@ function callOf(
     title,
     toolMetadata,
   },
-  place,
+  position,
 ) {
   const mark = {
-    ...place,
+    ...position,
     providerMetadata: callProviderMetadata,
     providerExecuted,
     dynamic: type === "dynamic-tool" || undefined,

@@ -1,8 +1,9 @@
-// What an app hides from its page. The log and the model keep everything.
+// Removes what an app hides from its frontend: reasoning, sources and the texts of errors. The log and the model keep
+// everything.
 import { flagOf } from "../options/value-checks.js";
 import { withoutItemIds } from "./event-metadata.js";
 
-/** @typedef {(piece: any) => any[]} Hide returns what a page gets of a chunk, or of a part of a message */
+/** @typedef {(piece: any) => any[]} Filter returns what a frontend gets of a chunk, or of a part of a message */
 
 /**
  * The codes of failed runs. The SDK's chunk has no field for them.
@@ -21,11 +22,11 @@ export function errorChunk({ message, code }) {
 }
 
 /**
- * Takes the options of the SDK's `toUIMessageStream`.
+ * Returns the filter for these options. They are those of the SDK's `toUIMessageStream`.
  * @param {import("../../ai-sdk.js").HidingOptions} options
- * @returns {Hide}
+ * @returns {Filter}
  */
-export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }) {
+export function createFilter({ sendReasoning, sendSources, onError, redactToolErrors }) {
   const showsReasoning = flagOf("sendReasoning", sendReasoning ?? true);
   const showsSources = flagOf("sendSources", sendSources ?? true);
   const redacts = flagOf("redactToolErrors", redactToolErrors ?? Boolean(onError));
@@ -43,7 +44,8 @@ export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }
 }
 
 /**
- * After a purge, the model gets the answer as the app has saved it.
+ * Removes the item ids that are invalid without the hidden reasoning. After a purge, the model gets the reply as the
+ * app has saved it, so the saved form must be a valid prompt.
  * @param {any} piece
  */
 function withoutLooseIds(piece) {

@@ -1,4 +1,5 @@
-// The rows of an app's table that a thread lacks, for example after a turn through another route, or after a purge.
+// With the option `fromTable`, an app keeps the messages of a chat as rows in its own database. This file copies the
+// rows that the thread lacks into it, for example after a turn through another route, or after a purge. The rules are:
 //
 //   - Nothing is copied into a deleted thread, or one whose first run is deleted. A deletion after all runs were purged
 //     leaves no trace.
@@ -12,7 +13,7 @@ import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readBranch } from "../cluster/history.js";
 import { summaryType } from "../events.js";
 import { fromUIMessage } from "./from-ui-messages.js";
-import { answerId, sourcedMessages, toUIMessages } from "./ui-messages.js";
+import { replyIdOf, sourcedMessages, toUIMessages } from "./ui-messages.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
 /** Room for the ids and the `resume` of a run's first event. */
@@ -24,16 +25,17 @@ const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.
  * Returns the rows that a branch may gain, by their ids.
  * @param {Nodes} nodes
  * @param {Thread} thread
- * @param {import("./branch-rewrite.js").Rewrite} rewrite
+ * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
  * @param {any[]} kept the logged messages that the request does not replace
  * @param {any[]} rows
  */
-export async function lackingRows(nodes, thread, rewrite, kept, rows) {
+export async function missingRows(nodes, thread, rewrite, kept, rows) {
   const { branch, logged } = rewrite;
   const lacking = new Map(rows.map((row) => [row?.id, row]));
   const drop = (/** @type {any[]} */ messages) => messages.forEach((message) => lacking.delete(message?.id));
-  // If the rows begin in the middle of the chat, a first answer without an id lacks the question that names it.
-  if (kept.length > 0 && !lacking.has(kept[0].id)) lacking.delete(answerId());
+  // `replyIdOf()` is the default id of a reply without a user message before it. If the rows begin in the middle of the
+  // chat, their first reply can have got this id, although the log has it under another one.
+  if (kept.length > 0 && !lacking.has(kept[0].id)) lacking.delete(replyIdOf());
   drop(logged);
   for (const run of thread.queued ?? []) drop(toUIMessages(run.messages));
   if (lacking.size > 0) drop(await summarizedRows(nodes, thread, rewrite, kept, rows));
@@ -51,17 +53,17 @@ export async function lackingRows(nodes, thread, rewrite, kept, rows) {
  * branch, because a copy of the branch would lose the summary.
  * @param {Nodes} nodes
  * @param {Thread} thread
- * @param {import("./branch-rewrite.js").Rewrite} rewrite
+ * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
  * @param {any[]} kept
  * @param {any[]} rows
  */
 async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const { branch } = rewrite;
   if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
-  const { place } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
-  if (place && "newBranch" in place) return [];
+  const { branchPoint } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
+  if (branchPoint && "newBranch" in branchPoint) return [];
   // A summary that an edit has copied does not count.
-  const short = await readBranch(nodes, thread, { runId: place?.parentRunId, summarized: true });
+  const short = await readBranch(nodes, thread, { runId: branchPoint?.parentRunId, summarized: true });
   const summary = short.messages.find(({ metadata }) => metadata?.[summaryType]);
   if (!summary) return [];
   const { before } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
@@ -78,10 +80,11 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
 }
 
 /**
- * Returns the logged messages that a request does not replace. If the log lacks an edited question, the rows after it
- * show its place. Without an answer among them, they can be questions that other tabs have sent at the same time.
+ * Returns the logged messages that a request does not replace. If the log lacks an edited user message, the rows after
+ * it show its position. If none of those rows is a reply, they can be messages that other tabs have sent at the same
+ * time, and they replace nothing.
  * @param {any[]} logged
- * @param {any} last the question of the request
+ * @param {any} last the user message of the request
  * @param {any[]} later the rows after it
  */
 export function keptBefore(logged, last, later) {
@@ -91,21 +94,22 @@ export function keptBefore(logged, last, later) {
   if (indexOfLast >= 0) return logged.slice(0, indexOfLast);
   const firstReplaced = logged.findIndex(({ id }) => replaced.has(id));
   const kept = firstReplaced < 0 ? logged : logged.slice(0, firstReplaced);
-  const isOnlyRestOfPurgedReply = isEdit && kept.length === 1 && kept[0].id === answerId();
+  const isOnlyRestOfPurgedReply = isEdit && kept.length === 1 && kept[0].id === replyIdOf();
   return isOnlyRestOfPurgedReply ? [] : kept;
 }
 
 /**
  * Returns the conversation up to a request's last message, with the newest lacking turns that fit into the request.
- * @param {import("./branch-rewrite.js").Rewrite} rewrite
+ * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
  * @param {{ kept: any[], rows: any[], lacking: Map<string, any>, last: any, body: unknown, mayBranch: boolean }}
  *   request
  */
 export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBranch }) {
-  // An empty answer leaves nothing in the log, so each turn would copy it again.
+  // An empty reply leaves nothing in the log, so each turn would copy it again.
   const added = new Set([...lacking.values()].filter((row) => toUIMessages(fromUIMessage(row)).length > 0));
-  const all = [...merged(kept, rows, added), last];
+  const all = [...insertRows(kept, rows, added), last];
   const room = inputLimit - reservedBytes - bytesOf(body);
+  // Returns the conversation without the added rows before an index.
   const from = (/** @type {number} */ start) => all.filter((message, i) => i >= start || !added.has(message));
   const start = firstThatFits(all, room);
   const end = all.indexOf(kept.at(-1)) + 1;
@@ -115,33 +119,34 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
     all.slice(start, end).some((message) => added.has(message)) &&
     bytesOf((await rewrite.to(from(start))).messages) <= room;
   const wanted = from(branches ? start : Math.max(start, end));
-  return mayBranch && (branches || kept.length === 1) ? withoutRest(wanted, kept, rows) : wanted;
+  return mayBranch && (branches || kept.length === 1) ? withoutRestOfReply(wanted, kept, rows) : wanted;
 }
 
 /**
- * Removes the rest of an answer whose first run is purged, if the whole answer has been copied. The id of an answer
- * is purged with its question.
+ * If the first run of a reply is purged, the log begins with the rest of that reply. The rest has the default id,
+ * because the real id was stored with the user message. This removes the rest if the whole reply has been copied from
+ * the table.
  * @param {any[]} wanted
  * @param {any[]} logged
  * @param {any[]} rows
  */
-function withoutRest(wanted, [first, second], rows) {
-  if (first?.id !== answerId() || rows.some((row) => row?.id === first.id)) return wanted;
+function withoutRestOfReply(wanted, [first, second], rows) {
+  if (first?.id !== replyIdOf() || rows.some((row) => row?.id === first.id)) return wanted;
   const others = wanted.filter((message) => message !== first);
   const copied = second ? others.slice(0, others.indexOf(second)) : others;
   return copied.some(({ role }) => role === "assistant") ? others : wanted;
 }
 
 /**
- * Puts each added row before the next row that the log has. So an answer without a row stays behind its question.
+ * Puts each added row before the next row that the log has. So a reply without a row stays behind its user message.
  * @param {any[]} logged
  * @param {any[]} rows
  * @param {Set<any>} added
  */
-function merged(logged, rows, added) {
+function insertRows(logged, rows, added) {
   const ids = new Set(logged.map(({ id }) => id));
   const waiting = [];
-  const beginsWithRest = logged[0]?.id === answerId(); // of an answer whose question is purged
+  const beginsWithRest = logged[0]?.id === replyIdOf(); // of a reply whose user message is purged
   /** @type {Map<string, any[]>} */
   const before = new Map();
   for (const row of new Set(rows)) {

@@ -1,25 +1,31 @@
-// An app's old messages can end with an approval that no run has asked for. A page could have made up such a call, so
-// it does not run. It leaves the conversation, and the model can make it again.
+// The imported messages of an app can end with an approval that no run has requested. A frontend could have made up
+// such a call, so it does not run. It is removed from the conversation, and the model can make it again.
 import { earlierChunks } from "./ui-chunks.js";
-import { answeredAs, sameCall } from "./ui-messages.js";
+import { withReplyId, sameCall } from "./ui-messages.js";
 
 /**
- * Returns the conversation without these calls, and the chunks that remove them from the page.
+ * Returns the conversation without these calls, and the chunks that remove them from the frontend.
  * It returns nothing if there are none.
- * @param {any[]} messages that end with the answer
- * @param {any} answer as the page has it
+ * @param {any[]} messages that end with the reply
+ * @param {any} replyMessage as the frontend has it
  * @param {import("../types.js").Thread} thread
  */
-export function withoutOldApprovals(messages, answer, { interrupts }) {
+export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
   const last = messages.at(-1);
-  const question = messages.at(-2);
-  if (last?.id !== answer.id || !question) return undefined;
-  const wasAsked = (/** @type {any} */ { approval }) =>
+  const userMessage = messages.at(-2);
+  if (last?.id !== replyMessage.id || !userMessage) return undefined;
+  const hasInterrupt = (/** @type {any} */ { approval }) =>
     interrupts.some(({ interruptId }) => interruptId === approval?.id);
   const isOld = (/** @type {any} */ part) => {
-    // An import denies open calls.
-    const own = ["approval-responded", "output-denied"].includes(part.state) && sameCall(answer.parts, part);
-    return own?.state === "approval-responded" && own.approval?.approved === true && !wasAsked(own) && !wasAsked(part);
+    // An import denies open calls, so the state of such a call can also be `output-denied`.
+    const frontendPart =
+      ["approval-responded", "output-denied"].includes(part.state) && sameCall(replyMessage.parts, part);
+    return (
+      frontendPart?.state === "approval-responded" &&
+      frontendPart.approval?.approved === true &&
+      !hasInterrupt(frontendPart) &&
+      !hasInterrupt(part)
+    );
   };
   const start = last.parts.findLastIndex((/** @type {any} */ { type }) => type === "step-start") + 1;
   const others = last.parts.slice(start).filter((/** @type {any} */ part) => !isOld(part));
@@ -28,8 +34,8 @@ export function withoutOldApprovals(messages, answer, { interrupts }) {
   const kept = others.some((/** @type {any} */ { toolCallId }) => toolCallId) ? others : [];
   const parts = [...last.parts.slice(0, start), ...kept];
   const end = parts.some(({ type }) => type !== "step-start")
-    ? [question, { ...last, parts }]
-    : [answeredAs(question, last.id)];
+    ? [userMessage, { ...last, parts }]
+    : [withReplyId(userMessage, last.id)];
   return {
     messages: [...messages.slice(0, -2), ...end],
     parts,

@@ -1,43 +1,43 @@
-// A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next
-// one.
+// While a run works, it can take queued runs from its inbox. Their user messages then become part of that run. This is
+// called a take. A chat shows such a run as several replies: each take ends one reply and begins the next one.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isTaken } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { replyOf } from "./chat-turn.js";
-import { answerId, defined, toUIMessages } from "./ui-messages.js";
+import { replyIdOf, defined, toUIMessages } from "./ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 /** @import { Reply } from "./chat-turn.js" */
 
 /**
- * @typedef {Object} Take the place in a run where it has taken a queued run with a question
+ * @typedef {Object} Take the point in a run at which it has taken a queued run with a user message
  * @property {string} runId the queued run
  * @property {number} offset
  * @property {any[]} messages UI messages
- * @property {string} [answeredWith] the queued run of the next take, if the agent has said nothing in between
+ * @property {string} [sharesReplyWith] the queued run of the next take, if the agent has said nothing in between
  */
 
 /**
- * Returns the UI messages that an event has taken. It returns nothing if the answer in progress goes on.
+ * Returns the UI messages that an event has taken. It returns nothing if the reply in progress goes on.
  * @param {any} event
  */
-export function questionsIn(event) {
+export function takenMessagesIn(event) {
   const messages = isTaken(event) ? toUIMessages(event.value.messages ?? []) : [];
   return messages.some(({ role }) => role !== "assistant") ? messages : undefined;
 }
 
 /**
- * Returns the answer that begins at a take.
- * @param {string} runId the run that answers
+ * Returns the reply that begins at a take.
+ * @param {string} runId the run that has taken the message
  * @param {Take} take
  * @returns {Reply}
  */
 export const replyAfter = (runId, { offset, messages }) => ({ ...replyOf(runId, messages), from: offset });
 
-/** Finds the takes of a run. It remembers those of the last run, so that it reads each event once. */
-export class Takes {
+/** Finds the takes of a run. It caches those of the last run, so that it reads each event once. */
+export class TakeFinder {
   #nodes;
   /** What is known of the last run. `hasOutput` says whether the agent has had output since the last take. */
-  #known = { runId: "", after: -1, hasOutput: false, takes: /** @type {Take[]} */ ([]) };
+  #cache = { runId: "", after: -1, hasOutput: false, takes: /** @type {Take[]} */ ([]) };
 
   /** @param {Nodes} nodes */
   constructor(nodes) {
@@ -50,44 +50,44 @@ export class Takes {
    * @param {AbortSignal} [signal]
    */
   async inNewest({ runs: [run], hasNewerRuns }, signal) {
-    return hasNewerRuns && run?.tail > 0 ? this.#in(run.runId, signal) : [];
+    return hasNewerRuns && run?.tail > 0 ? this.#takesIn(run.runId, signal) : [];
   }
 
   /**
    * Returns the run that has taken a queued run, if there is one. There is no `take` if the queued run had no new
-   * question.
+   * user message.
    * @param {string} runId
    * @param {AbortSignal} [signal]
    * @returns {Promise<{ takenBy: string, take?: Take } | undefined>}
    */
   async of(runId, signal) {
     const { takenBy } = await readRun(this.#nodes, runId, { signal, patienceMs: Infinity });
-    return takenBy && { takenBy, take: (await this.#in(takenBy, signal)).find((take) => take.runId === runId) };
+    return takenBy && { takenBy, take: (await this.#takesIn(takenBy, signal)).find((take) => take.runId === runId) };
   }
 
   /**
    * @param {string} runId
    * @param {AbortSignal} [signal]
    */
-  async #in(runId, signal) {
-    if (this.#known.runId !== runId) this.#known = { runId, after: -1, hasOutput: false, takes: [] };
-    const known = this.#known;
+  async #takesIn(runId, signal) {
+    if (this.#cache.runId !== runId) this.#cache = { runId, after: -1, hasOutput: false, takes: [] };
+    const cache = this.#cache;
     for await (const { offset, event } of conversationCacheOf(this.#nodes).tail(runId, {
-      after: known.after,
+      after: cache.after,
       live: false,
       signal,
     })) {
-      if (offset <= known.after) continue; // another call reads at the same time
-      known.after = offset;
-      known.hasOutput ||= isOutput(event);
-      const messages = questionsIn(event);
+      if (offset <= cache.after) continue; // another call reads at the same time
+      cache.after = offset;
+      cache.hasOutput ||= isOutput(event);
+      const messages = takenMessagesIn(event);
       if (!messages) continue;
-      const before = known.takes.at(-1);
-      if (before && !known.hasOutput) before.answeredWith = event.value.runId;
-      known.hasOutput = false;
-      known.takes.push({ runId: event.value.runId, offset, messages });
+      const before = cache.takes.at(-1);
+      if (before && !cache.hasOutput) before.sharesReplyWith = event.value.runId;
+      cache.hasOutput = false;
+      cache.takes.push({ runId: event.value.runId, offset, messages });
     }
-    return [...known.takes];
+    return [...cache.takes];
   }
 }
 
@@ -100,8 +100,8 @@ function isOutput({ type, role }) {
   return /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type);
 }
 
-/** Notices the events that change an earlier answer: a tool or a text can be in progress when a message is taken. */
-export class Overlap {
+/** Notices the events that change an earlier reply: a tool or a text can be in progress when a message is taken. */
+export class OverlapDetector {
   /** @type {Set<string>} */
   #begun = new Set();
 
@@ -113,19 +113,20 @@ export class Overlap {
 }
 
 /**
- * Returns what a chat shows before and after an answer of a run with takes. The later answers are not in it, because
+ * Returns what a chat shows before and after a reply of a run with takes. The later replies are not in it, because
  * the chat streams them next.
  * @param {Reply} reply
  * @param {Branch} branch with all that the run has written
- * @param {Take} [first] the first take, if the run is open. Its calls in earlier answers can still get their results
+ * @param {Take} [first] the first take, if the run is open. Its calls in earlier replies can still get their results
  */
 export function splitAt({ messageId }, branch, first) {
   const messages = toUIMessages(branch);
-  const at = messages.findIndex(({ id }, i) => id === messageId || answerId(messages[i - 1]) === messageId);
+  const at = messages.findIndex(({ id }, i) => id === messageId || replyIdOf(messages[i - 1]) === messageId);
   const start = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
-  const answered = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
+  const idsWithResult = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
+  // A later user message makes a call without a result look failed. In an open run, its result can still come.
   const reopened = (/** @type {any} */ part) =>
-    part.state === "output-error" && !answered.has(part.toolCallId)
+    part.state === "output-error" && !idsWithResult.has(part.toolCallId)
       ? defined({ ...part, state: "input-available", errorText: undefined })
       : part;
   return {

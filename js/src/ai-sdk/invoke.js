@@ -1,4 +1,6 @@
-// The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
+// `invoke` runs the agent loop of the AI SDK with steps. A new host runs the loop from its start, and finished model
+// calls and tool calls return their stored results. This file builds the prompt from the history, and wraps the SDK's
+// options.
 import { withoutOverruledDenials } from "../cluster/history.js";
 import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
@@ -19,15 +21,15 @@ import {
   withCallAsShown,
 } from "./approved-calls.js";
 import { EditedCalls } from "./edited-calls.js";
-import { Loop } from "./agent-loop.js";
+import { AgentLoop } from "./agent-loop.js";
 import { durableModel, silentModel } from "./durable-model.js";
 import { Steering } from "./steering.js";
 import { durableRepair, durableTool } from "./durable-tools.js";
-import { passedOver } from "./ui-messages.js";
+import { implicitlyDeniedCalls } from "./ui-messages.js";
 /** @import { History, Steps } from "../types.js" */
 
 /**
- * The steps of the runs that are in an `invoke`.
+ * The steps of the runs that are in an `invoke`. A run can have only one at a time.
  * @type {WeakSet<object>}
  */
 const invoking = new WeakSet();
@@ -49,7 +51,7 @@ export async function invoke(run, agent, given = {}) {
     storeInstructions,
     ...options
   } = given;
-  const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
+  const loop = new AgentLoop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream))
     throw new TypeError("invoke: give streamText or a ToolLoopAgent");
@@ -57,13 +59,13 @@ export async function invoke(run, agent, given = {}) {
     throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
   rejectMistakes("invoke of the AI SDK", given);
-  refuseUnrecorded(options);
+  rejectUnrecordedOptions(options);
   if (loop.scope.isStopped) await loop.scope.ready();
   const runSteps = run[stepsSymbol];
   if (invoking.has(runSteps))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
   invoking.add(runSteps);
-  const letGo = loop.scope.keepRun();
+  const releaseRun = loop.scope.keepRun();
   try {
     await loop.scope.ready();
 
@@ -78,16 +80,16 @@ export async function invoke(run, agent, given = {}) {
 
     // Find the approved calls that this run has not executed yet. The program's own messages must not change them.
     const approved = await approvedCallsOf(run, history);
-    const own = [options.messages, options.prompt].find(Array.isArray) ?? [];
-    const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
-    for (const call of due) checkGivenCall(runSteps.approved, call, own);
+    const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
+    const due = approved.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
+    for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
 
     // Without messages from the program, the prompt is the history of the run.
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
-      // An earlier `invoke` of this run can have taken some.
+      // An earlier `invoke` of this run can have taken messages from the inbox.
       const conversation = { messages: [...messages, ...steering.taken], interrupts };
-      const denied = passedOver(conversation);
+      const denied = implicitlyDeniedCalls(conversation);
       const decided = interrupts
         .filter(({ byRunId }) => byRunId === run.runId)
         .map(({ interrupt }) => interrupt.toolCallId);
@@ -107,8 +109,9 @@ export async function invoke(run, agent, given = {}) {
       const messages = approved.reduce(withCallAsShown, [...options[name]]);
       const end = endOfReply(messages);
       loop.steps.approvedIds = new Set(approved.map((call) => idIn(messages, call)));
+      // The SDK sees an approval only in the last message. So later messages are withheld until the next model call.
       const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
-      if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.held = messages.splice(end);
+      if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.withheld = messages.splice(end);
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
 
@@ -119,7 +122,7 @@ export async function invoke(run, agent, given = {}) {
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
       expectCalls(runSteps.approved, due, settings);
       const edited = await edits.apply(settings, approved, due);
-      return withSteps(loop, steering, edited, noRepeat, notesOf(runSteps, history, steering));
+      return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
     loop.scope.answerWith(result, () => {
@@ -130,7 +133,7 @@ export async function invoke(run, agent, given = {}) {
   } finally {
     invoking.delete(runSteps);
     loop.steps.close();
-    letGo();
+    releaseRun();
   }
 }
 
@@ -143,7 +146,7 @@ async function approvedCallsOf(run, readHistory) {
   const { runId } = run;
   const steps = /** @type {Steps} */ (run[stepsSymbol]);
   const resume = await steps.decisions();
-  // A ticket can be for one run.
+  // A ticket for only one run may not read the history.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
   return steps.approved.find(
@@ -156,7 +159,7 @@ async function approvedCallsOf(run, readHistory) {
 /**
  * Ends the loop with the caller's signal, and after the total time. The SDK's own timer for that is lost in
  * Node.js 20 when garbage is collected.
- * @param {Loop} loop
+ * @param {AgentLoop} loop
  * @param {AbortSignal | undefined} signal
  * @param {number | { totalMs?: number, toolMs?: number, tools?: object } | undefined} timeout
  */
@@ -168,13 +171,14 @@ function followTimeouts(loop, signal, timeout) {
 }
 
 /**
- * Returns a function that replaces the attachments which a model has rejected. Each step can have another model.
+ * Returns a function that replaces the attachments which a model has rejected with a short note. Each step can have
+ * another model.
  * @param {Steps} steps
  * @param {() => Promise<{ messages: any[] }>} history
  * @param {Steering} steering
  * @returns {(prompt: any[], model: any) => Promise<any[]>}
  */
-function notesOf(steps, history, { taken }) {
+function attachmentReplacer(steps, history, { taken }) {
   const rejected = new Map();
   const originals = new WeakMap(); // the SDK keeps the messages of the step before
   return async (given, { modelId }) => {
@@ -202,8 +206,11 @@ async function start(agent, options, change) {
   return Object.create(agent, { settings: { value: { onError, ...agent.settings, prepareCall } } }).stream(options);
 }
 
-/** @param {any} options */
-function refuseUnrecorded(options) {
+/**
+ * Throws for the options of the SDK whose effects the log cannot record.
+ * @param {any} options
+ */
+function rejectUnrecordedOptions(options) {
   for (const [name, advice] of [
     ["experimental_transform", ""],
     ["experimental_steering", ". Use steer: true"],
@@ -222,14 +229,14 @@ function refuseUnrecorded(options) {
 
 /**
  * Returns options of `streamText` with which each model call, tool call and repair is a step.
- * @param {Loop} loop
+ * @param {AgentLoop} loop
  * @param {Steering} steering
  * @param {any} options
  * @param {string[]} noRepeat
- * @param {ReturnType<typeof notesOf>} noted
+ * @param {ReturnType<typeof attachmentReplacer>} noted
  */
 function withSteps(loop, steering, options, noRepeat, noted) {
-  refuseUnrecorded(options);
+  rejectUnrecordedOptions(options);
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
   for (const name of noRepeat) {
@@ -237,7 +244,7 @@ function withSteps(loop, steering, options, noRepeat, noted) {
   }
   loop.tools = tools;
   loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined; // `prepareCall` can set them
-  watch(loop, options);
+  trackContexts(loop, options);
   loop.scope.restoreEarlier(loop.context);
   const repair = repairToolCall && durableRepair(loop, repairToolCall);
   const wrapTool = (/** @type {[string, any]} */ [name, tool]) => [
@@ -254,7 +261,7 @@ function withSteps(loop, steering, options, noRepeat, noted) {
       if (loop.isIdle) return { model: silentModel(step.model) };
       const messages = await steering.messagesFor(step);
       const prepared = await prepareStep?.({ ...step, messages: await noted(messages, step.model) });
-      watch(loop, step, prepared);
+      trackContexts(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
       if (typeof model === "string")
         throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
@@ -268,11 +275,11 @@ function withSteps(loop, steering, options, noRepeat, noted) {
 }
 
 /**
- * Notes the context objects that tools get from now on.
- * @param {Loop} loop
+ * Tracks the changes of the context objects that tools get from now on.
+ * @param {AgentLoop} loop
  * @param {...any} sources options of the SDK. Later ones win
  */
-function watch({ context }, ...sources) {
+function trackContexts({ context }, ...sources) {
   for (const source of sources) {
     for (const [tool, object] of Object.entries(source?.toolsContext ?? {}))
       context.objects[`toolsContext.${tool}`] = object;

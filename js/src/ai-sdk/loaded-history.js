@@ -1,8 +1,9 @@
+// A long chat loads its history in pages of some turns. This file tracks how far back the chat has loaded.
 import { readBranch } from "../cluster/history.js";
 /** @import { Init, Nodes, Thread } from "../types.js" */
 
-/** The part of a thread that a chat shows: all of it, or all from some turn on. Older nodes always send all. */
-export class Loaded {
+/** The part of a thread that a chat shows: all of it, or all from some turn on. Nodes of older versions send all. */
+export class LoadedHistory {
   #nodes;
   /**
    * It has no `from` before the first read.
@@ -25,14 +26,14 @@ export class Loaded {
   }
 
   /**
-   * read is `readBranch` for this part.
+   * Reads the loaded part of the branch, like `readBranch`.
    * @param {Thread} thread
    * @param {Init & { runId?: string, at?: number }} [options]
    */
   async read(thread, options) {
     const page = this.#page;
     let branch = await readBranch(this.#nodes, thread, { ...options, page });
-    // Another tab can have asked again for the turn before this part.
+    // Another tab can have regenerated the turn before this part. The new branch then lacks this part.
     if (page?.from && branch.messages.length === 0)
       branch = await readBranch(this.#nodes, thread, { ...options, page: { turns: page.turns } });
     if (page === this.#page && options?.runId === undefined) this.#beginAt(branch.nextCursor);

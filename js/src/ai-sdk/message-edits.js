@@ -1,22 +1,26 @@
-// What a page has done to its messages with `setMessages`. A page can also be behind the log, because other tabs write
-// to the same thread. So its messages are compared with those that it was given, and not with the log.
+// Finds what a frontend has changed in its messages with `setMessages`. A frontend can also be behind the log, because
+// other tabs write to the same thread. So its messages are not compared with the log. They are compared with a
+// baseline: the messages that it was last given.
 import { asSent } from "../conversation/call-ids.js";
 
 /**
  * @typedef {{ id: string, role: string, parts: any[] }} Message
  * @typedef {{ content: string, calls: Array<{ id: string, input?: string, output?: string }> }} Gist what a model reads
- *   of a message
+ *   of a message. Only a change of this counts as an edit
  */
 
-/** Has the messages that a page has got from the log, or has sent to it. */
-export class Given {
+/** The messages that a frontend has got from the log, or has sent to it. */
+export class MessageBaseline {
   /**
-   * In the order of the page. An answer has no gist while it streams, or if its stream has broken off.
+   * In the order of the frontend. A reply has no gist while it streams, or if its stream has broken off.
    * @type {Map<string, Gist | undefined>}
    */
   #gists = new Map();
 
-  /** @param {Message[]} shown */
+  /**
+   * Compares the messages of the frontend with this baseline.
+   * @param {Message[]} shown
+   */
   editsIn(shown) {
     const edits = new Edits(shown);
     const ids = new Set(shown.map(({ id }) => id));
@@ -34,7 +38,8 @@ export class Given {
   }
 
   /**
-   * Returns the messages of the log with the edits of the page, which the next request will send.
+   * Makes the messages of the log the new baseline. It returns them with the edits of the frontend, which the next
+   * request will send.
    * @param {Message[]} logged it can have messages of `shown`, too
    * @param {Edits} edits
    */
@@ -50,12 +55,13 @@ export class Given {
   }
 
   /**
-   * Says that these messages have no edits. It returns a function that takes this back.
+   * Makes the messages of a request the new baseline. It returns a function that undoes this if the request fails.
    * @param {Message[]} messages
    * @returns {(lastId?: string) => void} the messages after `lastId` do not count as removed any more
    */
   reset(messages) {
     const before = this.#gists;
+    // A reply that still streams, or whose stream has broken off, gets no gist.
     const isOpen = (/** @type {Message} */ { id, role, parts }) =>
       role === "assistant" && (before.has(id) ? !before.get(id) : parts.length === 0);
     const sent = new Map(messages.map((message) => [message.id, isOpen(message) ? undefined : gistOf(message)]));
@@ -74,21 +80,21 @@ export class Given {
   }
 
   /**
-   * Says that the SDK writes an answer.
+   * Records that the SDK is writing a reply. Its changes are then no edits.
    * @param {string} id
-   * @param {boolean} [isShown] whether the page has it for certain
+   * @param {boolean} [isShown] whether the frontend has it for certain
    */
   streaming(id, isShown) {
     if (isShown || this.#gists.has(id)) this.#gists.set(id, undefined);
   }
 
-  /** @param {Message} answer as the SDK has got it */
-  streamed(answer) {
-    if (this.#gists.has(answer.id)) this.#gists.set(answer.id, gistOf(answer));
+  /** @param {Message} reply as the SDK has got it */
+  streamed(reply) {
+    if (this.#gists.has(reply.id)) this.#gists.set(reply.id, gistOf(reply));
   }
 }
 
-/** Edits are the differences between the messages of a page and those that it was given. The sets have ids. */
+/** The differences between the messages of a frontend and its baseline. The sets have message ids. */
 export class Edits {
   /** @type {Set<string>} */
   removed = new Set();
@@ -98,7 +104,7 @@ export class Edits {
   added = new Set();
   reordered = false;
 
-  /** @param {Message[]} shown the messages of the page */
+  /** @param {Message[]} shown the messages of the frontend */
   constructor(shown) {
     this.shown = shown;
   }
@@ -108,7 +114,7 @@ export class Edits {
   }
 
   /**
-   * Reports whether the page has new messages beside its question.
+   * Reports whether the frontend has new messages beside its user message.
    * @param {Message[]} logged
    */
   addsHistoryTo(logged) {
@@ -119,8 +125,8 @@ export class Edits {
   }
 
   /**
-   * dropInitial is for a thread that has begun. Its history replaces the initial messages of a page, but not new
-   * questions.
+   * Forgets the initial messages of the frontend, but not the new user messages at their end. In a thread that has
+   * begun, the history replaces them.
    */
   dropInitial() {
     const end = this.shown.findLastIndex(({ role }) => role !== "user") + 1;
@@ -128,16 +134,16 @@ export class Edits {
   }
 
   /**
-   * Finds the edits in messages that the page has loaded by itself, for example with `toUIMessages` on a server.
+   * Finds the edits in messages that the frontend has loaded by itself, for example with `toUIMessages` on a server.
    * Only the last of them can be out of date.
    * @param {Message[]} logged
    */
   compare(logged) {
-    const places = logged.flatMap(({ id }, i) => (this.added.has(id) ? [i] : []));
+    const indexes = logged.flatMap(({ id }, i) => (this.added.has(id) ? [i] : []));
     // If the frontend has got some of its messages from runlog, the baseline already covers it.
     const inBoth = logged.filter(({ id }) => this.shown.some((own) => own.id === id));
-    if (places.length !== inBoth.length) return;
-    for (const message of logged.slice(places[0], places.at(-1) ?? 0)) {
+    if (indexes.length !== inBoth.length) return;
+    for (const message of logged.slice(indexes[0], indexes.at(-1) ?? 0)) {
       const own = this.shown.find(({ id }) => id === message.id);
       if (!own) this.removed.add(message.id);
       else if (differs(gistOf(message), gistOf(own))) this.changed.add(message.id);
@@ -146,7 +152,7 @@ export class Edits {
 
   /**
    * Returns a conversation with these edits. A message that stays as it is keeps its object. New messages at the end of
-   * the page follow those of other tabs.
+   * the frontend follow those of other tabs.
    * @param {Message[]} logged
    */
   apply(logged) {
@@ -174,7 +180,7 @@ export class Edits {
 }
 
 /**
- * Builds as much of an answer as its gist needs.
+ * Builds as much of a reply as its gist needs.
  * @param {any[]} parts
  * @param {any} chunk
  */
@@ -222,7 +228,7 @@ const gistOf = ({ role, parts }) => ({
 });
 
 /**
- * Reports an edit. An approval and the output of a page's tool are none.
+ * Reports whether a message was edited. An approval, or the output of a frontend's tool, is no edit.
  * @param {Gist} given
  * @param {Gist} own
  */

@@ -1,13 +1,15 @@
-// AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the
-// model. A provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning
-// together with that.
+// Converts AG-UI messages into the messages that the AI SDK gives a model. It goes through UI messages, which already
+// join each call with its approval and result.
+//
+// The parts must get the order in which the SDK first gave them to the model. A provider signs its reasoning together
+// with the prompt, so it can reject a prompt that does not begin with the one before.
 import { leftOutNote } from "../conversation/rejected-attachments.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { hasSummary } from "../events.js";
 import { checkOptions } from "../options/option-names.js";
 import { decode, typesKey } from "../value-codec.js";
 import { markOf, withoutItemIds } from "./event-metadata.js";
-import { defined, places, toUIMessages } from "./ui-messages.js";
+import { defined, partPositions, toUIMessages } from "./ui-messages.js";
 
 /**
  * Returns a conversation in which each call has a result, or a decision that the SDK will act on.
@@ -18,7 +20,7 @@ import { defined, places, toUIMessages } from "./ui-messages.js";
 export async function toModelMessages(history, options) {
   const { tools, allowUntrustedInstructions } = checkOptions("toModelMessages", options);
   const { messages: all, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
-  const prompt = new Prompt(all, tools);
+  const prompt = new PromptBuilder(all, tools);
   const converted = toUIMessages({
     messages: forModel(all, allowUntrustedInstructions).map(withPlainCalls),
     interrupts,
@@ -27,7 +29,7 @@ export async function toModelMessages(history, options) {
     const { role, parts } = message;
     if (role === "system") prompt.add(systemMessage(parts));
     if (role === "user") prompt.add(userMessage(parts, message === converted.at(-1)));
-    if (role === "assistant") await prompt.addAnswer(parts);
+    if (role === "assistant") await prompt.addReply(parts);
   }
   const hasLostReasoning = hasSummary(all) && !all.some(({ metadata }) => metadata?.["runlog.keepsReasoning"]);
   const messages = prompt.messages().map(withoutRoleOptions);
@@ -45,7 +47,7 @@ function systemMessage(parts) {
  * @param {boolean} isNewest whether the message ends the conversation. Only then may an invalid file fail the run
  */
 function userMessage(parts, isNewest) {
-  const usableParts = isNewest ? parts : parts.map(readable);
+  const usableParts = isNewest ? parts : parts.map(withValidFile);
   return { role: "user", content: usableParts.flatMap(contentOf) };
 }
 
@@ -56,8 +58,8 @@ function withoutRoleOptions(message) {
 }
 
 /**
- * `@ai-sdk/openai-compatible` copies the options of a part into its message. With a `role` in them, a page would write
- * an instruction.
+ * Removes `role` from the provider options of a part. `@ai-sdk/openai-compatible` copies these options into the
+ * message, so a frontend could use them to write a system message.
  * @param {any} part
  */
 function withoutRole(part) {
@@ -68,7 +70,8 @@ function withoutRole(part) {
 }
 
 /**
- * In a run from before level 14, a summary removes all older reasoning.
+ * Removes the item ids from a reply without reasoning, because they are invalid without it. In a run from before
+ * cluster level 14, a summary removes all older reasoning.
  * @param {{ role: string, content: any[] }} message
  */
 function withoutLooseIds(message) {
@@ -80,7 +83,8 @@ function withoutLooseIds(message) {
 }
 
 /**
- * The built-in tools of the durable fetch do not have the form that the SDK's providers expect of theirs.
+ * Makes the calls of a provider's built-in tools ordinary calls, if the durable fetch has recorded them. They do not
+ * have the form that the SDK's providers expect of their own tools.
  * @param {any} message
  */
 const withPlainCalls = (message) => ({
@@ -98,7 +102,7 @@ const withPlainCalls = (message) => ({
  */
 
 /** Collects the messages for a model. */
-class Prompt {
+class PromptBuilder {
   /** @type {Array<{ message: any } | Turn>} */
   #entries = [];
   /**
@@ -111,7 +115,8 @@ class Prompt {
    * `step` names that model call. If the conversation has no turn for it, the result goes into `fallback`.
    * @type {Array<{ step: string, fallback: Turn } & Content[number]>}
    */
-  #provided = [];
+  #providerResults = [];
+  /** The metadata of each tool result and its index in the log, by call id. */
   #results;
   #tools;
 
@@ -131,16 +136,19 @@ class Prompt {
     this.#entries.push({ message });
   }
 
-  /** @param {any[]} parts of a UI message */
-  async addAnswer(parts) {
+  /**
+   * Adds a reply, which can consist of several model calls.
+   * @param {any[]} parts of a UI message
+   */
+  async addReply(parts) {
     /**
-     * For a model call that has sent nothing but results.
+     * Stands for a model call that has sent nothing but results of the provider's tools. It has no `step-start`.
      * @type {Turn}
      */
     const trailingTurn = { assistant: [], tool: [] };
     let turn = trailingTurn;
     for (const part of parts) {
-      const { step, index: position = 0 } = places.get(part) ?? {};
+      const { step, index: position = 0 } = partPositions.get(part) ?? {};
       if (part.type === "step-start") {
         turn = { assistant: [], tool: [] };
         this.#entries.push(turn);
@@ -156,7 +164,7 @@ class Prompt {
 
   /** Returns the finished prompt, without empty messages. */
   messages() {
-    for (const { step, fallback, ...result } of this.#provided) {
+    for (const { step, fallback, ...result } of this.#providerResults) {
       const turn = this.#turns.get(step) ?? fallback;
       turn.assistant.push(result);
     }
@@ -201,7 +209,7 @@ class Prompt {
     const { step, index = 0 } = markOf({ metadata });
     if (!providerExecuted) turn.tool.push({ position: positionOfResult(part, logIndex), part: result });
     else if (step === undefined) turn.assistant.push({ position, part: result });
-    else this.#provided.push({ step, fallback: trailingTurn, position: index, part: result });
+    else this.#providerResults.push({ step, fallback: trailingTurn, position: index, part: result });
   }
 }
 
@@ -253,10 +261,10 @@ function positionOfResult({ approval, toolCallId }, logIndex) {
 }
 
 /**
- * Returns a note for a file without a valid URL. It has failed its own run, and must not fail the later ones.
+ * Replaces a file without a valid URL with a note. The file has failed its own run, and must not fail the later ones.
  * @param {any} part
  */
-function readable(part) {
+function withValidFile(part) {
   const isInvalidFile = part.type === "file" && !part.providerReference && !URL.canParse(part.url);
   return isInvalidFile ? leftOutNote : part;
 }
@@ -286,6 +294,7 @@ function contentOf(part) {
 }
 
 /**
+ * Returns the outcome of a call as the model gets it. The tool's `toModelOutput` can return a promise.
  * @param {any} part
  * @param {any} tool
  */

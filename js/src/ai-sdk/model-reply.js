@@ -1,3 +1,5 @@
+// Records the reply of one model call of the AI SDK. Readers of the run get it as events. A later host gets it from the
+// step record, as the stream parts that the provider has sent.
 import { callEvents, resultEvent } from "../events.js";
 import { withTexts } from "../records/shared-texts.js";
 import { toBase64 } from "../value-codec.js";
@@ -7,14 +9,13 @@ import { marked, outputMetadata } from "./event-metadata.js";
 
 /**
  * @typedef {Object} Recorded the value of the step of a model call
- * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large, so its part
- *   has
- * only the form of the content, and the index of the emitted `event` that has the content
+ * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large. So its part
+ *   has only the kind of the content, and in `event` the index of the emitted event that has the content
  * @property {Record<string, { parentMessageId: string, metadata: any }>} calls where each call is in the transcript
  */
 
 /** Turns the parts of one model call into events, and into the value of its step. */
-export class Answer {
+export class ReplyRecorder {
   #attempt;
   #tools;
   #takenIds;
@@ -32,6 +33,7 @@ export class Answer {
    * @type {Map<string, { messageId: string, mark: Mark }>}
    */
   #blocks = new Map();
+  /** The position of the next part in the reply. */
   #index = 0;
   /** The message that the next call belongs to. */
   #parent;
@@ -49,7 +51,7 @@ export class Answer {
   }
 
   /**
-   * Takes the next part. It returns the part that the SDK must get for it.
+   * Records the next part. It returns the part that the SDK must get for it.
    * @param {any} part
    */
   add(part) {
@@ -57,20 +59,20 @@ export class Answer {
       case "text-start":
       case "text-delta":
       case "text-end":
-        return this.#block("TEXT", part);
+        return this.#addText("TEXT", part);
       case "reasoning-start":
       case "reasoning-delta":
       case "reasoning-end":
-        return this.#block("REASONING", part);
+        return this.#addText("REASONING", part);
       case "tool-call":
-        return this.#keep(this.#call(part));
+        return this.#record(this.#addCall(part));
       case "tool-result":
-        return this.#result({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId });
+        return this.#addResult({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId });
       case "source":
       case "custom":
       case "file":
       case "reasoning-file":
-        return this.#activity(part);
+        return this.#addActivity(part);
       case "tool-input-start":
       case "tool-input-delta":
       case "tool-input-end":
@@ -78,7 +80,7 @@ export class Answer {
       case "ping":
         return part;
       default:
-        return this.#keep(part);
+        return this.#record(part);
     }
   }
 
@@ -93,7 +95,7 @@ export class Answer {
   }
 
   /** @param {any} part */
-  #keep(part) {
+  #record(part) {
     this.#parts.push({ ...part });
     return part;
   }
@@ -104,10 +106,11 @@ export class Answer {
   }
 
   /**
+   * Streams a piece of a text or of reasoning to the log, and joins consecutive deltas in the record.
    * @param {Kind} kind
    * @param {any} part
    */
-  #block(kind, part) {
+  #addText(kind, part) {
     const { type, id, delta = "", providerMetadata, citations } = part;
     let block = this.#blocks.get(`${kind} ${id}`);
     if (!block || type.endsWith("-start")) {
@@ -126,16 +129,17 @@ export class Answer {
     }
     const last = this.#parts.at(-1);
     const continuesLast = type.endsWith("-delta") && last?.type === type && last.id === id;
-    if (!continuesLast) return this.#keep(part);
+    if (!continuesLast) return this.#record(part);
     Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
     return part;
   }
 
   /**
-   * Some providers give several open calls the same id, or none. The log and the steps need different ones.
+   * Records a tool call. Some providers give several open calls the same id, or none. The log and the steps need unique
+   * ids, so such a call gets a numbered one.
    * @param {any} part
    */
-  #call(part) {
+  #addCall(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
     // The SDK also counts a call of an unknown tool as dynamic.
@@ -145,20 +149,20 @@ export class Answer {
     let toolCallId = baseId;
     for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${baseId}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
-    const place = {
+    const location = {
       parentMessageId: this.#parent,
       metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
     };
-    this.#calls.set(toolCallId, place);
-    this.#attempt.emit(...callEvents({ ...place, toolCallId, toolCallName: toolName, args: input.trim() && input }));
+    this.#calls.set(toolCallId, location);
+    this.#attempt.emit(...callEvents({ ...location, toolCallId, toolCallName: toolName, args: input.trim() && input }));
     return { ...part, toolCallId };
   }
 
   /**
-   * A tool of the provider has run.
+   * Records the result of a tool that the provider has run.
    * @param {any} part
    */
-  #result(part) {
+  #addResult(part) {
     const { toolCallId, result, isError, preliminary, providerMetadata } = part;
     if (preliminary) return part;
     const metadata = {
@@ -166,7 +170,7 @@ export class Answer {
       ...outputMetadata(result),
       ...marked(this.#nextMark({ providerMetadata })),
     };
-    this.#keep({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
+    this.#record({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
     this.#attempt.emit(resultEvent(toolCallId, result, metadata));
     return part;
   }
@@ -175,11 +179,11 @@ export class Answer {
    * A part that AG-UI has no event for becomes an activity. Its content is the part of the UI message.
    * @param {any} part
    */
-  #activity(part) {
+  #addActivity(part) {
     const { sourceType, id, data, ...content } = part;
     if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
     if (data) content.url = urlOf(part);
-    this.#keep(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
+    this.#record(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
     const messageId = `${this.#attempt.id}-${this.#index}`;
     this.#attempt.emit({
       type: "ACTIVITY_SNAPSHOT",
@@ -193,8 +197,9 @@ export class Answer {
 }
 
 /**
- * Reports whether a provider's package has made up the end of a stream. Those for earlier versions of the SDK then give
- * no reason. Some servers never do, but their last chunk has the tokens. Google has tokens in each chunk.
+ * Reports whether a stream has broken off, and the provider's package has made up its `finish` part. Packages for
+ * earlier versions of the SDK then give no finish reason. Some servers never give one, but a complete stream of theirs
+ * ends with the token counts. That proves nothing for Google, which has them in each chunk.
  * @param {any} finish
  * @param {string} provider
  */
@@ -217,7 +222,7 @@ function urlOf({ mediaType, data }) {
 }
 
 /**
- * Returns a record with its parts as the model has sent them.
+ * Restores the parts of a stored record to what the model has sent. Large contents come from the step's events.
  * @param {Recorded} stored
  * @param {any[]} events what the step has emitted
  * @returns {Recorded}

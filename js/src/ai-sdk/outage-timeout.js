@@ -1,3 +1,4 @@
+// The option `waitMs` of chats and routes. It limits the wait during an outage, but lets slow work go on.
 import { threadPath } from "../cluster/nodes.js";
 import { RunlogError } from "../errors.js";
 import { timeoutOf } from "../options/value-checks.js";
@@ -5,8 +6,8 @@ import { settlesWithin, unlessAborted } from "../platform/timers.js";
 import { abortWith } from "../platform/abort-signals.js";
 
 /**
- * Rejects with `unreachable` at most `waitMs` after runlog has stopped answering. Work can also be slow because of
- * a tool or an upload, so a small read of the thread decides.
+ * Runs `work`, and rejects with `unreachable` at most `waitMs` after runlog has stopped responding. Work can also be
+ * slow because of a tool or an upload. So a small read of the thread tests whether runlog is down.
  * @template T
  * @param {import("../types.js").Nodes} nodes
  * @param {string} threadId

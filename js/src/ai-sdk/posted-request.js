@@ -1,9 +1,10 @@
-// What a page has posted to a route. The cluster trusts the route's key, so the rules for tickets are applied here.
+// Validates the body that a frontend has posted to an app's chat route. The route uses its own key, which the cluster
+// trusts. So the limits that the cluster would apply to a frontend's ticket are applied here.
 import { isRestricted } from "../conversation/interrupt-options.js";
-import { keptBefore, lackingRows, withRows } from "./history-import.js";
-import { answerId as answerIdOf, answeredAs, sameCall } from "./ui-messages.js";
+import { keptBefore, missingRows, withRows } from "./history-import.js";
+import { replyIdOf, withReplyId, sameCall } from "./ui-messages.js";
 
-/** A mistake of the page, which gets its text. */
+/** A mistake of the frontend. It becomes an HTTP response with this status and message. */
 export class Refusal extends Error {
   /**
    * @param {number} status
@@ -44,13 +45,14 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
   if (!isName(posted?.id) || !isTurn(given.at(-1)) || !isMessage(given.at(-1))) {
     throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
   }
-  const last = answeredAs(given.at(-1), answerId);
+  const last = withReplyId(given.at(-1), answerId);
   // The app's table can have the last message, too. So the earlier ones end at its first copy.
   const firstCopy = given.findIndex((message) => message?.id === last.id);
   const earlier = given.slice(0, firstCopy);
   const later = given.slice(earlier.length + 1).filter((message) => message?.id !== last.id);
   const decides = (/** @type {string} */ id) =>
     last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
+  /** Returns the last message as the log may get it. An untrusted frontend cannot write the content of a reply. */
   function checkedLast() {
     if (trusted || last.role === "user") return last;
     const stored = given[earlier.length];
@@ -62,7 +64,7 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     chatId: posted.id,
     messages: [last],
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
-    endIn: fromPage ? (logged) => endIn(logged, earlier) : undefined,
+    endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
     async edit(logged, thread, rewrite) {
       if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role))
@@ -78,15 +80,15 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
       if (!fromTable) return logged;
       const kept = last.role === "user" ? keptBefore(logged, last, later) : logged;
       if (earlier.length === 0) return kept;
-      const isAnswer = last.role === "assistant";
-      if (isAnswer && later.some(isTurn)) return kept; // the chat has gone on without this tab
-      const lacking = await lackingRows(nodes, thread, rewrite, kept, isAnswer ? [...earlier, last] : earlier);
+      const isReply = last.role === "assistant";
+      if (isReply && later.some(isTurn)) return kept; // the chat has gone on without this tab
+      const lacking = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
       // An approval must stay on the branch of its interrupt. So rows are copied for a reply only if the log lacks it.
-      const needsImport = isAnswer ? lacking.has(last.id) : lacking.size > 0;
+      const needsImport = isReply ? lacking.has(last.id) : lacking.size > 0;
       if (!needsImport) return kept;
-      if (isAnswer) lacking.delete(last.id);
+      if (isReply) lacking.delete(last.id);
       checked([...lacking.values()]);
-      // A new branch would lack their answers.
+      // A new branch would lack the replies to the queued messages.
       const mayBranch = !thread.queued?.length && (onBusy !== "enqueue" || !thread.activeRun);
       return withRows(rewrite, { kept, rows: earlier, lacking, last: checkedLast(), body, mayBranch });
     },
@@ -94,16 +96,16 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
 }
 
 /**
- * Returns the index after the last message that a page shows, or nothing if the log lacks it. An answer that has failed
- * or was stopped can be empty. Then only its question has its id.
+ * Returns the index after the last message that a frontend shows, or nothing if the log lacks it. A reply that has
+ * failed or was stopped can be empty. Then only its user message has its id.
  * @param {any[]} logged
  * @param {any[]} shown
  */
-function endIn(logged, shown) {
+function endInLog(logged, shown) {
   if (shown.length === 0) return 0;
   const id = shown.at(-1)?.id;
   const at = logged.findLastIndex(
-    (message) => message.id === id || (message.role === "user" && answerIdOf(message) === id),
+    (message) => message.id === id || (message.role === "user" && replyIdOf(message) === id),
   );
   return at < 0 ? undefined : at + 1;
 }
@@ -119,7 +121,7 @@ function checked(messages) {
 }
 
 /**
- * Returns the messages of a request. A table can number its rows, and by default the SDK saves each answer with the id
+ * Returns the messages of a request. A table can number its rows, and by default the SDK saves each reply with the id
  * "". Such a message gets an id that is the same in each request.
  * @param {any} posted
  */
@@ -133,7 +135,7 @@ function messagesOf(posted) {
       named.push({ ...message, id: String(message.id) });
     } else if (message?.id === "" && message.role === "assistant") {
       const previous = named[i - 1];
-      named.push({ ...message, id: repeatsRow ? previous.id : answerIdOf(previous) });
+      named.push({ ...message, id: repeatsRow ? previous.id : replyIdOf(previous) });
     } else {
       named.push(message);
     }
@@ -142,7 +144,7 @@ function messagesOf(posted) {
 }
 
 /**
- * Returns an answer from the app's table. A page can only add the approvals and outputs that its calls wait for.
+ * Returns a reply from the app's table. A frontend can only add the approvals and outputs that its calls wait for.
  * @param {any} stored
  * @param {any} posted
  */

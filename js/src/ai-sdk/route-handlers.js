@@ -1,11 +1,12 @@
-// For an app that keeps its own chat routes. Any process can serve any request. ai-sdk.d.ts describes the functions.
+// The handlers for an app that keeps its own chat routes: send a message, resume a reply, and stop it. Any process can
+// serve any request. ai-sdk.d.ts describes the functions.
 import { readThread } from "../cluster/history.js";
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { checkName, flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
-import { Conversation } from "./chat-requests.js";
-import { hiding } from "./hidden-parts.js";
+import { ChatRequests } from "./chat-requests.js";
+import { createFilter } from "./hidden-parts.js";
 import { unlessDown } from "./outage-timeout.js";
 import { Refusal, requestOf } from "./posted-request.js";
 import { cancel, send } from "./chat-turn.js";
@@ -17,7 +18,7 @@ const headers = {
   "x-vercel-ai-ui-message-stream": "v1",
   "x-accel-buffering": "no",
 };
-/** Proxies close a silent connection. */
+/** How often a silent stream gets a comment line, because proxies close a silent connection. */
 const heartbeatMs = 10_000;
 
 /**
@@ -43,7 +44,7 @@ export async function chatResponse(log, posted, options = {}) {
     ...asking
   } = checkOptions("chatResponse", options);
   checkName("answerId", answerId);
-  const hide = hiding({ sendReasoning, sendSources, onError, redactToolErrors });
+  const hide = createFilter({ sendReasoning, sendSources, onError, redactToolErrors });
   const flags = {
     trusted: flagOf("trusted", trusted),
     fromTable: flagOf("fromTable", fromTable),
@@ -57,7 +58,7 @@ export async function chatResponse(log, posted, options = {}) {
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);
-    return responseOf(await new Conversation(log, request.chatId).relay(reply), hide);
+    return responseOf(await new ChatRequests(log, request.chatId).relay(reply), hide);
   } catch (error) {
     if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
       return new Response(error.message, { status: error.status ?? 413 });
@@ -74,7 +75,7 @@ export async function chatResponse(log, posted, options = {}) {
  */
 export async function resumeResponse(log, id, options) {
   const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
-  const hide = hiding(hidden);
+  const hide = createFilter(hidden);
   if (typeof (lacks ?? "") !== "string") throw optionError("lacks", "the id of a message", lacks);
   const respond = (/** @type {ReadableStream | null} */ chunks) => {
     // The usual 204 would clear the frontend's error.
@@ -82,7 +83,7 @@ export async function resumeResponse(log, id, options) {
     return responseOf(chunks, hide);
   };
   return inChat(log, id, { waitMs, signal }, (thread) => {
-    const conversation = new Conversation(log, id);
+    const conversation = new ChatRequests(log, id);
     return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);
   }).then(respond, (error) => unavailable(error, waitMs));
 }
@@ -99,7 +100,7 @@ export async function stopChat(log, id, options) {
 }
 
 /**
- * Does the work of a route, within the app's bound for the wait.
+ * Reads the thread and does the work of a route, within the app's `waitMs`.
  * @template T
  * @param {Client} log
  * @param {string} id
@@ -115,7 +116,8 @@ function inChat(log, id, bound, work) {
 }
 
 /**
- * Answers for an app that has bounded its wait. The text of the error can have the address of a node.
+ * Returns 503 for an outage if the app has set `waitMs`, and otherwise throws. The response leaves out the text of the
+ * error, because that can have the address of a node.
  * @param {unknown} error
  * @param {number | undefined} waitMs
  */
@@ -125,8 +127,8 @@ function unavailable(error, waitMs) {
 }
 
 /**
- * Returns a thread in which no question waits for the end of a cancelled answer. Until then, that question is
- * not in the conversation: a resume would miss it, and a cancel would lose it.
+ * Reads a thread, and waits while a queued user message waits for the end of a cancelled reply. Until then, that
+ * message is not in the conversation: a resume would miss it, and a cancel would lose it.
  * @param {Client} log
  * @param {string} threadId
  * @param {AbortSignal} signal
@@ -143,7 +145,7 @@ async function afterHandover(log, threadId, signal) {
 /**
  * Sends chunks as the SDK's own transport reads them.
  * @param {ReadableStream | null} chunks
- * @param {import("./hidden-parts.js").Hide} hide
+ * @param {import("./hidden-parts.js").Filter} hide
  */
 function responseOf(chunks, hide) {
   if (!chunks) return new Response(null, { status: 204 });

@@ -1,4 +1,5 @@
-// An answer as an app saves it in its table.
+// `answerOf` returns a reply as an app saves it in its own table. Several runs can write one reply, for example before
+// and after an approval. Each of them gives it a higher `version`, so that the table can keep the newest save.
 //
 // If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
 // forgotten the thread, `version` begins at 1 again, so the table can drop that save.
@@ -6,7 +7,7 @@ import { readBranch, readThread } from "../cluster/history.js";
 import { fallback } from "../errors.js";
 import { checkName } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
-import { hiding } from "./hidden-parts.js";
+import { createFilter } from "./hidden-parts.js";
 import { markOf } from "./event-metadata.js";
 import { sourcedMessages, toUIMessages } from "./ui-messages.js";
 /** @import { Client, Thread } from "../types.js" */
@@ -22,31 +23,31 @@ const runOf = (log, runId) => log.run(runId).catch(fallback(null, "run_deleted")
  */
 export async function answerOf(log, runId, options) {
   checkName("the run of answerOf", runId ?? null);
-  const hide = hiding(checkOptions("answerOf", options));
-  const shown = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
+  const hide = createFilter(checkOptions("answerOf", options));
+  const filtered = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
   const run = await runOf(log, runId);
   if (!run) return null;
   const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
   const id = log._tenant.inCluster(runId);
-  const left = run.skipped ? undefined : await leftBy(log, thread, id).catch(fallback(undefined, "run_deleted"));
+  const left = run.skipped ? undefined : await replyAfterRun(log, thread, id).catch(fallback(undefined, "run_deleted"));
   const message = left && (await unlessReplaced(log, thread, id, left.row.message));
   if (!left || !message) return null;
-  const previous = await completedBy(log, thread, left).catch(fallback(undefined, "run_deleted"));
+  const previous = await updatedPreviousReply(log, thread, left).catch(fallback(undefined, "run_deleted"));
   return {
     threadId: run.threadId,
     ...left.row,
-    message: shown(message),
-    ...(previous && { previous: { ...previous, message: shown(previous.message) } }),
+    message: filtered(message),
+    ...(previous && { previous: { ...previous, message: filtered(previous.message) } }),
   };
 }
 
 /**
- * Returns the answer at the end of a run, the last two turns with their sources, and the run before that answer.
+ * Returns the reply at the end of a run, the last two turns with their sources, and the run before that reply.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
  */
-async function leftBy(log, thread, runId) {
+async function replyAfterRun(log, thread, runId) {
   const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
   const { runIds } = branch;
   const sources = sourcedMessages(branch);
@@ -59,7 +60,7 @@ async function leftBy(log, thread, runId) {
     );
     return toUIMessages(lastTurn).at(-1)?.id;
   };
-  // Only the runs of this answer count, because retention can purge earlier ones between two versions.
+  // Only the runs of this reply count, because retention can purge earlier ones between two versions.
   let first = runIds.length - 1;
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
@@ -73,7 +74,7 @@ async function leftBy(log, thread, runId) {
 }
 
 /**
- * Returns an answer if the newest branch has its run, or a copy that `fromTable` has made.
+ * Returns a reply if the newest branch has its run, or a copy that `fromTable` has made.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
@@ -89,12 +90,13 @@ async function unlessReplaced(log, thread, runId, message) {
 }
 
 /**
- * Returns the answer before a question, if that question has brought the outcome of one of its calls.
+ * Returns a new version of the previous reply, if the user message after it has given one of its calls an outcome.
  * @param {Client} log
  * @param {Thread} thread
- * @param {NonNullable<Awaited<ReturnType<typeof leftBy>>>} left
+ * @param {NonNullable<Awaited<ReturnType<typeof replyAfterRun>>>} left
  */
-async function completedBy(log, thread, { row: next, turns, sources, runBefore }) {
+async function updatedPreviousReply(log, thread, { row: next, turns, sources, runBefore }) {
+  // The conversation ends with: user message, previous reply, user message, this reply.
   const message = turns.at(-3);
   const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
     parts.filter(({ toolCallId }) => toolCallId !== undefined);
@@ -103,7 +105,7 @@ async function completedBy(log, thread, { row: next, turns, sources, runBefore }
   if (rowVersion !== undefined)
     return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
   if (!runBefore) return undefined;
-  const { row } = (await leftBy(log, thread, runBefore)) ?? {};
+  const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
   if (!row || row.message.id !== message.id) return undefined;
   const wasComplete = callsOf(row.message).every(({ state }) => state.startsWith("output"));
   if (wasComplete) return undefined;

@@ -1,5 +1,5 @@
-// A tab can still show a request for approval after the conversation has gone on. Its message does not name the run
-// that asked.
+// Rejects approvals from a stale tab. A tab can still show an approval request after the conversation has gone on. Its
+// message does not name the interrupted run, so the calls themselves are compared.
 import { readThread } from "../cluster/history.js";
 import { denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
@@ -8,31 +8,31 @@ import { sameCall } from "./ui-messages.js";
 /** @import { Branch, Client } from "../types.js" */
 
 /**
- * Throws if a page approves an open interrupt that is now about another call than the page shows.
- * @param {{ id: string, parts: any[] }} answer of the page
+ * Throws if a frontend approves an open interrupt that is now about another call than the frontend shows.
+ * @param {{ id: string, parts: any[] }} replyMessage of the frontend
  * @param {any[]} logged the UI messages of the branch
  * @param {Branch} branch
  */
-export function checkShownCalls(answer, logged, { interrupts }) {
+export function checkShownCalls(replyMessage, logged, { interrupts }) {
   const last = logged.at(-1);
-  for (const shown of approvedCalls(answer)) {
-    const asked = interrupts.find(({ interruptId }) => interruptId === shown.approval.id);
-    if (asked?.status !== "pending") continue;
-    if (last?.id !== answer.id) throw outdated("the conversation has gone on without it");
-    const call = asked.interrupt.toolCallId && sameCall(last.parts, asked.interrupt);
+  for (const shown of approvedCalls(replyMessage)) {
+    const entry = interrupts.find(({ interruptId }) => interruptId === shown.approval.id);
+    if (entry?.status !== "pending") continue;
+    if (last?.id !== replyMessage.id) throw outdated("the conversation has gone on without it");
+    const call = entry.interrupt.toolCallId && sameCall(last.parts, entry.interrupt);
     if (call && !isShownAs(call, shown)) throw outdated("another call has replaced it");
   }
 }
 
 /**
- * checkAlreadyApproved is for a request that has started no run. It throws unless another client has given the same
- * approvals.
+ * Checks a request that has started no run. It throws if the request approves calls, unless another client has given
+ * the same approvals.
  * @param {Client} log
  * @param {string} chatId
- * @param {{ parts: any[] }} answer of the page
+ * @param {{ parts: any[] }} replyMessage of the frontend
  */
-export async function checkAlreadyApproved(log, chatId, answer) {
-  const ids = approvedCalls(answer).map(({ approval }) => approval.id);
+export async function checkAlreadyApproved(log, chatId, replyMessage) {
+  const ids = approvedCalls(replyMessage).map(({ approval }) => approval.id);
   if (ids.length === 0) return;
   const { interrupts } = await readThread(log._nodes, log._tenant.inCluster(chatId));
   for (const { status, response } of interrupts.filter(({ interruptId }) => ids.includes(interruptId))) {
@@ -42,12 +42,12 @@ export async function checkAlreadyApproved(log, chatId, answer) {
   }
 }
 
-/** @param {{ parts: any[] }} answer */
+/** @param {{ parts: any[] }} reply */
 const approvedCalls = ({ parts }) =>
   parts.filter(({ state, approval }) => state === "approval-responded" && approval?.approved === true);
 
 /**
- * Compares the tools and inputs of two parts. A page has the input from before or after the tool's schema.
+ * Compares the tools and inputs of two parts. A frontend has the input from before or after the tool's schema.
  * @param {any} call of the log
  * @param {any} shown
  */

@@ -1,4 +1,4 @@
-// What the user says during an answer reaches the next call of the model.
+// The option `steer` of `invoke`: messages that the user sends during a reply reach the next call of the model.
 import { turn } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { stepsSymbol } from "../steps/scope.js";
@@ -17,21 +17,22 @@ export class Steering {
   #loop;
   #options;
   /**
-   * What this loop has added, with its place in the messages of the SDK.
+   * What this loop has added, with its position in the messages of the SDK.
    * @type {Array<{ at: number, messages: any[] }>}
    */
   #added = [];
   /** The AG-UI messages that this loop and the ones before it have taken. */
   taken;
   /**
-   * The model messages that came with an approval. They follow the results of the approved calls.
+   * The model messages that came with an approval. They are withheld, so that they follow the results of the approved
+   * calls.
    * @type {any[]}
    */
-  held = [];
+  withheld = [];
 
   /**
    * @param {RecordContext} run
-   * @param {import("./agent-loop.js").Loop} loop
+   * @param {import("./agent-loop.js").AgentLoop} loop
    * @param {{ steer?: unknown, allowUntrustedInstructions?: boolean }} options
    */
   constructor(run, loop, options) {
@@ -48,19 +49,20 @@ export class Steering {
    */
   async messagesFor(step) {
     if ("initialMessages" in step) this.#added = []; // since version 7, the SDK keeps the messages of the call before
-    if (this.held.length > 0) this.#added.push({ at: step.messages.length, messages: this.held.splice(0) });
-    const inputs = await this.#read();
-    if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#take(inputs) });
+    if (this.withheld.length > 0) this.#added.push({ at: step.messages.length, messages: this.withheld.splice(0) });
+    const inputs = await this.#readInbox();
+    if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#newMessagesOf(inputs) });
     const all = [...step.messages];
     for (const { at, messages } of this.#added.toReversed()) all.splice(at, 0, ...messages);
     return all;
   }
 
   /**
-   * Does what an earlier host has done before this model call. So a deploy can turn `steer` on or off.
+   * Reads the inbox. If an earlier host has passed this point, it does what that host did, whatever `steer` says. So a
+   * deploy can turn `steer` on or off.
    * @returns {Promise<Json[]>}
    */
-  async #read() {
+  async #readInbox() {
     const { scope } = this.#loop;
     const model = scope.nextName("model");
     const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
@@ -76,7 +78,7 @@ export class Steering {
    * Returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
    * @param {Json[]} inputs
    */
-  async #take(inputs) {
+  async #newMessagesOf(inputs) {
     /** @type {Steps} */
     const steps = Reflect.get(this.#run, stepsSymbol);
     const history = await steps.approved.historyOf(this.#run);

@@ -1,3 +1,5 @@
+// `watch` of the chat transport. It follows the events of a thread, and loads the thread again whenever a run is
+// queued, starts or ends. To join a reply means to make the chat stream it, with the SDK's `resumeStream`.
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { fallback, hasCode } from "../errors.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
@@ -5,8 +7,8 @@ import { readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { follow } from "../cluster/tail.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
-import { Given } from "./message-edits.js";
-import { Loaded } from "./loaded-history.js";
+import { MessageBaseline } from "./message-edits.js";
+import { LoadedHistory } from "./loaded-history.js";
 import { eventAt, replyOf } from "./chat-turn.js";
 import { replyAfter, splitAt } from "./inbox-messages.js";
 import { sameCall, toUIMessages } from "./ui-messages.js";
@@ -18,10 +20,10 @@ import { sameCall, toUIMessages } from "./ui-messages.js";
  */
 
 /**
- * Keeps a chat equal to its thread: it loads the history and the queue, and joins the answers that other tabs have
+ * Keeps a chat equal to its thread: it loads the history and the queue, and joins the replies that other tabs have
  * begun.
  */
-export class Watcher {
+export class ThreadWatcher {
   #nodes;
   #tenant;
   #conversation;
@@ -40,9 +42,13 @@ export class Watcher {
   #reported;
   #stop = new AbortController();
   #init = { signal: this.#stop.signal, patienceMs: Infinity };
-  /** @type {Promise<unknown>} */
+  /**
+   * The last load. Loads run one after the other.
+   * @type {Promise<unknown>}
+   */
   #loading;
-  #loadWaits = false;
+  /** Whether a refresh is waiting for its turn. Further refreshes share it. */
+  #isRefreshQueued = false;
   /**
    * The version of the conversation at which the chat has got the error of an outage.
    * @type {number | undefined}
@@ -53,22 +59,22 @@ export class Watcher {
    * @type {Set<string>}
    */
   streamed = new Set();
-  given = new Given();
+  given = new MessageBaseline();
   /** Whether the chat has got the history. */
   hasLoaded = false;
   /**
-   * The ids of the questions in the queue.
+   * The ids of the user messages in the queue.
    * @type {string[]}
    */
   #queued = [];
   /** Whether the first load has found an empty thread that was deleted. */
   #isDeleted = false;
-  /** A hidden tab does not learn of changes of the queue. */
+  /** A hidden tab does not learn of changes of the queue, so it refreshes when it becomes visible. */
   #unlisten = onVisibilityChange(() => isHidden() || this.refresh());
 
   /**
    * @param {Client} log
-   * @param {import("./chat-requests.js").Conversation} conversation
+   * @param {import("./chat-requests.js").ChatRequests} conversation
    * @param {import("./chat-bindings.js").WatchedChat} chat
    * @param {import("../../ai-sdk.js").WatchOptions} options
    */
@@ -83,7 +89,7 @@ export class Watcher {
     this.onError = (/** @type {unknown} */ error) => {
       if (!this.#stop.signal.aborted) onError(error);
     };
-    if (conversation.loaded.turns !== turns) conversation.loaded = new Loaded(log._nodes, turns);
+    if (conversation.loaded.turns !== turns) conversation.loaded = new LoadedHistory(log._nodes, turns);
     conversation.watchers.add(this);
     const first = this.#load(true);
     this.#loading = first.catch(() => {});
@@ -110,18 +116,18 @@ export class Watcher {
 
   /** Loads the thread again, after the load in progress. */
   refresh() {
-    if (this.#loadWaits) return this.#loading;
-    this.#loadWaits = true;
+    if (this.#isRefreshQueued) return this.#loading;
+    this.#isRefreshQueued = true;
     this.#loading = this.#loading
       .then(() => {
-        this.#loadWaits = false;
+        this.#isRefreshQueued = false;
         return this.#load(false);
       })
       .catch(this.onError);
     return this.#loading;
   }
 
-  /** Shows the next page in all chats of the conversation, after the load in progress. */
+  /** Shows the next older turns in all chats of the conversation, after the load in progress. */
   loadOlder() {
     const conversation = this.#conversation;
     const init = { signal: this.#stop.signal };
@@ -135,7 +141,8 @@ export class Watcher {
         return;
       }
       conversation.version++;
-      // The last answer of a conversation can wait for its tools. This one has a question after it.
+      // Only the last reply of a conversation can wait for its tools. A dummy user message shows that this one is
+      // older.
       const messages = toUIMessages({
         ...older,
         messages: [...older.messages, { id: "", role: "user", content: "" }],
@@ -162,7 +169,7 @@ export class Watcher {
         return;
       } catch (error) {
         if (!hasCode(error, "offset_out_of_range", "thread_purged")) throw error;
-        // A restore or retention has taken the place of the cursor.
+        // A restore or retention has removed the position of the cursor.
         after = (await readThread(this.#nodes, this.#conversation.threadId, this.#init)).cursor;
         await this.refresh();
       }
@@ -192,13 +199,13 @@ export class Watcher {
       if (isFirst && run?.ended) this.streamed.add(run.runId);
       if (isFirst && !run) this.#isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
       const [request] = conversation.requests;
-      const update = await (request ? this.#around(request, thread) : this.#whole(thread));
+      const update = await (request ? this.#updateAroundRequest(request, thread) : this.#updateWithoutRequest(thread));
       const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
       if (this.#stop.signal.aborted) return thread.cursor;
       if (conversation.version !== version) continue;
       if (this.#outageAt === version) this.#chat.clearError();
       this.#outageAt = undefined;
-      this.#report(thread);
+      this.#reportQueue(thread);
       update?.();
       if (failure) this.#join(failure);
       return thread.cursor;
@@ -206,7 +213,7 @@ export class Watcher {
   }
 
   /**
-   * Returns the error that a page has got if it was there when a run failed.
+   * Returns the error of a failed run, as a frontend that streamed the run has got it.
    * @param {RunInfo | undefined} run
    */
   async #failureOf(run) {
@@ -220,7 +227,7 @@ export class Watcher {
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
    */
-  async #whole(thread) {
+  async #updateWithoutRequest(thread) {
     const [run] = thread.runs;
     const joins = run?.tail > 0 && !this.streamed.has(run.runId);
     if (run && !run.ended && !joins) return undefined; // the end of the run refreshes again
@@ -241,28 +248,28 @@ export class Watcher {
       return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
     return () => {
       const reply = replyOf(run.runId, messages);
-      this.#show(() => this.#withQueue(withAnswer(messages, reply), thread));
+      this.#show(() => this.#withQueue(withReply(messages, reply), thread));
       this.#join(reply);
     };
   }
 
   /**
-   * Shows the messages around the answer of the oldest request. The end of the request refreshes again.
+   * Shows the messages around the reply of the oldest request. The end of the request refreshes again.
    * @param {import("./chat-requests.js").Request} request
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
    */
-  async #around({ reply, streams, over }, thread) {
+  async #updateAroundRequest({ reply, streams, over }, thread) {
     if (!reply?.runId || reply.isSilent) return undefined;
     const { runId, messageId, from = 0 } = reply;
     const isNewest = runId === thread.runs[0]?.runId;
     const takes = isNewest ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
     if (takes.length > 0) return this.#withTakes(reply, thread, takes, streams);
-    const answerIn = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
+    const indexOfReply = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
     if (streams) {
       // The SDK writes the reply, so only the queue behind it changes.
       const withNewQueue = (/** @type {any[]} */ shown) => {
-        const at = answerIn(shown);
+        const at = indexOfReply(shown);
         return at < 0 ? shown : this.#withQueue(shown.slice(0, at + 1), thread);
       };
       return () => isNewest && this.#show(withNewQueue);
@@ -270,10 +277,10 @@ export class Watcher {
     // The SDK can stop only its newest request. So this one must end before the chat joins the reply of another tab.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
     const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
-    // The request finds the run that has taken its question.
+    // The request finds the run that has taken its user message.
     if (skipped) return takenBy ? undefined : () => over.abort();
     const branch = await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 });
-    const messages = withAnswer(toUIMessages(branch), reply);
+    const messages = withReply(toUIMessages(branch), reply);
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
     return () =>
       this.#show((shown) => {
@@ -283,11 +290,11 @@ export class Watcher {
   }
 
   /**
-   * Shows the messages around an answer of the newest run, which has taken questions.
+   * Shows the messages around a reply of the newest run, which has taken user messages.
    * @param {Reply} reply
    * @param {Thread} thread
    * @param {import("./inbox-messages.js").Take[]} takes
-   * @param {boolean} [streams] whether the SDK writes the answer
+   * @param {boolean} [streams] whether the SDK writes the reply
    * @returns {Promise<Update>}
    */
   async #withTakes(reply, thread, takes, streams) {
@@ -299,33 +306,36 @@ export class Watcher {
     return () =>
       this.#show((shown) => {
         const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
-        return this.#withQueue([...withAnswer([...before, ...streamed], reply), ...after], thread);
+        return this.#withQueue([...withReply([...before, ...streamed], reply), ...after], thread);
       });
   }
 
   /**
-   * Adds the questions that wait for their turn, and those that have not reached the log.
+   * Adds the user messages that wait for their turn, and those that have not reached the log.
    * @param {any[]} messages
    * @param {Thread} thread
    */
   #withQueue(messages, { queued = [] }) {
-    return joined(messages, [...queued.flatMap(questionsOf), ...this.#conversation.unsent]);
-  }
-
-  /** @param {Thread} thread */
-  #report({ queued = [] }) {
-    const runIds = JSON.stringify(queued.map(({ runId }) => runId));
-    if (runIds === this.#reported) return;
-    this.#reported = runIds;
-    const questions = queued.flatMap((run) =>
-      questionsOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })),
-    );
-    this.#queued = questions.map(({ messageId }) => messageId);
-    this.#onQueue?.(questions);
+    return joined(messages, [...queued.flatMap(userMessagesOf), ...this.#conversation.unsent]);
   }
 
   /**
-   * Sets the messages of the chat. What the page has done with `setMessages` stays.
+   * Calls `onQueue` if the queue has changed.
+   * @param {Thread} thread
+   */
+  #reportQueue({ queued = [] }) {
+    const runIds = JSON.stringify(queued.map(({ runId }) => runId));
+    if (runIds === this.#reported) return;
+    this.#reported = runIds;
+    const userMessages = queued.flatMap((run) =>
+      userMessagesOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })),
+    );
+    this.#queued = userMessages.map(({ messageId }) => messageId);
+    this.#onQueue?.(userMessages);
+  }
+
+  /**
+   * Sets the messages of the chat. What the frontend has done with `setMessages` stays.
    * @param {(shown: any[]) => any[]} change
    */
   #show(change) {
@@ -344,7 +354,10 @@ export class Watcher {
     this.#hadOlder = hasOlder;
   }
 
-  /** @param {Reply | Error} reply */
+  /**
+   * Makes the chat stream a reply, or fail with an error. `resumeStream` calls the transport, which reads `joining`.
+   * @param {Reply | Error} reply
+   */
   #join(reply) {
     this.#conversation.joining = { reply, given: this.given };
     Promise.resolve(this.#chat.resumeStream()).catch(this.onError);
@@ -353,7 +366,7 @@ export class Watcher {
 }
 
 /** @param {{ messages: Json[] }} run */
-const questionsOf = ({ messages }) => toUIMessages(messages.filter(({ role }) => role === "user"));
+const userMessagesOf = ({ messages }) => toUIMessages(messages.filter(({ role }) => role === "user"));
 
 /**
  * Returns two lists of messages as one, with each id once.
@@ -371,28 +384,28 @@ function joined(messages, later) {
 }
 
 /**
- * Gives an answer its place. Without it, the SDK would put the answer behind the queued questions.
+ * Adds a placeholder for a reply. Without it, the SDK would put the reply behind the queued user messages.
  * @param {any[]} messages
  * @param {Reply} reply
  */
-const withAnswer = (messages, { messageId, parts }) => joined(messages, [{ id: messageId, role: "assistant", parts }]);
+const withReply = (messages, { messageId, parts }) => joined(messages, [{ id: messageId, role: "assistant", parts }]);
 
 /**
- * Returns the messages of the log, with the approvals and tool outputs that the page has not sent yet.
+ * Returns the messages of the log, with the approvals and tool outputs that the frontend has not sent yet.
  * @param {any[]} messages
  * @param {any[]} shown
  */
 function withDecisions(messages, shown) {
   const last = messages.at(-1);
-  const mine = shown.find(({ id }) => id === last?.id)?.parts;
-  if (!mine) return messages;
+  const frontendParts = shown.find(({ id }) => id === last?.id)?.parts;
+  if (!frontendParts) return messages;
   const parts = last.parts.map((/** @type {any} */ part) => {
-    const own = part.toolCallId && sameCall(mine, part);
+    const frontendPart = part.toolCallId && sameCall(frontendParts, part);
     const isAhead =
       part.state === "approval-requested"
-        ? own?.state === "approval-responded"
-        : part.state === "input-available" && own?.state?.startsWith("output");
-    return isAhead ? own : part;
+        ? frontendPart?.state === "approval-responded"
+        : part.state === "input-available" && frontendPart?.state?.startsWith("output");
+    return isAhead ? frontendPart : part;
   });
   return [...messages.slice(0, -1), { ...last, parts }];
 }

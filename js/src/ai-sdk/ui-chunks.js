@@ -1,4 +1,4 @@
-// The events of a run as the chunks of a UI message stream.
+// Translates the AG-UI events of a run into the chunks of a UI message stream, which `useChat` reads.
 import { findCall } from "../conversation/call-ids.js";
 import { isWithdrawal } from "../events.js";
 import { tryParseJson } from "../json.js";
@@ -7,7 +7,7 @@ import { isPart, markOf, resultState } from "./event-metadata.js";
 import { beginsStep } from "./ui-messages.js";
 
 /**
- * Yields the chunks that build the parts which earlier runs have added to an answer.
+ * Yields the chunks that build the parts which earlier runs have added to a reply.
  * @param {any[]} parts
  */
 export function* earlierChunks(parts) {
@@ -44,7 +44,7 @@ function* earlierCall({
     dynamic: type === "dynamic-tool" || undefined,
     providerMetadata: callProviderMetadata,
   };
-  // For a call with a result, `tool-input-available` would make the page run its tool again.
+  // For a call with a result, `tool-input-available` would make the frontend run its tool again.
   if (state === "output-error") {
     yield { ...start, type: "tool-input-start" };
     yield { ...start, type: "tool-input-error", input, errorText, providerMetadata: undefined };
@@ -74,9 +74,9 @@ function* earlierCall({
 }
 
 /** Translates the events of one run. */
-export class Chunks {
+export class ChunkTranslator {
   /**
-   * The ids of the calls that the page has in this answer.
+   * The ids of the calls that the frontend has in this reply.
    * @type {string[]}
    */
   #callIds;
@@ -91,12 +91,12 @@ export class Chunks {
    */
   #open = new Set();
   /**
-   * The last step of the page's message. `reset-step` removes all of its chunks.
+   * The last step of the frontend's message. `reset-step` removes all of its chunks.
    * @type {{ id?: string, hasCalls: boolean, chunks: any[] } | undefined}
    */
   #step;
 
-  /** @param {any[]} parts what the answer has already */
+  /** @param {any[]} parts what the reply has already */
   constructor(parts) {
     this.#callIds = parts.flatMap(({ toolCallId }) => toolCallId ?? []);
   }
@@ -156,18 +156,21 @@ export class Chunks {
 
   /**
    * Removes a part. The SDK can only remove a whole step, so the rest of the step follows again.
-   * @param {"id" | "toolCallId"} member
+   * @param {"id" | "toolCallId"} idField
    * @param {string} id
    */
-  *#withdraw(member, id) {
-    if (!this.#step?.chunks.some((chunk) => chunk[member] === id)) return;
-    this.#step.chunks = this.#step.chunks.filter((chunk) => chunk[member] !== id);
+  *#withdraw(idField, id) {
+    if (!this.#step?.chunks.some((chunk) => chunk[idField] === id)) return;
+    this.#step.chunks = this.#step.chunks.filter((chunk) => chunk[idField] !== id);
     this.#step.hasCalls = this.#step.chunks.some((chunk) => chunk.toolCallId !== undefined);
-    if (member === "toolCallId") this.#callIds.splice(this.#callIds.lastIndexOf(id), 1);
+    if (idField === "toolCallId") this.#callIds.splice(this.#callIds.lastIndexOf(id), 1);
     yield* [{ type: "reset-step" }, ...this.#step.chunks];
   }
 
-  /** @param {any} end */
+  /**
+   * Yields a tool call when its arguments are complete.
+   * @param {any} end
+   */
   *#call(end) {
     const { toolCallId } = end;
     const call = this.#calls.get(toolCallId);
@@ -200,13 +203,13 @@ export class Chunks {
   }
 
   /**
-   * Gives a call of the page the input of its approver. `tool-input-available` would call `onToolCall` again.
+   * Gives a call of the frontend the input of its approver. `tool-input-available` would call `onToolCall` again.
    * @param {any} start
    * @param {string | undefined} inputTextDelta
    */
   *#edit(start, inputTextDelta) {
     const toolCallId = findCall(this.#callIds, start.toolCallId);
-    if (toolCallId === undefined) return; // the call is in an earlier answer
+    if (toolCallId === undefined) return; // the call is in an earlier reply
     yield { type: "tool-input-start", toolCallId, toolName: start.toolCallName, dynamic: markOf(start).dynamic };
     yield { type: "tool-input-delta", toolCallId, inputTextDelta };
   }
@@ -214,7 +217,7 @@ export class Chunks {
   /** @param {any} event */
   *#result(event) {
     const toolCallId = findCall(this.#callIds, event.toolCallId);
-    if (toolCallId === undefined) return; // the call is in an earlier answer
+    if (toolCallId === undefined) return; // the call is in an earlier reply
     const { state, ...outcome } = resultState(event);
     const chunk = { type: `tool-${state}`, toolCallId, ...outcome, providerMetadata: markOf(event).providerMetadata };
     const isInLastStep = this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId);
@@ -234,7 +237,7 @@ export class Chunks {
           signature: markOf(interrupt).signature,
         };
     }
-    // After any other reason, `sendAutomaticallyWhen` could start the cancelled answer again.
+    // After any other reason, `sendAutomaticallyWhen` could start the cancelled reply again.
     yield { type: "finish", finishReason: outcome?.type === "cancelled" ? "interrupted" : metadata?.finishReason };
   }
 
@@ -258,7 +261,10 @@ export class Chunks {
     yield this.#inStep(chunk);
   }
 
-  /** @param {any} chunk */
+  /**
+   * Adds a chunk to the last step, and returns it.
+   * @param {any} chunk
+   */
   #inStep(chunk) {
     this.#step?.chunks.push(chunk);
     return chunk;

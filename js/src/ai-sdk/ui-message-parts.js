@@ -1,3 +1,4 @@
+// The texts and tool calls of a UI message stream as AG-UI events. agent-events.js reads the stream and calls this.
 import { withdrawal } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { marked } from "./event-metadata.js";
@@ -15,7 +16,7 @@ import { marked } from "./event-metadata.js";
  */
 
 /**
- * Returns the member `metadata` of an event, or nothing if there is nothing to say.
+ * Returns the field `metadata` of an event, or nothing if it would be empty.
  * @param {Record<string, unknown>} facts that only the AI SDK understands
  * @param {Record<string, unknown>} [others]
  */
@@ -26,10 +27,10 @@ export function metadataOf(facts, others) {
 }
 
 /**
- * Turns the parts of the SDK's message into events. It remembers what is open, because a run cannot end before its
- * messages and calls. It also remembers the parts of the current step, because the SDK can take them back.
+ * Turns the parts of the SDK's message into events. It tracks what is open, because a run cannot end before its
+ * messages and calls. It also tracks the parts of the current step, because the SDK can take them back.
  */
-export class Parts {
+export class PartTranslator {
   #runId;
   #count = 0;
   /**
@@ -43,7 +44,7 @@ export class Parts {
    * The calls with a result. They can be calls of an earlier run.
    * @type {Set<string>}
    */
-  #answered = new Set();
+  #idsWithResult = new Set();
   /** @type {{ texts: Text[], calls: Call[], hasCustom: boolean }} */
   #step = { texts: [], calls: [], hasCustom: false };
 
@@ -106,7 +107,7 @@ export class Parts {
     /** @type {Call} */
     const call = { toolCallId, toolCallName, state: "streaming", args: "", isJson: chunk.inputEncoding !== "text" };
     this.#calls.set(toolCallId, call);
-    this.#answered.delete(toolCallId);
+    this.#idsWithResult.delete(toolCallId);
     this.#step.calls.push(call);
     yield { type: "TOOL_CALL_START", toolCallId, toolCallName, ...callMetadata(chunk) };
   }
@@ -130,7 +131,7 @@ export class Parts {
     const fits =
       streamed?.state === "streaming" &&
       streamed.toolCallName === chunk.toolName &&
-      (streamed.args === "" || means(streamed.args, input));
+      (streamed.args === "" || isSameInput(streamed.args, input));
     if (!fits) yield* this.startCall(chunk);
     const call = /** @type {Call} */ (this.#calls.get(toolCallId));
     if (call.args === "") yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(input ?? {}) };
@@ -142,12 +143,12 @@ export class Parts {
   }
 
   /**
-   * Notes the result of a call. It returns false if the call has one already.
+   * Records the result of a call. It returns false if the call has one already.
    * @param {string} toolCallId
    */
-  answer(toolCallId) {
-    if (this.#answered.has(toolCallId)) return false;
-    this.#answered.add(toolCallId);
+  recordResult(toolCallId) {
+    if (this.#idsWithResult.has(toolCallId)) return false;
+    this.#idsWithResult.add(toolCallId);
     return true;
   }
 
@@ -191,7 +192,7 @@ export class Parts {
       const { toolCallId, toolCallName } = call;
       const isOpen = call.state === "streaming" || call.ending !== undefined;
       const isReplaced = this.#calls.get(toolCallId) !== call;
-      const hasReturned = !isOpen && this.#answered.has(toolCallId);
+      const hasReturned = !isOpen && this.#idsWithResult.has(toolCallId);
       if (call.state === "withdrawn" || isReplaced || hasReturned) continue;
       if (!isOpen) yield { type: "TOOL_CALL_START", toolCallId, toolCallName };
       Object.assign(call, { state: "withdrawn", ending: undefined });
@@ -234,8 +235,8 @@ const callMetadata = ({ providerMetadata, providerExecuted, dynamic, title, tool
   metadataOf({ providerMetadata, providerExecuted, dynamic, title, toolMetadata });
 
 /**
- * Says whether streamed arguments are the input of a call. The input of an invalid call is the streamed text itself.
+ * Reports whether streamed arguments are the input of a call. The input of an invalid call is the streamed text itself.
  * @param {string} args
  * @param {unknown} input
  */
-const means = (args, input) => args === input || canonicalJson(tryParseJson(args)) === canonicalJson(input);
+const isSameInput = (args, input) => args === input || canonicalJson(tryParseJson(args)) === canonicalJson(input);

@@ -1,4 +1,5 @@
-// AG-UI messages as UI messages of the AI SDK.
+// Converts AG-UI messages into UI messages of the AI SDK. AG-UI has a message for each text, reasoning and tool result.
+// The SDK has one message for a whole reply, with parts that are grouped by model call. It calls such a group a step.
 import { findCall } from "../conversation/call-ids.js";
 import { tryParseJson } from "../json.js";
 import { isPart, markOf, resultState } from "./event-metadata.js";
@@ -11,28 +12,31 @@ import { isPart, markOf, resultState } from "./event-metadata.js";
  */
 
 /**
- * The model call of each `step-start`, and the place of each other part in the answer of that call.
+ * The model call of each `step-start`, and the position of each other part in the reply of that call.
  * @type {WeakMap<object, Mark>}
  */
-export const places = new WeakMap();
+export const partPositions = new WeakMap();
 
 /**
- * The id that was chosen for the answer to a UI message. Pages get these messages, so it is no member.
+ * The id that was chosen for the reply to a UI message. Frontends get these messages, so the id is not a property.
  * @type {WeakMap<object, string>}
  */
-export const chosenIds = new WeakMap();
-
-/** @param {any} [question] a UI message */
-export const answerId = (question) => chosenIds.get(question) ?? `${question?.id ?? "first"}-answer`;
+export const chosenReplyIds = new WeakMap();
 
 /**
- * Returns a question whose answer has this id.
- * @param {any} question
+ * Returns the id of the reply to a message.
+ * @param {any} [userMessage] a UI message
+ */
+export const replyIdOf = (userMessage) => chosenReplyIds.get(userMessage) ?? `${userMessage?.id ?? "first"}-answer`;
+
+/**
+ * Returns a copy of a user message whose reply has this id.
+ * @param {any} userMessage
  * @param {string | undefined} id
  */
-export function answeredAs(question, id) {
-  const copy = { ...question };
-  if (id !== undefined) chosenIds.set(copy, id);
+export function withReplyId(userMessage, id) {
+  const copy = { ...userMessage };
+  if (id !== undefined) chosenReplyIds.set(copy, id);
   return copy;
 }
 
@@ -45,7 +49,7 @@ export function answeredAs(question, id) {
 export const beginsStep = (step, id, isCall) => step.id !== id || (id === undefined && step.hasCalls && !isCall);
 
 /**
- * Returns the messages for `useChat`. Everything between two questions is one answer.
+ * Returns the messages for `useChat`. Everything between two user messages is one reply.
  * @param {History | any[]} history
  * @returns {any[]}
  */
@@ -58,36 +62,36 @@ export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
  */
 export function sourcedMessages(history) {
   const { messages, interrupts = [] } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
-  const calls = new Calls(messages, interrupts);
+  const calls = new CallOutcomes(messages, interrupts);
   /** @type {any[]} */
   const converted = [];
-  /** The answer that has made each call. */
+  /** The reply that has made each call. */
   const callers = new Map();
   for (const message of messages) {
     const { id, role, content } = message;
-    const { answer, answerId: chosen, metadata, providerMetadata } = markOf(message);
+    const { answer: replyId, answerId: chosen, metadata, providerMetadata } = markOf(message);
     if (role === "user" || role === "system" || role === "developer") {
       converted.push({
         id,
         role: role === "user" ? role : "system",
         metadata,
-        parts: questionParts(content, providerMetadata),
+        parts: userParts(content, providerMetadata),
         chosen,
         sources: [],
       });
     }
-    for (const { from, part } of answerParts(message, calls)) {
+    for (const { from, part } of replyParts(message, calls)) {
       const last = converted.at(-1);
-      const beginsReply = last?.role !== "assistant" || (answer ?? last.id) !== last.id;
+      const beginsReply = last?.role !== "assistant" || (replyId ?? last.id) !== last.id;
       if (beginsReply)
         converted.push({
-          id: answer ?? last?.chosen ?? answerId(last),
+          id: replyId ?? last?.chosen ?? replyIdOf(last),
           role: "assistant",
           metadata,
           steps: [],
           sources: [],
         });
-      add(converted.at(-1).steps, markOf(from), part);
+      addPart(converted.at(-1).steps, markOf(from), part);
       if (part.toolCallId !== undefined) callers.set(part.toolCallId, converted.at(-1));
     }
     // A tool result belongs to the reply with its call.
@@ -98,8 +102,8 @@ export function sourcedMessages(history) {
     converted.map(({ steps, chosen, sources, ...message }, i) => {
       const isLast = i === converted.length - 1;
       const uiMessage = steps
-        ? defined({ ...message, parts: joined(steps, isLast) })
-        : answeredAs(defined(message), chosen);
+        ? defined({ ...message, parts: partsOfSteps(steps, isLast) })
+        : withReplyId(defined(message), chosen);
       return [uiMessage, sources];
     }),
   );
@@ -110,11 +114,11 @@ export function sourcedMessages(history) {
  * @param {History} history
  * @returns {string[]}
  */
-export function passedOver(history) {
-  const answered = new Set(history.messages.map(({ toolCallId }) => toolCallId));
+export function implicitlyDeniedCalls(history) {
+  const idsWithResult = new Set(history.messages.map(({ toolCallId }) => toolCallId));
   return toUIMessages(history)
     .flatMap(({ parts }) => parts)
-    .filter(({ state, toolCallId }) => state === "output-denied" && !answered.has(toolCallId))
+    .filter(({ state, toolCallId }) => state === "output-denied" && !idsWithResult.has(toolCallId))
     .map(({ toolCallId }) => toolCallId);
 }
 
@@ -122,7 +126,7 @@ export function passedOver(history) {
  * @param {any} content
  * @param {unknown} providerMetadata of a text
  */
-function questionParts(content, providerMetadata) {
+function userParts(content, providerMetadata) {
   if (!Array.isArray(content)) return [defined({ type: "text", text: content ?? "", providerMetadata })];
   return content.flatMap(
     /** @returns {object[]} */ ({ type, text, source, metadata }) => {
@@ -147,9 +151,9 @@ function questionParts(content, providerMetadata) {
 /**
  * Yields the parts of a message, each with the message or call that has its mark.
  * @param {any} message
- * @param {Calls} calls
+ * @param {CallOutcomes} calls
  */
-function* answerParts(message, calls) {
+function* replyParts(message, calls) {
   const { id, role, content, toolCalls } = message;
   const { providerMetadata, citations } = markOf(message);
   if (role === "reasoning")
@@ -166,7 +170,7 @@ function* answerParts(message, calls) {
  * @param {Mark} mark
  * @param {any} part
  */
-function add(steps, { step: id, index = 0 }, part) {
+function addPart(steps, { step: id, index = 0 }, part) {
   const isCall = part.toolCallId !== undefined;
   let step = steps.at(-1);
   if (!step || beginsStep(step, id, isCall)) {
@@ -178,13 +182,13 @@ function add(steps, { step: id, index = 0 }, part) {
 }
 
 /**
- * Returns the parts of an answer. Only the last model call of a conversation can wait for something.
+ * Returns the parts of a reply. Only the last model call of a conversation can wait for something.
  * @param {ModelStep[]} steps
  * @param {boolean} isLast
  */
-function joined(steps, isLast) {
+function partsOfSteps(steps, isLast) {
   const withPosition = (/** @type {object} */ part, /** @type {Mark} */ position) => {
-    places.set(part, position);
+    partPositions.set(part, position);
     return part;
   };
   return steps.flatMap(({ id, parts }, i) => {
@@ -199,7 +203,7 @@ function joined(steps, isLast) {
 }
 
 /**
- * Returns the part of a call for which no result can come any more.
+ * Closes a call for which no result can come any more: it is denied or has failed. Other parts stay as they are.
  * @param {any} part
  */
 function closed(part) {
@@ -212,7 +216,7 @@ function closed(part) {
 }
 
 /** Knows the result and the approval of each call of a conversation. */
-class Calls {
+class CallOutcomes {
   #results;
   /** @type {Map<string | undefined, History["interrupts"][number]>} */
   #interrupts = new Map();
@@ -226,8 +230,8 @@ class Calls {
       messages.filter(({ role }) => role === "tool").map((message) => [message.toolCallId, message]),
     );
     const ids = messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id);
-    for (const asked of interrupts) {
-      if (asked.interrupt?.toolCallId) this.#interrupts.set(findCall(ids, asked.interrupt.toolCallId), asked);
+    for (const entry of interrupts) {
+      if (entry.interrupt?.toolCallId) this.#interrupts.set(findCall(ids, entry.interrupt.toolCallId), entry);
     }
   }
 
@@ -245,11 +249,11 @@ class Calls {
       toolMetadata,
     } = markOf(call);
     const result = this.#results.get(toolCallId);
-    const asked = this.#interrupts.get(toolCallId);
+    const entry = this.#interrupts.get(toolCallId);
     const sent = tryParseJson(args) ?? {};
-    const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(asked?.interrupt);
+    const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(entry?.interrupt);
     const isTransformed = JSON.stringify(input) !== JSON.stringify(inputSchemaInput);
-    const approval = asked && approvalOf(asked, isTransformed ? inputSchemaInput : undefined);
+    const approval = entry && approvalOf(entry, isTransformed ? inputSchemaInput : undefined);
     const part = {
       ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }),
       toolCallId,
@@ -304,7 +308,7 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
 }
 
 /**
- * Returns an object without its undefined members.
+ * Returns an object without its undefined properties.
  * @template {object} T
  * @param {T} object
  * @returns {T}
@@ -313,8 +317,8 @@ export const defined = (object) =>
   /** @type {T} */ (Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)));
 
 /**
- * Returns the page's part for a call of the log.
- * @param {any[]} parts of the page
+ * Returns the frontend's part for a call of the log.
+ * @param {any[]} parts of the frontend
  * @param {any} part of the log
  */
 export function sameCall(parts, { toolCallId }) {

@@ -1,17 +1,21 @@
-// How `chat` gets the calls that a run has approved, and what it has done with them.
+// Hands the tool calls that a person has approved to TanStack's `chat`, which finds them in its messages. Middleware
+// then tracks whether `chat` has executed them.
 import { tryParseJson } from "../json.js";
 import { inputIn } from "../steps/approved-calls.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { Json } from "../types.js" */
 
 /**
- * Returns the id with which `chat` has asked about a call. A transcript changes an id that was used before.
+ * Returns the id that a call had in `chat` when it raised the interrupt. A transcript changes an id that was used
+ * before.
  * @param {Json} interrupt
  */
-export const askedId = ({ toolCallId, metadata }) => metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
+export const idInChatOf = ({ toolCallId, metadata }) =>
+  metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
 
 /**
- * Finds the newest call with an id in model messages or UI messages. Older calls with that id end at the index `older`.
+ * Finds the newest call with an id in model messages or UI messages, and its result. Older calls with that id end at
+ * the index `older`. If the call occurs several times after that, `first` is its first occurrence.
  * @param {any[]} messages
  * @param {string} id
  */
@@ -33,7 +37,7 @@ function locate(messages, id) {
  * @param {any[]} messages
  */
 export function checkGivenCall(approved, call, messages) {
-  const { first, result } = locate(messages, askedId(call.interrupt));
+  const { first, result } = locate(messages, idInChatOf(call.interrupt));
   // In model messages, an approval is a result with `pendingExecution`.
   const hasRealResult = result && !tryParseJson(result.content)?.pendingExecution;
   if (!first || hasRealResult) return;
@@ -48,7 +52,7 @@ export function checkGivenCall(approved, call, messages) {
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
-  const id = askedId(interrupt);
+  const id = idInChatOf(interrupt);
   const shown = { name, arguments: args };
   const { callOf, older, first } = locate(messages, id);
   return messages.flatMap((message, at) => {
@@ -64,14 +68,15 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 }
 
 /**
- * Returns middleware that expects the calls whose tools or decisions `chat` has.
- * It settles those which `chat` has executed, or has left to the browser or to other middleware.
+ * Returns middleware that tracks the approved calls, so that the run notices if `chat` skips one. A call is expected to
+ * run if `chat` has its tool or its decision. It is settled when `chat` has executed it, or has left it to the browser
+ * or to other middleware.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {ApprovedCall[]} resumed those whose decisions `chat` gets
  * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
  */
-export function settling(approved, calls, resumed, given = []) {
+export function approvalTracker(approved, calls, resumed, given = []) {
   let open = resumed;
   const expect = (/** @type {Json[]} */ tools) => {
     for (const call of calls)
@@ -96,10 +101,10 @@ export function settling(approved, calls, resumed, given = []) {
      */
     onToolPhaseComplete(_, { results }) {
       const resultIds = results.map(({ toolCallId }) => toolCallId);
-      settle(open.filter(({ interrupt }) => resultIds.includes(askedId(interrupt))));
+      settle(open.filter(({ interrupt }) => resultIds.includes(idInChatOf(interrupt))));
     },
     /**
-     * Says that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can
+     * Records that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can
      * cause that.
      */
     ended: () => settle(open),

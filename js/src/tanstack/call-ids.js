@@ -1,25 +1,27 @@
+// The ids of tool calls between a provider and TanStack AI. The log needs ids that are present, short and unique, and
+// some providers send others. This file replaces those in a reply, and maps them back in later prompts.
 import { asSent, numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 
-/** The member of a call's metadata with an id that is too long for the log. */
-const original = "runlog.callId";
+/** The field of a call's metadata with the provider's id, if that is too long for the log. */
+const originalIdField = "runlog.callId";
 
 /**
- * Returns a function for the chunks of one answer. It replaces the ids that are missing, too long or taken. A call
+ * Returns a function for the chunks of one reply. It replaces the ids that are missing, too long or taken. A call
  * that the provider has run gets no result, so a new call with its id would replace it in the transcript.
  * @param {Set<string>} takenIds
  * @param {any[]} messages the prompt
  * @param {string} suffix
  */
 export function callNamer(takenIds, messages, suffix) {
-  const provided = messages
+  const providerCalls = messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
-  const taken = new Set([...takenIds, ...provided.flatMap(({ id }) => [id, asSent(id)])]);
+  const taken = new Set([...takenIds, ...providerCalls.flatMap(({ id }) => [id, asSent(id)])]);
   const started = new Set();
   let unnamed = 0;
   return async (/** @type {any} */ chunk) => {
-    const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId";
-    const sent = chunk[member];
+    const idField = chunk.subtype === "tool-call" ? "entityId" : "toolCallId";
+    const sent = chunk[idField];
     const isStart = chunk.type === "TOOL_CALL_START";
     if (!sent) {
       if (!/^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)) return chunk;
@@ -31,8 +33,8 @@ export function callNamer(takenIds, messages, suffix) {
     if (isStart) started.add(id);
     return {
       ...chunk,
-      [member]: taken.has(id) && started.has(id) ? `${id}-${suffix}` : id,
-      ...(short && isStart && { metadata: { ...chunk.metadata, [original]: sent } }),
+      [idField]: taken.has(id) && started.has(id) ? `${id}-${suffix}` : id,
+      ...(short && isStart && { metadata: { ...chunk.metadata, [originalIdField]: sent } }),
     };
   };
 }
@@ -47,7 +49,7 @@ export function withNumberedCalls(messages) {
     if (!message.toolCalls)
       return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
     const toolCalls = message.toolCalls.map((/** @type {any} */ call) => {
-      const { [original]: long, ...others } = call.metadata ?? {};
+      const { [originalIdField]: long, ...others } = call.metadata ?? {};
       return {
         ...call,
         id: ofCall(call.id, long),

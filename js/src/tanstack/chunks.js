@@ -1,4 +1,4 @@
-// What steps store, in the form that TanStack AI reads.
+// Converts the events and messages that steps store into the form that TanStack AI reads. Mostly tool results differ.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isRetry, isTaken } from "../cluster/history.js";
 import { readRun, runPath } from "../cluster/nodes.js";
@@ -10,7 +10,7 @@ import { decode, typesKey } from "../value-codec.js";
 /** @import { Client, Json } from "../types.js" */
 
 /**
- * The member of a result's metadata that tells the node that the text is a list of parts. A summary then counts its
+ * The field of a result's metadata that tells the node that the text is a list of parts. A summary then counts its
  * files as files.
  */
 const partsKey = "runlog.parts";
@@ -24,17 +24,17 @@ const partsKey = "runlog.parts";
  */
 export async function* tailChunks(log, runId, options) {
   const { signal } = checkOptions("tailChunks", options);
-  const copies = conversationCacheOf(log._nodes);
+  const cache = conversationCacheOf(log._nodes);
   const id = log._tenant.inCluster(runId);
   let threadId;
-  for await (const { offset, event: stored } of copies.tail(id, { signal })) {
+  for await (const { offset, event: stored } of cache.tail(id, { signal })) {
     const event = log._tenant.receivedEvent(stored);
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
     // TanStack's client cannot apply these events, so it gets all messages again.
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
     threadId ??= (await readRun(log._nodes, id, { signal })).threadId;
-    const { messages } = await copies.of(threadId).read(path, { signal }, "branch");
+    const { messages } = await cache.of(threadId).read(path, { signal }, "branch");
     yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
   }
 }
@@ -61,7 +61,7 @@ export function toChatMessages(messages, options) {
  * @param {Json[]} messages
  */
 function inOrderOfCalls(messages) {
-  const places = new Map(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }, i) => [id, i]));
+  const callIndexes = new Map(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }, i) => [id, i]));
   /** @type {Array<typeof messages>} */
   const groups = [];
   for (const message of messages) {
@@ -70,12 +70,13 @@ function inOrderOfCalls(messages) {
     else groups.push([message]);
   }
   return groups.flatMap((group) =>
-    group.sort((a, b) => (places.get(a.toolCallId) ?? 0) - (places.get(b.toolCallId) ?? 0)),
+    group.sort((a, b) => (callIndexes.get(a.toolCallId) ?? 0) - (callIndexes.get(b.toolCallId) ?? 0)),
   );
 }
 
 /**
- * Returns a message whose calls providers accept. Arguments that were cut off get the form of envelopes.
+ * Returns a message whose calls providers accept. Arguments that were cut off become `{"incomplete": text}`, as in the
+ * cluster's envelopes.
  * @param {Json} message
  */
 export function withJsonArguments(message) {
@@ -91,7 +92,8 @@ export function withJsonArguments(message) {
 }
 
 /**
- * Returns a tool's result, as an event or a message. A step stores the text of an error, and TanStack an object.
+ * Converts a tool's result, which is an event or a message, into TanStack's form. A step stores an error as its text,
+ * but TanStack expects an object.
  * @param {Json} result
  */
 function resultOf(result) {

@@ -1,10 +1,10 @@
-// Threads as a connection of TanStack AI's frontend. tanstack-page.d.ts describes it.
+// The connection with which TanStack AI's `useChat` talks to runlog directly. tanstack-frontend.d.ts describes it.
 import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
 import { askedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
 import { optionError } from "../options/value-checks.js";
 import { tailChunks, toChatMessages } from "./chunks.js";
-/** @import { RunlogConnection } from "../../tanstack-page.js" */
+/** @import { RunlogConnection } from "../../tanstack-frontend.js" */
 /** @import { Client, Json } from "../types.js" */
 
 /**
@@ -30,14 +30,14 @@ class Connection {
    * The runs by the ids of TanStack AI. The cluster gives them other ones, because a ticket may not choose ids.
    * @type {Map<string, Promise<{ runId: string }>>}
    */
-  #asked = new Map();
+  #submitted = new Map();
   /**
-   * The page keeps a message that the cluster has rejected as too large. It would fail each later request.
+   * The frontend keeps a message that the cluster has rejected as too large. It would fail each later request.
    * @type {Set<string>}
    */
   #tooLarge = new Set();
   /**
-   * The last run that the page has got of each thread.
+   * The last run that the frontend has got of each thread. `stream` is the signal of its stream, while that is open.
    * @type {Map<string, { runId?: string, stream?: AbortSignal }>}
    */
   #shown = new Map();
@@ -49,9 +49,9 @@ class Connection {
 
   /** @type {RunlogConnection["connect"]} */
   async *connect(messages, data, signal, context) {
-    const asked = this.#submit(messages, data, context);
-    this.#asked.set(context.runId, asked);
-    const { runId } = await asked;
+    const submitted = this.#submit(messages, data, context);
+    this.#submitted.set(context.runId, submitted);
+    const { runId } = await submitted;
     const shown = { runId, stream: signal };
     this.#shown.set(context.threadId, shown);
     try {
@@ -135,7 +135,7 @@ class Connection {
    * @param {string} runId
    */
   async #idOf(runId) {
-    return (await this.#asked.get(runId))?.runId ?? runId;
+    return (await this.#submitted.get(runId))?.runId ?? runId;
   }
 }
 

@@ -1,14 +1,15 @@
-import { Values, nameOf } from "./value-streams.js";
+// The store `interrupts` of TanStack AI's persistence.
+import { ValueList, nameOf } from "./value-streams.js";
 
 /**
- * Keeps the interrupts of a thread, and what became of them, in one list. Two more lists say in which
- * thread an interrupt and the interrupts of a run are.
+ * Keeps the interrupts of a thread as one list of changes: each creation, and each decision. Two more lists are
+ * indexes. They give the thread of an interrupt, and the thread of a run.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["interrupts"]}
  */
 export function interruptStore(nodes, prefix) {
-  const list = (/** @type {string[]} */ ...name) => new Values(nodes, nameOf(prefix, ...name));
+  const list = (/** @type {string[]} */ ...name) => new ValueList(nodes, nameOf(prefix, ...name));
   const changesOf = (/** @type {string} */ threadId) => list("interrupts", threadId);
 
   /**
@@ -45,7 +46,7 @@ export function interruptStore(nodes, prefix) {
    * @param {string} interruptId
    * @param {Record<string, unknown>} change
    */
-  async function settle(interruptId, change) {
+  async function decide(interruptId, change) {
     const threadId = await list("interrupt", interruptId).last();
     if (threadId !== undefined) await changesOf(threadId).add({ interruptId, ...change, resolvedAt: Date.now() });
   }
@@ -60,8 +61,8 @@ export function interruptStore(nodes, prefix) {
       ]);
       await changesOf(threadId).add({ interruptId, created });
     },
-    resolve: (interruptId, response) => settle(interruptId, { status: "resolved", response }),
-    cancel: (interruptId) => settle(interruptId, { status: "cancelled" }),
+    resolve: (interruptId, response) => decide(interruptId, { status: "resolved", response }),
+    cancel: (interruptId) => decide(interruptId, { status: "cancelled" }),
     get,
     list: ofThread,
     listPending: async (threadId) => pending(await ofThread(threadId)),

@@ -1,5 +1,6 @@
-// The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their
-// results.
+// `invoke` runs the agent loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished
+// steps return their results. This file builds the messages and the `resume` from the history, and stores what `chat`
+// yields. model-calls.js and tool-calls.js make the steps.
 import { callIn } from "../cluster/interrupt-calls.js";
 import { withoutOverruledDenials } from "../cluster/history.js";
 import { withNotes } from "../conversation/rejected-attachments.js";
@@ -18,9 +19,9 @@ import { rejectMistakes } from "../options/option-names.js";
 import { withResults } from "../records/unfinished-steps.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { askedId, checkGivenCall, settling, withCallAsShown } from "./approved-calls.js";
+import { idInChatOf, checkGivenCall, approvalTracker, withCallAsShown } from "./approved-calls.js";
 import { toChatMessages, withPartsMark } from "./chunks.js";
-import { asAnswered } from "./reply-layout.js";
+import { applyLayouts } from "./reply-layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
 import { withWaitingCallsClosed } from "./resumed-turns.js";
@@ -54,7 +55,7 @@ export async function invoke(run, chat, given) {
   for (const name of ["outputSchema", "subagents"])
     if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
-  const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
+  const loop = new ChatLoop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
   const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), run.runId));
@@ -63,12 +64,12 @@ export async function invoke(run, chat, given) {
 
   // Find the calls that this run has approved, and deny those that a later user message has passed over.
   const approved = await approvedCallsOf(runSteps, history, run.runId, options);
-  steps.approvedIds = new Set(approved.map(({ interrupt }) => askedId(interrupt)));
-  const passed = options.messages ? [] : passedOver(history);
-  const decided = askedCalls(
-    history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)),
+  steps.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
+  const passed = options.messages ? [] : passedOverInterrupts(history);
+  const decided = interruptedCalls(
+    history.interrupts.filter((entry) => entry.byRunId === run.runId || passed.includes(entry)),
   );
-  const interruptedIds = askedCalls(history.interrupts).map(({ idInChat }) => idInChat);
+  const interruptedIds = interruptedCalls(history.interrupts).map(({ idInChat }) => idInChat);
   loop.model.takenIds = new Set([...interruptedIds, ...openCallIds(history.messages)]);
   history.messages = withResults(
     history.messages,
@@ -77,16 +78,16 @@ export async function invoke(run, chat, given) {
 
   // `chat` gets only the decisions whose calls are still open.
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input())); // `record` gives none
-  const { resume: answers, parentRunId } = { ...input, ...options };
+  const { resume: decisions, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) =>
     !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
-  const resume = answers?.filter(
-    (/** @type {any} */ answer) =>
-      isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, answer)),
+  const resume = decisions?.filter(
+    (/** @type {any} */ decision) =>
+      isOpen(decision.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, decision)),
   );
-  // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
-  if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, answers)) return "";
-  const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
+  // Without a decision, `chat` would raise the newest interrupt again, and so replace the one that an approver sees.
+  if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, decisions)) return "";
+  const entry = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
 
   // Build the messages. A note replaces each attachment that the model has rejected.
   const readable = withNotes(
@@ -96,18 +97,18 @@ export async function invoke(run, chat, given) {
   );
   const messages = options.messages
     ? forModel(readable, allowUntrustedInstructions)
-    : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
+    : toChatMessages(withIdsInChat(readable, decided), { allowUntrustedInstructions });
   const decisionOf = (/** @type {Json} */ { interrupt }) =>
     resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
   const resumed = approved.filter(decisionOf);
-  const { ended, ...settler } = settling(runSteps.approved, approved, resumed, options.tools);
+  const { ended, ...settler } = approvalTracker(runSteps.approved, approved, resumed, options.tools);
   for (const call of resumed) {
     const { editedArgs = null } = decisionOf(call).payload ?? {}; // the program can pass its own `resume`
     if (editedArgs !== null)
-      loop.tools.edits.set(askedId(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
+      loop.tools.edits.set(idInChatOf(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
   }
 
-  const letGo = scope.keepRun();
+  const releaseRun = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
     const text = await steps.run(() =>
@@ -115,14 +116,14 @@ export async function invoke(run, chat, given) {
         chat({
           ...options,
           ...loop.options,
-          messages: asAnswered(approved.reduce(withCallAsShown, messages)),
+          messages: applyLayouts(approved.reduce(withCallAsShown, messages)),
           middleware: [...loop.options.middleware, settler],
           stream: true,
           abortController: steps.controller,
           runId: run.runId,
           threadId: run.threadId,
           resume,
-          parentRunId: parentRunId ?? asked?.runId,
+          parentRunId: parentRunId ?? entry?.runId,
         }),
       ),
     );
@@ -130,7 +131,7 @@ export async function invoke(run, chat, given) {
     return text;
   } finally {
     steps.close();
-    letGo();
+    releaseRun();
   }
 }
 
@@ -144,9 +145,9 @@ function withIdsOfBranch({ messages, interrupts }) {
   const ids = messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id);
   return {
     messages,
-    interrupts: interrupts.map((asked) => {
-      const toolCallId = asked.interrupt.toolCallId && findCall(ids, asked.interrupt.toolCallId);
-      return toolCallId ? { ...asked, interrupt: { ...asked.interrupt, toolCallId } } : asked;
+    interrupts: interrupts.map((entry) => {
+      const toolCallId = entry.interrupt.toolCallId && findCall(ids, entry.interrupt.toolCallId);
+      return toolCallId ? { ...entry, interrupt: { ...entry.interrupt, toolCallId } } : entry;
     }),
   };
 }
@@ -166,18 +167,18 @@ async function approvedCallsOf(steps, history, runId, { messages }) {
   );
   for (const call of calls) {
     if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
-    if (messages && !steps.executions.has(askedId(call.interrupt))) checkGivenCall(steps.approved, call, messages);
+    if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
   }
   return calls;
 }
 
 /**
- * Returns the cancelled questions that a message of the user follows, if their calls have no result yet. The input
- * of a queued run does not name them. If an input does, `chat` would put their results behind that message.
+ * Returns the cancelled interrupts that a user message follows, if their calls have no result yet. The input of a
+ * queued run does not name them. If an input does, `chat` would put their results behind that message.
  * @param {History} history
  * @returns {History["interrupts"]}
  */
-function passedOver({ messages, interrupts }) {
+function passedOverInterrupts({ messages, interrupts }) {
   const before = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
   const open = new Set(before.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
   for (const { toolCallId } of messages) open.delete(toolCallId);
@@ -191,7 +192,7 @@ function passedOver({ messages, interrupts }) {
 }
 
 /**
- * Reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
+ * Reports whether the call of an approval has its result. An earlier run has then acted on an earlier decision.
  * @param {History} history
  * @param {string} id of the interrupt
  */
@@ -207,10 +208,10 @@ function isSettled({ messages, interrupts }, id) {
  * @param {History["interrupts"]} interrupts
  * @returns {CallIds[]}
  */
-function askedCalls(interrupts) {
+function interruptedCalls(interrupts) {
   return interrupts
     .filter(({ interrupt }) => interrupt.toolCallId)
-    .map(({ interrupt }) => ({ idInChat: askedId(interrupt), idInTranscript: interrupt.toolCallId }));
+    .map(({ interrupt }) => ({ idInChat: idInChatOf(interrupt), idInTranscript: interrupt.toolCallId }));
 }
 
 /**
@@ -222,7 +223,7 @@ function editOf({ id, name, interrupt, editedArgs }, messages) {
   const caller = messages.findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === id));
   return callEvents({
     parentMessageId: caller?.id,
-    toolCallId: askedId(interrupt),
+    toolCallId: idInChatOf(interrupt),
     toolCallName: name,
     args: JSON.stringify(editedArgs),
     metadata: callIn(messages, id)?.metadata,
@@ -230,11 +231,11 @@ function editOf({ id, name, interrupt, editedArgs }, messages) {
 }
 
 /**
- * Gives the decided calls the ids by which `chat` finds their answers. They swap ids with the older calls.
+ * Gives the decided calls the ids by which `chat` finds their decisions. They swap ids with the older calls.
  * @param {History["messages"]} messages
  * @param {CallIds[]} decided
  */
-function withAskedIds(messages, decided) {
+function withIdsInChat(messages, decided) {
   const swaps = new Map();
   for (const { idInChat, idInTranscript } of decided) {
     swaps.set(idInChat, idInTranscript);
@@ -250,7 +251,7 @@ function withAskedIds(messages, decided) {
 }
 
 /** Stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
-class Loop {
+class ChatLoop {
   #steps;
   #takenOver;
   #text = "";
@@ -280,7 +281,7 @@ class Loop {
   }
 
   /**
-   * Says who may approve calls. `chat` also takes approvals from messages, and a page can write those.
+   * Sets who may approve calls. `chat` also takes approvals from messages, and a frontend can write those.
    * @param {"write" | undefined} needs
    * @param {History["interrupts"]} interrupts
    * @param {string} runId
@@ -288,11 +289,13 @@ class Loop {
   restrict(needs, interrupts, runId) {
     this.#needs = needs;
     this.tools.isApproved = (id, toolName) => {
-      const questions = interrupts.filter((asked) =>
-        askedCalls([asked]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
+      const relevantInterrupts = interrupts.filter((entry) =>
+        interruptedCalls([entry]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
       );
-      if (!needs && !questions.some(({ interrupt }) => isRestricted(interrupt))) return true;
-      return questions.some((asked) => isApprovedBy(asked, runId) && asked.interrupt.metadata?.toolName === toolName);
+      if (!needs && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
+      return relevantInterrupts.some(
+        (entry) => isApprovedBy(entry, runId) && entry.interrupt.metadata?.toolName === toolName,
+      );
     };
   }
 
@@ -315,7 +318,7 @@ class Loop {
     const { signal } = this.#steps;
     signal.throwIfAborted();
     try {
-      for await (const chunk of start()) await this.#take(chunk);
+      for await (const chunk of start()) await this.#handleChunk(chunk);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
@@ -324,31 +327,31 @@ class Loop {
   }
 
   /** @param {any} chunk */
-  async #take(chunk) {
+  async #handleChunk(chunk) {
     const { type, toolCallId } = chunk;
     if (type === "RUN_FINISHED") this.#finished = chunk;
     if (type === "RUN_ERROR") this.#error = chunk;
     if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
     if (type === "TEXT_MESSAGE_CONTENT") this.#text += chunk.delta;
     if (this.model.busy) {
-      if (type === "TOOL_CALL_START") this.tools.answered.delete(toolCallId); // some models use an id again
-      if (type === "TOOL_CALL_RESULT") this.tools.answered.add(toolCallId);
+      if (type === "TOOL_CALL_START") this.tools.idsWithResult.delete(toolCallId); // some models use an id again
+      if (type === "TOOL_CALL_RESULT") this.tools.idsWithResult.add(toolCallId);
       this.model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
     } else if (type === "TOOL_CALL_RESULT") {
       const events = [...(this.tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
-      if (!this.tools.answered.has(toolCallId))
+      if (!this.tools.idsWithResult.has(toolCallId))
         await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
-    } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
+    } else if (!type.startsWith("TOOL_CALL_") && !this.#isReplaying) {
       this.#steps.scope.stream(chunk);
     }
   }
 
   /** Whether the loop repeats what an earlier host has done. The log has the events of this part. */
-  get #repeats() {
+  get #isReplaying() {
     return this.#takenOver && !this.model.worked && !this.tools.worked;
   }
 
-  /** Notes how the run ends, and returns the text of the model. */
+  /** Records how the run ends, and returns the text of the model. */
   #end() {
     if (this.#error) throw errorOf(this.#error);
     const { outcome, metadata } = this.#finished ?? {};

@@ -1,12 +1,13 @@
+// The `locks` of TanStack AI's persistence.
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { dropHeldRun } from "../lease/leases.js";
 /** @import { Client, Timer } from "../types.js" */
 
 /** TanStack claims a run with a lock of this name before it writes the run. */
-const claimOf = "run-driver:";
+const claimPrefix = "run-driver:";
 
 /**
- * Gives locks that one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
+ * Returns locks that only one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
  * nobody can claim a run while its host is alive.
  * @param {Client} log
  * @param {string} prefix
@@ -15,7 +16,7 @@ const claimOf = "run-driver:";
 export function lockStore(log, prefix) {
   return {
     async withLock(key, work) {
-      const heldRun = key.startsWith(claimOf) ? await claim(log, key.slice(claimOf.length)) : null;
+      const heldRun = key.startsWith(claimPrefix) ? await claim(log, key.slice(claimPrefix.length)) : null;
       if (!heldRun) return new Lock(log, prefix + key).during(work);
       try {
         return await work(heldRun.signal);
@@ -55,7 +56,9 @@ class Lock {
   #lost = new AbortController();
   /** @type {Timer | undefined} */
   #timer;
+  /** It is 0 while this object does not have the lock. */
   #epoch = 0;
+  /** The time until which the lease is certain to last. */
   #until = 0;
 
   /**
@@ -84,7 +87,7 @@ class Lock {
 
   async #acquire() {
     while (this.#epoch === 0) {
-      const asked = Date.now();
+      const sentAt = Date.now();
       try {
         const { epoch, expiresInMs = leaseMs } = await this.#nodes.json(this.#path, {
           method: "POST",
@@ -94,22 +97,23 @@ class Lock {
           json: { holder: this.#holder, leaseMs, waitMs: 10_000 },
         });
         this.#epoch = epoch;
-        this.#until = Math.max(asked + leaseMs, Date.now() + expiresInMs - leaseMs);
+        this.#until = Math.max(sentAt + leaseMs, Date.now() + expiresInMs - leaseMs);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;
       }
     }
-    this.#plan();
+    this.#scheduleRenewal();
   }
 
-  #plan() {
+  /** Schedules the next renewal. */
+  #scheduleRenewal() {
     this.#timer = setTimeout(() => this.#renew(), leaseMs / 4);
     /** @type {any} */ (this.#timer).unref?.();
   }
 
   async #renew() {
-    const asked = Date.now();
-    const left = this.#until - asked;
+    const sentAt = Date.now();
+    const left = this.#until - sentAt;
     try {
       await this.#nodes.json(this.#path, {
         method: "PUT",
@@ -118,8 +122,8 @@ class Lock {
         patienceMs: left,
         attemptMs: Math.max(1, left / 3),
       });
-      this.#until = asked + leaseMs;
-      if (this.#epoch !== 0) this.#plan();
+      this.#until = sentAt + leaseMs;
+      if (this.#epoch !== 0) this.#scheduleRenewal();
     } catch (error) {
       this.#lost.abort(new RunlogError("fenced", "the lock was lost", { cause: error }));
     }
@@ -129,7 +133,7 @@ class Lock {
     clearTimeout(this.#timer);
     const headers = this.#headers;
     this.#epoch = 0;
-    // It expires by itself.
+    // If this fails, the lock expires by itself.
     await this.#nodes.json(this.#path, { method: "DELETE", headers, patienceMs: 5000 }).catch(() => {});
   }
 

@@ -1,6 +1,7 @@
+// The store `messages` of TanStack AI's persistence.
 import { Cache } from "../platform/cache.js";
 import { lastRun, merge, unsavedMessages } from "./unsaved-messages.js";
-import { Values, nameOf } from "./value-streams.js";
+import { ValueList, nameOf } from "./value-streams.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**
@@ -25,7 +26,7 @@ export function messageStore(log, prefix) {
 
   /** @param {string} threadId */
   async function load(threadId) {
-    const saves = new Values(nodes, nameOf(prefix, "messages", threadId));
+    const saves = new ValueList(nodes, nameOf(prefix, "messages", threadId));
     const length = await saves.length();
     if (length === 0) return { saves, messages: [], next: 0, base: 0, total: 0, replaces: undefined };
     /** @type {Save[]} */
@@ -54,9 +55,9 @@ export function messageStore(log, prefix) {
    * @param {string} threadId
    */
   async function lastSaved(threadId) {
-    const saves = new Values(nodes, nameOf(prefix, "messages", threadId));
-    const known = cache.get(threadId);
-    if (known && (await saves.length()) === known.next) return { saves, ...known };
+    const saves = new ValueList(nodes, nameOf(prefix, "messages", threadId));
+    const cached = cache.get(threadId);
+    if (cached && (await saves.length()) === cached.next) return { saves, ...cached };
     const { messages, ...loaded } = await load(threadId);
     return { ...loaded, texts: textsOf(messages) };
   }
@@ -76,6 +77,7 @@ export function messageStore(log, prefix) {
           lastSaved(threadId),
           lastRun(log, threadId),
         ]);
+        // Count the messages at the start that have not changed.
         let keep = 0;
         while (keep < before.length && keep < texts.length && before[keep] === texts[keep]) keep++;
         const replaces = run && isReplaced(run, texts.length, before.length) ? run.runId : replaced;
@@ -84,6 +86,7 @@ export function messageStore(log, prefix) {
         if (next > 0 && isUnchanged) return;
         if (total > 2 * texts.length + outdatedSlack) keep = 0;
         const save = { base: keep === 0 ? next : base, keep, replaces };
+        // The messages are JSON already, so they are spliced into the text of the save.
         const json = `${JSON.stringify(save).slice(0, -1)},"add":[${texts.slice(keep).join(",")}]}`;
         if (!(await saves.addJson(json, next))) continue; // another process has saved
         const chars = texts.reduce((sum, { length }) => sum + length, 0);
@@ -96,9 +99,9 @@ export function messageStore(log, prefix) {
 }
 
 /**
- * Says whether a save takes the place of what a run has said. After a stop or a loss, each save does. A user can
- * also remove messages before the run has ended. But the last save of a host that is being stopped may lack its half
- * answer.
+ * Reports whether a save replaces the messages that the log has of a run. After a stop or a loss, each save does. A
+ * user can also remove messages before the run has ended. But the last save of a host that is being stopped may lack
+ * its unfinished reply.
  * @param {RunInfo} run
  * @param {number} count how many messages are saved
  * @param {number} before how many there were

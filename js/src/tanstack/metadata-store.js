@@ -1,5 +1,6 @@
+// The store `metadata` of TanStack AI's persistence.
 import { hasCode } from "../errors.js";
-import { Values, nameOf } from "./value-streams.js";
+import { ValueList, nameOf } from "./value-streams.js";
 
 /**
  * Keeps each value in a list of its own. The last one counts.
@@ -9,7 +10,7 @@ import { Values, nameOf } from "./value-streams.js";
  */
 export function metadataStore(nodes, prefix) {
   const at = (/** @type {string} */ namespace, /** @type {string} */ key) =>
-    new Values(nodes, nameOf(prefix, "metadata", namespace, key));
+    new ValueList(nodes, nameOf(prefix, "metadata", namespace, key));
   return {
     async get(namespace, key) {
       return (await at(namespace, key).last())?.value ?? null;

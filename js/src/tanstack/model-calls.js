@@ -1,3 +1,5 @@
+// Wraps an adapter of TanStack AI, so that each call of the model is a step. The first host streams the reply from the
+// provider and stores its chunks. A later host gives `chat` the stored chunks.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { callEvents } from "../events.js";
 import { digest } from "../platform/digest.js";
@@ -7,12 +9,12 @@ import { iterate } from "../event-sources/iteration.js";
 import { countsOf } from "../event-sources/token-usage.js";
 import { StepFailed } from "../steps/errors.js";
 import { callNamer, withNumberedCalls } from "./call-ids.js";
-import { Layout } from "./reply-layout.js";
+import { ReplyLayout } from "./reply-layout.js";
 /** @import { Attempt } from "../types.js" */
 
 /**
- * @typedef {Object} OpenStep a step whose function waits. Its methods end the function, and resolve when the record is
- *   stored
+ * @typedef {Object} OpenStep a step that stays open while `chat` pulls the chunks of the reply. `end` and `fail` finish
+ *   it, and resolve when its record is stored
  * @property {Attempt} attempt
  * @property {(chunks: any[]) => Promise<unknown>} end
  * @property {(error: unknown) => Promise<unknown>} fail
@@ -28,14 +30,14 @@ export class ModelCalls {
   #steps;
   /**
    * Set while this host calls the model.
-   * @type {Answer | undefined}
+   * @type {ReplyRecorder | undefined}
    */
-  #answer;
+  #recorder;
   busy = false;
   /** Whether this host has called the model. */
   worked = false;
   /**
-   * The ids of open calls, and of those with an interrupt. `chat` names an interrupt after its call, so an old answer
+   * The ids of open calls, and of those with an interrupt. `chat` names an interrupt after its call, so an old decision
    * would fit a new call.
    * @type {Set<string>}
    */
@@ -65,7 +67,7 @@ export class ModelCalls {
    * @param {any} chunk
    */
   show(chunk) {
-    this.#answer?.add(chunk);
+    this.#recorder?.add(chunk);
   }
 
   /**
@@ -76,7 +78,7 @@ export class ModelCalls {
     const step = await this.#begin(adapter);
     this.busy = true;
     try {
-      yield* Array.isArray(step) ? step.flatMap(asSent) : this.#ask(adapter, options, step);
+      yield* Array.isArray(step) ? step.flatMap(splitDeltas) : this.#callProvider(adapter, options, step);
     } finally {
       this.busy = false;
     }
@@ -92,6 +94,7 @@ export class ModelCalls {
     for (;;) {
       signal.throwIfAborted();
       try {
+        // `begun` gets an OpenStep if the step's function is called. Otherwise it gets the stored chunks.
         return await new Promise((begun, failed) => {
           /** @type {Promise<any[]>} */
           const stored = this.#steps.model(
@@ -126,13 +129,14 @@ export class ModelCalls {
   }
 
   /**
+   * Calls the provider, yields its chunks, and ends the step with them.
    * @param {any} adapter
    * @param {any} options
    * @param {OpenStep} step
    */
-  async *#ask(adapter, options, { attempt, end, fail }) {
-    const answer = new Answer(attempt);
-    this.#answer = answer;
+  async *#callProvider(adapter, options, { attempt, end, fail }) {
+    const recorder = new ReplyRecorder(attempt);
+    this.#recorder = recorder;
     this.worked = true;
     attempt.usage = usageOf(adapter);
     attempt.mark = await markOf(options.messages, adapter.model);
@@ -154,7 +158,7 @@ export class ModelCalls {
           failure = { error: errorOf(chunk), chunk };
           break;
         }
-        keep(chunks, chunk);
+        recordChunk(chunks, chunk);
         yield chunk;
       }
       if (!failure && !chunks.some(isEnd)) {
@@ -169,20 +173,20 @@ export class ModelCalls {
     } catch (error) {
       failure = { error };
     } finally {
-      // also if middleware has ended the answer early
-      this.#answer = undefined;
-      if (!failure) answer.end(chunks.findLast(isEnd));
+      // also if middleware has ended the reply early
+      this.#recorder = undefined;
+      if (!failure) recorder.end(chunks.findLast(isEnd));
       Object.assign(chunks[0] ?? {}, attempt.mark);
       await (failure ? fail(failure.error) : end(chunks));
     }
     if (!failure) return;
     if (!failure.chunk) throw failure.error;
-    yield failure.chunk; // `chat` can try again now, because the half answer is withdrawn
+    yield failure.chunk; // `chat` can try again now, because the unfinished reply is withdrawn
   }
 }
 
 /**
- * Returns the error of a RUN_ERROR. That chunk has no member for the HTTP status. TanStack's adapters have it in the
+ * Returns the error of a RUN_ERROR. That chunk has no field for the HTTP status. TanStack's adapters have it in the
  * code, at the start of the message, or in the provider's JSON inside the message.
  * @param {any} chunk
  */
@@ -229,7 +233,7 @@ function usageOf({ provider, name, model }, end) {
  * @param {any[]} chunks
  * @param {any} sent
  */
-function keep(chunks, sent) {
+function recordChunk(chunks, sent) {
   const { rawEvent: _, ...chunk } = sent;
   const last = chunks.at(-1);
   const continues =
@@ -252,7 +256,7 @@ function keep(chunks, sent) {
  * @param {any} stored
  * @returns {any[]}
  */
-function asSent(stored) {
+function splitDeltas(stored) {
   // The first chunk also carries the attempt's mark, which `chat` must not get.
   const { lengths, textOnly: _, attachments: __, promptFor: ___, ...chunk } = stored;
   if (!lengths) return [chunk];
@@ -266,7 +270,7 @@ function asSent(stored) {
 }
 
 /** Stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
-class Answer {
+class ReplyRecorder {
   #attempt;
   /** The message that gets the tool calls. */
   #parent;
@@ -274,7 +278,7 @@ class Answer {
   #calls = new Map();
   /** @type {any[]} */
   #others = [];
-  #layout = new Layout();
+  #layout = new ReplyLayout();
   /**
    * The metadata of the END of each message with text.
    * @type {Map<string, object | undefined>}
@@ -295,7 +299,7 @@ class Answer {
     if (kind) {
       this.#addText(kind, edge, chunk);
     } else if (type === "TOOL_CALL_START") {
-      const parentMessageId = chunk.parentMessageId ? this.#own(chunk.parentMessageId) : this.#parent;
+      const parentMessageId = chunk.parentMessageId ? this.#uniqueId(chunk.parentMessageId) : this.#parent;
       if (call) return;
       this.#layout.add({ type: "tool-call", of: parentMessageId });
       this.#calls.set(toolCallId, {
@@ -310,9 +314,9 @@ class Answer {
     } else if (type === "TOOL_CALL_END") {
       if (call) call.args = metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
     } else if (type === "REASONING_ENCRYPTED_VALUE") {
-      this.#sign(chunk);
+      this.#addSignature(chunk);
     } else if (type !== "REASONING_START" && type !== "REASONING_END") {
-      // they would follow the reasoning that they enclose
+      // Other chunks are stored at the end. There, those two would follow the reasoning that they enclose.
       this.#others.push(chunk);
     }
   }
@@ -325,7 +329,7 @@ class Answer {
    */
   #addText(kind, edge, chunk) {
     const { delta, metadata } = chunk;
-    const messageId = this.#own(chunk.messageId);
+    const messageId = this.#uniqueId(chunk.messageId);
     const isText = kind === "TEXT";
     if (isText) this.#parent = messageId;
     this.#attempt.say(isText ? "TEXT" : "REASONING", messageId, edge === "CONTENT" ? delta : "", metadata);
@@ -342,9 +346,9 @@ class Answer {
    * Keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event.
    * @param {any} chunk
    */
-  #sign(chunk) {
+  #addSignature(chunk) {
     const { type, subtype, encryptedValue } = chunk;
-    const entityId = subtype === "message" ? this.#own(chunk.entityId) : chunk.entityId;
+    const entityId = subtype === "message" ? this.#uniqueId(chunk.entityId) : chunk.entityId;
     this.#others = this.#others.filter((other) => other.type !== type || other.entityId !== entityId);
     const isInCall =
       encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
@@ -370,7 +374,7 @@ class Answer {
    * Returns an id that no other attempt has. TanStack reads the beginning of some ids, so that part stays.
    * @param {string} id
    */
-  #own(id) {
+  #uniqueId(id) {
     return `${id}-${this.#attempt.id}`;
   }
 }

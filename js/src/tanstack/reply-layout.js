@@ -1,4 +1,6 @@
-// What the transcript lacks of an answer, so that later runs give the model the messages that `chat` has made of it.
+// A reply of a model can mix reasoning, texts and tool calls in any order, but the transcript does not keep that order.
+// So an unusual order is stored in the metadata of the reply, as its layout. Later runs use the layout to give the
+// model the same messages that `chat` made of the reply.
 /** @import { Json } from "../types.js" */
 
 /**
@@ -6,13 +8,13 @@
  *   transcript
  */
 
-/** The member of the metadata of an answer's text, or of its first call. */
-const member = "runlog.answer";
+/** The metadata field with the layout. It is on the first text of a reply, or else on its first call. */
+const layoutField = "runlog.answer";
 
 const usualOrder = ["thinking", "text", "tool-call"];
 
-/** Notes the order of an answer's blocks. */
-export class Layout {
+/** Records the order of a reply's blocks. */
+export class ReplyLayout {
   /** @type {Block[]} */
   #blocks = [];
 
@@ -29,18 +31,18 @@ export class Layout {
   }
 
   /**
-   * Returns nothing if the transcript says all.
-   * @param {Json | undefined} tanstack what the adapter says at the end of the answer, such as the ids and phases of
+   * Returns the metadata with the layout, or nothing if the transcript is enough.
+   * @param {Json | undefined} tanstack what the adapter says at the end of the reply, such as the ids and phases of
    *   its texts
    */
   metadata(tanstack) {
     const blocks = this.#blocks;
-    const speakers = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
+    const messageIds = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
     const isUsual =
-      speakers.size < 2 &&
+      messageIds.size < 2 &&
       blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
     if (isUsual && !tanstack) return undefined;
-    return { [member]: { blocks: isUsual ? undefined : blocks, tanstack } };
+    return { [layoutField]: { blocks: isUsual ? undefined : blocks, tanstack } };
   }
 }
 
@@ -48,7 +50,7 @@ export class Layout {
  * Applies the layouts of a conversation.
  * @param {Json[]} messages
  */
-export function asAnswered(messages) {
+export function applyLayouts(messages) {
   const byId = new Map(messages.map((message) => [message.id, message]));
   /** @type {Map<Json | undefined, Json[]>} */
   const replaced = new Map();
@@ -56,7 +58,7 @@ export function asAnswered(messages) {
     const layout =
       message.role === "assistant" &&
       !message.parts &&
-      (message.metadata?.[member] ?? message.toolCalls?.[0]?.metadata?.[member]);
+      (message.metadata?.[layoutField] ?? message.toolCalls?.[0]?.metadata?.[layoutField]);
     if (!layout) continue;
     const head = {
       ...message,
@@ -73,7 +75,8 @@ export function asAnswered(messages) {
 }
 
 /**
- * Reports whether some blocks use all of their messages. A page or a host can have changed these.
+ * Reports whether the blocks of a layout still cover their messages exactly. A frontend or a host can have changed
+ * the messages.
  * @param {Block[]} blocks
  * @param {Json} owner
  * @param {Map<string, Json>} byId
@@ -93,13 +96,14 @@ function fits(blocks, owner, byId) {
 }
 
 /**
- * Returns the messages of an answer, each after its reasoning. For `chat`, reasoning after a call that the provider
+ * Returns the messages of a reply, each after its reasoning. For `chat`, reasoning after a call that the provider
  * has run begins a new message.
  * @param {Json} head
  * @param {Block[]} blocks
  * @param {Map<string, Json>} byId
  */
 function segmentsOf(head, blocks, byId) {
+  // The text and the calls of each message that no block has used yet.
   const rests = new Map(
     blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]),
   );

@@ -1,5 +1,5 @@
-// `chat` expects the answers of a resume to be about the newest turn. In a thread, the interrupts of several turns can
-// be open.
+// TanStack's `chat` expects the decisions of a resume to be about the newest turn. In a thread, the interrupts of
+// several turns can be open. The functions here adjust the prompt, so that an older turn can be resumed.
 /** @import { History, Json } from "../types.js" */
 
 /**
@@ -10,17 +10,17 @@
  * @returns {History["messages"]}
  */
 export function withWaitingCallsClosed({ messages, interrupts }, resume) {
-  const askers = interrupts
-    .filter((asked) => resume.some(({ interruptId }) => interruptId === asked.interruptId))
+  const interruptedRunIds = interrupts
+    .filter((entry) => resume.some(({ interruptId }) => interruptId === entry.interruptId))
     .map(({ runId }) => runId);
-  if (askers.length === 0) return messages;
-  const others = interrupts.filter(({ runId, status }) => !askers.includes(runId) && status !== "resolved");
+  if (interruptedRunIds.length === 0) return messages;
+  const others = interrupts.filter(({ runId, status }) => !interruptedRunIds.includes(runId) && status !== "resolved");
   const waiting = new Set(others.map(({ interrupt }) => interrupt.toolCallId));
-  const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
+  const idsWithResult = new Set(messages.map(({ toolCallId }) => toolCallId));
   return messages.flatMap((message) => {
     /** @type {Json[]} */
     const open = (message.toolCalls ?? []).filter(
-      (/** @type {Json} */ { id, metadata }) => !answered.has(id) && !metadata?.providerExecuted,
+      (/** @type {Json} */ { id, metadata }) => !idsWithResult.has(id) && !metadata?.providerExecuted,
     );
     return open.some(({ id }) => waiting.has(id)) ? [message, ...open.map(missingResult)] : [message];
   });

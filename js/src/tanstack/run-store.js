@@ -1,3 +1,4 @@
+// The store `runs` of TanStack AI's persistence. TanStack's record of a run is kept in the metadata of runlog's run.
 import { rowsOf } from "../cluster/lists.js";
 import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -6,11 +7,11 @@ import { serializeEvent } from "../lease/event-batches.js";
 /** @import { Client, HeldRun, RunInfo } from "../types.js" */
 
 /**
- * TanStack's record of a run is in the run's metadata: each field as JSON text, because metadata is merged and a field
- * must be replaced.
+ * Returns the fields of a record as metadata. Each field is JSON text, because a patch merges objects, and a field must
+ * be replaced.
  * @param {Record<string, unknown>} fields
  */
-const stored = (fields) =>
+const toMetadata = (fields) =>
   Object.fromEntries(
     Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]),
   );
@@ -65,10 +66,10 @@ export function runStore(log) {
    */
   async function list(filter) {
     const records = [];
-    const own = tenant.prefix && { prefix: tenant.prefix };
+    const tenantFilter = tenant.prefix && { prefix: tenant.prefix };
     const query = new URLSearchParams({
       ...tenant.sent(filter),
-      ...own,
+      ...tenantFilter,
       order: "asc",
       limit: "1000",
       consistency: "linearizable",
@@ -80,7 +81,7 @@ export function runStore(log) {
   const running = (/** @type {any[]} */ records) => records.filter(({ status }) => status === "running");
 
   /**
-   * Ends a run in the log that only has a record, so that the cluster does not take its host for lost.
+   * Ends a run that has a record but no writer of events. Otherwise the cluster would consider its host lost.
    * @param {HeldRun} heldRun
    * @param {any} record
    */
@@ -101,7 +102,7 @@ export function runStore(log) {
 
   return {
     async createOrResume({ runId, threadId, status = "running", ...fields }) {
-      const tanstack = stored({ status, ...fields });
+      const tanstack = toMetadata({ status, ...fields });
       let run = await log.run(runId);
       if (!run) {
         try {
@@ -123,19 +124,20 @@ export function runStore(log) {
       const run = await log.run(runId);
       if (!run) return;
       let changes = fields;
-      let mine;
+      let ownRun;
       if (fields.status && fields.status !== "running" && !run.ended) {
         const heldRun = findHeldRun(tenant.inCluster(runId), run.lease?.holder);
-        if (heldRun && (heldRun.keeper === log._leases || heldRun.shared)) mine = heldRun;
-        if (!mine && run.lease?.state === "held") {
+        if (heldRun && (heldRun.keeper === log._leases || heldRun.shared)) ownRun = heldRun;
+        if (!ownRun && run.lease?.state === "held") {
           // a host that has lost the run does not end it for the next one
           const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;
           changes = others;
         }
       }
-      const ends = mine?.use === "idle" ? mine : undefined;
+      // If this process holds the run and nothing writes its events, the update must end it.
+      const ends = ownRun?.use === "idle" ? ownRun : undefined;
       if (Object.keys(changes).length > 0)
-        await patch(runId, { tanstack: stored(changes), ...(ends && { tanstackEnded: true }) });
+        await patch(runId, { tanstack: toMetadata(changes), ...(ends && { tanstackEnded: true }) });
       if (ends) await end(ends, fields);
       if (fields.cancelRequested) await log.cancel(runId);
     },

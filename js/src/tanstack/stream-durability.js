@@ -1,3 +1,6 @@
+// The `durability` of TanStack AI's persistence. TanStack's transports append the chunks of a chat to a log, and read
+// them back after a reconnect. Here that log is a run. TanStack wants an offset for each chunk, so a chunk that is not
+// stored gets one of the form `<offset before it>+<suffix>`.
 import { RunlogError, hasCode } from "../errors.js";
 import { dropHeldRun, findHeldRun } from "../lease/leases.js";
 import { serializeEvent } from "../lease/event-batches.js";
@@ -28,15 +31,15 @@ export function runLog(log, run, { attach = false, offset }) {
     typeof run === "string" ? run : run.headers.get("X-Run-Id") || query?.get("runId") || crypto.randomUUID();
   const from = offset ?? (request?.headers.get("Last-Event-ID") || query?.get("offset")) ?? null;
   /** @type {any[]} */
-  let notices = []; // of the transport, from before the run begins
+  let notices = []; // the transport's CUSTOM and RAW chunks from before the run begins
   /** @type {Writer | undefined} */
   let writer;
 
   /** @param {string | undefined} threadId */
   async function open(threadId) {
-    const here = findHeldRun(log._tenant.inCluster(runId));
-    const known = here && writers.get(here);
-    if (known) return known;
+    const localRun = findHeldRun(log._tenant.inCluster(runId));
+    const existingWriter = localRun && writers.get(localRun);
+    if (existingWriter) return existingWriter;
     const existing = await log.run(runId);
     const heldRun = await log._leases.acquire(
       log._tenant.sent({ runId, threadId: existing?.threadId ?? threadId, waitMs: 30_000 }),
@@ -62,8 +65,8 @@ export function runLog(log, run, { attach = false, offset }) {
     },
 
     async close() {
-      const here = findHeldRun(log._tenant.inCluster(runId));
-      await (writer ?? (here && writers.get(here)))?.close();
+      const localRun = findHeldRun(log._tenant.inCluster(runId));
+      await (writer ?? (localRun && writers.get(localRun)))?.close();
     },
 
     async *read(after, signal) {
@@ -84,8 +87,8 @@ export function runLog(log, run, { attach = false, offset }) {
     },
 
     /**
-     * What a new host leaves out. A host that attaches leaves out nothing: its engine must see the whole run,
-     * and `append` finds out what the log has already.
+     * Returns the stored chunks, which a new host leaves out. A host that attaches leaves out nothing: its engine must
+     * see the whole run, and `append` finds out what the log has already.
      */
     async snapshot() {
       const chunks = [];
@@ -120,6 +123,7 @@ class Writer {
    */
   #turns;
   #last = -1; // the offset of the last event
+  /** Counts the chunks that have got an offset without being stored. */
   #unstored = 0;
 
   /**
@@ -151,7 +155,8 @@ class Writer {
         events.push({ type: "RUN_STARTED", ...(whole && this.#log._tenant.sent(first)), ...ids });
       events.push(...notices);
     }
-    const places = chunks.map((chunk) => {
+    // The index of each chunk in `events`, or -1 if it is not stored now.
+    const indexes = chunks.map((chunk) => {
       if (this.#ended || chunk.type === "RUN_STARTED") return -1;
       this.#finished = undefined;
       if (chunk.type === "RUN_FINISHED") {
@@ -165,12 +170,12 @@ class Writer {
       return events.length - 1;
     });
     const first = await this.#write(events);
-    return places.map((place) => {
-      if (place < 0 || first === undefined) {
+    return indexes.map((index) => {
+      if (index < 0 || first === undefined) {
         this.#unstored++;
         return `${this.#last}+${this.#heldRun.epoch}.${this.#unstored}`;
       }
-      this.#last = first + place;
+      this.#last = first + index;
       return String(this.#last);
     });
   }

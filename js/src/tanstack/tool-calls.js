@@ -1,3 +1,4 @@
+// Wraps the tools of TanStack's `chat`, so that each of their calls is a step.
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
@@ -26,7 +27,7 @@ export class ToolCalls {
    * The calls whose result is in the log.
    * @type {Set<string>}
    */
-  answered = new Set();
+  idsWithResult = new Set();
   /**
    * The events that give a call the arguments which the user has approved. They are stored with its result.
    * @type {Map<string, object[]>}
@@ -39,7 +40,7 @@ export class ToolCalls {
   isApproved = () => true;
   /** Whether this host has run a tool. */
   worked = false;
-  /** The object in which tools can keep something for later ones. */
+  /** Tracks the context object, in which tools can keep values for later tools. */
   context = new ChangeTracker();
 
   /**
@@ -101,7 +102,7 @@ export class ToolCalls {
    * @param {any} context
    */
   async #execute(tool, input, context) {
-    // Middleware has wrapped the tool, and that is the step.
+    // Middleware has wrapped a tool that was wrapped already. The outer call is the step.
     if (context.step) return checked(tool, await tool.execute(input, context));
     const { toolCallId } = context;
     if (tool.needsApproval && !this.isApproved(toolCallId, tool.name))
@@ -124,7 +125,7 @@ export class ToolCalls {
         const toolContext = { ...context, ...(timeoutMs && { abortSignal: step.signal }), step, setResultMetadata };
         return await checked(tool, await tool.execute(input, toolContext));
       } catch (cause) {
-        if (asksForInput(cause)) throw cause;
+        if (isInputRequired(cause)) throw cause;
         // This is the text that TanStack gives the model.
         throw new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause });
       }
@@ -133,18 +134,18 @@ export class ToolCalls {
       const first = this.#steps.reuse(toolCallId);
       const { scope } = this.#steps;
       if (first) {
-        // The first loop has failed between them.
+        // This run has executed the approved call before. That loop can have failed before it stored the result.
         const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
-        if (!lacksResult) this.answered.add(toolCallId);
+        if (!lacksResult) this.idsWithResult.add(toolCallId);
         return outputOf(await first, context);
       }
-      // 06136c83 has used this name
+      // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
       const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
       const resultCanChange = this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
       if (resultCanChange) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
-          (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf),
+          (attempt) => run(attempt).then((output) => ({ output, metadata }), inputRequestOf),
           { ...settings, exact: true, callId: toolCallId },
         );
         return outputOf(stored, context);
@@ -154,7 +155,7 @@ export class ToolCalls {
           ? { ...metadata, tanstack: { toolResultKind: "text" } }
           : withPartsMark(output, metadata);
       const result = this.#steps.tool(toolCallId, run, { ...settings, metadata: describe });
-      this.answered.add(toolCallId);
+      this.idsWithResult.add(toolCallId);
       return await result;
     } catch (error) {
       if (error instanceof StepInterrupted) return JSON.parse(interruptedResult(error.code));
@@ -164,7 +165,7 @@ export class ToolCalls {
 }
 
 /**
- * Gives `chat` what a tool has returned or asked.
+ * Gives `chat` the output of a tool, or throws the tool's request for input. Records store that request as `question`.
  * @param {import("../steps/approved-call-lock.js").Execution} execution
  * @param {any} context of the tool
  */
@@ -187,14 +188,14 @@ async function checked({ outputSchema }, output) {
 }
 
 /** @param {any} error */
-const asksForInput = (error) => error?.name === "MCPInputRequiredError";
+const isInputRequired = (error) => error?.name === "MCPInputRequiredError";
 
 /**
- * Returns the question of an MCP server as the result of a step. It is no failure: the run ends as `waiting`.
+ * Returns an MCP server's request for input as the result of a step. It is no failure: the run ends as `waiting`.
  * @param {any} error
  */
-function questionOf(error) {
-  if (!asksForInput(error)) throw error;
+function inputRequestOf(error) {
+  if (!isInputRequired(error)) throw error;
   const { name, kind, request, reason } = error;
   return { question: { name, kind, request, reason } };
 }

@@ -1,3 +1,5 @@
+// If a run is stopped or its host dies, TanStack AI does not save the unfinished reply. The log still has it, so the
+// message store adds it when it loads the thread.
 import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { asSent } from "../conversation/call-ids.js";
@@ -39,27 +41,27 @@ export async function unsavedMessages(log, { runId, status }) {
  */
 export function merge(saved, others) {
   const merged = [...saved];
-  const question = saved.findLastIndex(({ role }) => role === "user");
+  const lastUserIndex = saved.findLastIndex(({ role }) => role === "user");
   /**
    * The index in `merged` of each assistant's message of the run.
    * @type {Map<any, number>}
    */
-  const places = new Map();
+  const indexes = new Map();
   for (const message of others) {
     if (message.role === "tool") {
       const hasCall = (/** @type {any} */ candidate) =>
         candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
-      const caller = [...places.keys()].findLast(hasCall);
-      const at = places.get(caller) ?? saved.findLastIndex(hasCall);
+      const caller = [...indexes.keys()].findLast(hasCall);
+      const at = indexes.get(caller) ?? saved.findLastIndex(hasCall);
       const results = merged.slice(at + 1, endOfResults(merged, at));
       // A saved call can have the id that the model has sent, and not that of the transcript.
       const id = hasCall(merged[at]) ? message.toolCallId : asSent(message.toolCallId);
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {
-      const taken = new Set(places.values());
-      const at = saved.findLastIndex((own, i) => !taken.has(i) && isSame(own, message, i > question));
+      const taken = new Set(indexes.values());
+      const at = saved.findLastIndex((own, i) => !taken.has(i) && isSame(own, message, i > lastUserIndex));
       if (at < 0) merged.push(message);
-      places.set(message, at < 0 ? merged.length - 1 : at);
+      indexes.set(message, at < 0 ? merged.length - 1 : at);
     }
   }
   return merged;

@@ -1,3 +1,4 @@
+// The storage below the stores for TanStack AI: append-only lists of JSON values, each in a stream of the cluster.
 import { ForeignAnswer } from "../cluster/proxy-responses.js";
 import { fallback, hasCode } from "../errors.js";
 
@@ -5,7 +6,7 @@ import { fallback, hasCode } from "../errors.js";
 const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0");
 
 /**
- * Returns the offset behind an answer of a stream. Each answer of runlog has it.
+ * Returns the next offset from a response of a stream. Each response of runlog has it, so one without it is a proxy's.
  * @param {import("../cluster/nodejs-http.js").HttpResponse} response
  */
 async function nextOf(response) {
@@ -26,7 +27,7 @@ export const nameOf = (prefix, ...parts) =>
  * A list of JSON values that only grows. It is kept as a Durable Stream, because streams do not appear among
  * the runs and threads of a cluster.
  */
-export class Values {
+export class ValueList {
   #nodes;
   #path;
 
@@ -52,7 +53,7 @@ export class Values {
     });
   }
 
-  /** length is 0 if there is no list. */
+  /** Returns the number of values. It is 0 if there is no list. */
   async length() {
     return this.#nodes.send(`${this.#path}?offset=now`, {}, nextOf).catch(fallback(0, "stream_not_found"));
   }
