@@ -36,7 +36,7 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
     messages?: ModelMessage[];
     /** The tools that must not run again if a host was lost while they ran. */
     noRepeat?: Array<NoInfer<keyof Tools & string>>;
-    /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
+    /** Reads the inbox before each model call. So the model gets the messages that the user sends during the reply. */
     steer?: boolean;
     /**
      * Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of
@@ -74,7 +74,7 @@ export declare function invoke<
 ): Promise<StreamTextResult<Tools, Runtime, Output>>;
 
 /**
- * Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`, or
+ * Returns a conversation for `useChat`. A reply is one message. Its id is the id of its user message with `-answer`, or
  * the `answerId` of `chatResponse`.
  */
 export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: Conversation): Message[];
@@ -118,14 +118,14 @@ export interface WatchOptions {
   /** Gets the queue of the thread, oldest first, at the start and after each change. */
   onQueue?: (queued: QueuedMessage[]) => void;
   /**
-   * The chat begins with so many of the newest questions, and their answers. Default: all. `setMessages` changes only
-   * loaded messages.
+   * The chat begins with so many of the newest user messages, and their replies. Default: all. `setMessages` changes
+   * only loaded messages.
    */
   turns?: number;
   /** Learns whether `loadOlder` has something to load, at the start and after each change. */
   onOlder?: (hasOlder: boolean) => void;
   /**
-   * If runlog does not answer for so long, the first load and a message give the chat the status `error`, and `stop()`
+   * If runlog does not respond for so long, the first load and a message give the chat the status `error`, and `stop()`
    * calls `onError`.
    */
   waitMs?: number;
@@ -133,12 +133,12 @@ export interface WatchOptions {
 
 export interface RunlogTransport {
   /**
-   * Loads the history of a chat, joins the answers that other tabs have begun, and sets the messages of the log before
-   * and after each run. Queued messages come last. While a chat is watched, `stop()` cancels the answer in progress.
+   * Loads the history of a chat, joins the replies that other tabs have begun, and sets the messages of the log before
+   * and after each run. Queued messages come last. While a chat is watched, `stop()` cancels the reply in progress.
    * Returns a function that ends this.
    *
-   * When the agent takes a message from its inbox, the answer so far ends with the finish reason `interrupted`. The
-   * rest of the run is the answer to that message. The text of `*_CHUNK` events appears only when the run has ended.
+   * When the agent takes a message from its inbox, the reply so far ends with the finish reason `interrupted`. The
+   * rest of the run is the reply to that message. The text of `*_CHUNK` events appears only when the run has ended.
    */
   watch(chat: WatchedChat | WatchedVueChat, options?: WatchOptions): () => void;
   /** Puts the next `turns` older turns before the messages of a watched chat. Resolves to whether there are more. */
@@ -146,8 +146,8 @@ export interface RunlogTransport {
 }
 
 /**
- * Returns the transport for `useChat`. The id of a chat is the id of its thread. A host answers with `serve`.
- * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each answer behind all messages
+ * Returns the transport for `useChat`. The id of a chat is the id of its thread. A host executes its runs with `serve`.
+ * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each reply behind all messages
  * that were sent before it began.
  */
 export declare function chatTransport<Message extends UIMessage = UIMessage>(
@@ -155,14 +155,14 @@ export declare function chatTransport<Message extends UIMessage = UIMessage>(
 ): ChatTransport<Message> & RunlogTransport;
 
 /**
- * What the page does not get, as in the SDK's `toUIMessageStream`. By default it gets everything. The log and the model
- * always do.
+ * What the frontend does not get, as in the SDK's `toUIMessageStream`. By default it gets everything. The log and the
+ * model always do.
  */
 export interface HidingOptions {
   sendReasoning?: boolean;
   sendSources?: boolean;
   /**
-   * Returns the text for a failed tool or answer. It gets an `Error` with the stored text, also at each resume. Only a
+   * Returns the text for a failed tool or reply. It gets an `Error` with the stored text, also at each resume. Only a
    * failed run has a `code`, such as that of a `PublicError`.
    */
   onError?: (error: Error & { code?: string }) => string;
@@ -172,7 +172,7 @@ export interface HidingOptions {
 
 /** Bounds the wait for runlog. A stream that has begun is not affected. */
 export interface WaitOptions {
-  /** If runlog does not answer for so long, a response has the status 503, and `stopChat` throws `unreachable`. */
+  /** If runlog does not respond for so long, a response has the status 503, and `stopChat` throws `unreachable`. */
   waitMs?: number;
   /** The function throws the reason of this signal when it aborts. */
   signal?: AbortSignal;
@@ -180,19 +180,19 @@ export interface WaitOptions {
 
 export interface ResumeResponseOptions extends HidingOptions, WaitOptions {
   /**
-   * The id of the last message of a page whose stream has broken off. It gets that reply at any time, or 404 if the
+   * The id of the last message of a frontend whose stream has broken off. It gets that reply at any time, or 404 if the
    * conversation lacks it.
    */
   lacks?: string | null;
   endedWithinMs?: number;
 }
 
-/** An answer for the app's table. */
+/** A reply for the app's table. */
 export interface SavedAnswer<Message extends UIMessage = UIMessage> {
   message: Message;
-  /** The id of the user's last message before it, unless the thread has none. Store the answer behind that row. */
+  /** The id of the user's last message before it, unless the thread has none. Store the reply behind that row. */
   questionId: string | undefined;
-  /** Each run that continues the answer has a higher one. */
+  /** Each run that continues the reply has a higher one. */
   version: number;
   /** In milliseconds, by the cluster's clock. Do not compare it with your own times. */
   startedAt: number;
@@ -200,13 +200,13 @@ export interface SavedAnswer<Message extends UIMessage = UIMessage> {
 
 export interface ChatResponseOptions
   extends HidingOptions, WaitOptions, Omit<AskOptions, "threadId" | "parentRunId" | "newBranch"> {
-  /** The id of the answer to a question. Resumes and approvals keep it. The default is a new UUID. */
+  /** The id of the reply to a user message. Resumes and approvals keep it. The default is a new UUID. */
   answerId?: string;
   /** Becomes `run.input.forwardedProps`. */
   body?: object;
   /** Cancels the run when it aborts. `request.signal` also aborts at a reload. */
   stopWith?: AbortSignal;
-  /** Keeps system and developer messages, and allows answers to questions that need `write`. */
+  /** Keeps system and developer messages, and allows decisions on interrupts that need `write`. */
   trusted?: boolean;
   /**
    * `messages` are the rows of your table. The conversation gains those that it lacks, and they start a new retention
@@ -214,18 +214,18 @@ export interface ChatResponseOptions
    */
   fromTable?: boolean;
   /**
-   * `messages` are the whole list of the page. A user message follows the message before it in that list, on any branch
-   * of the thread. So a stale tab begins a branch, too. An unknown id changes nothing. It cannot be used with `message`
-   * or `fromTable`.
+   * `messages` are the whole list of the frontend. A user message follows the message before it in that list, on any
+   * branch of the thread. So a stale tab begins a branch, too. An unknown id changes nothing. It cannot be used with
+   * `message` or `fromTable`.
    */
   fromPage?: boolean;
 }
 
 /**
- * Creates the run for a request of `useChat`, and streams its answer. Check the login and the owner of the chat first.
- * Only the last message counts, and the earlier ones fill an empty thread. `message` follows `messages`. A question
- * cancels the open answer. A mistake of the page gives the status 400, 403 or 413. If `messages` come from your table,
- * give those of the page as `posted`. Only the outputs of the page's tools are read from them.
+ * Creates the run for a request of `useChat`, and streams its reply. Check the login and the owner of the chat first.
+ * Only the last message counts, and the earlier ones fill an empty thread. `message` follows `messages`. A user message
+ * cancels the open reply. A mistake of the frontend gives the status 400, 403 or 413. If `messages` come from your
+ * table, give those of the frontend as `posted`. Only the outputs of the frontend's tools are read from them.
  */
 export declare function chatResponse(
   log: PageClient,
@@ -234,18 +234,18 @@ export declare function chatResponse(
 ): Promise<Response>;
 
 /**
- * Streams an answer from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end
+ * Streams a reply from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end
  * (default: 60,000). Otherwise the status is 204.
  */
 export declare function resumeResponse(log: PageClient, id: string, options?: ResumeResponseOptions): Promise<Response>;
 
-/** Cancels the open answers of a chat, and resolves when they have ended. Their text stays. */
+/** Cancels the open replies of a chat, and resolves when they have ended. Their text stays. */
 export declare function stopChat(log: PageClient, id: string, options?: WaitOptions): Promise<void>;
 
 /**
- * Returns the answer as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`,
- * and throws if that is undefined. `previous` is a new version of the answer before, if the question has ended its open
- * calls.
+ * Returns the reply as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`,
+ * and throws if that is undefined. `previous` is a new version of the reply before, if the user message has ended its
+ * open calls.
  */
 export declare function answerOf<Message extends UIMessage = UIMessage>(
   log: PageClient,
@@ -256,7 +256,7 @@ export declare function answerOf<Message extends UIMessage = UIMessage>(
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of
  * the run and are numbered, so that a second execution gives the same ids. With `onTakeover: "continue"`, `record` adds
- * the epoch to ids that an earlier host has used. The result of `streamText` in the place of the stream also gives the
+ * the epoch to ids that an earlier host has used. The result of `streamText` instead of the stream also gives the
  * usage.
  *
  * The finish reason `error` fails the run, and a call that needs an approval ends it as `waiting`. Attempts that the

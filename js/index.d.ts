@@ -2,7 +2,7 @@
 export type AgentEvent = { type: string };
 
 /**
- * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a member,
+ * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a property,
  * and an object loses its methods. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
  */
 export type Stored<T> = unknown extends T
@@ -72,7 +72,7 @@ export interface Agent<Input extends object = any, Result = any> {
 
 /**
  * Declares an agent once for all programs that use it. The compiler then checks `ask`, `serve`, `call`, `defer`,
- * `result` and `schedule`. Nothing checks the input at run time, so validate what comes from a web page.
+ * `result` and `schedule`. Nothing checks the input at run time, so validate what comes from a frontend.
  *
  * @example
  * const research = defineAgent<{ topic: string }, { pages: number }>("research");
@@ -87,17 +87,17 @@ export declare function defineAgent<Input extends object = ChatInput, Result = v
 /** The id of a run, with the type of its result. Every string is one. */
 export type RunId<Result = any> = string & { readonly [types]?: Result };
 
-/** The members of an input that runlog reads. */
+/** The fields of an input that runlog reads. */
 export type ChatInput = {
   /** What the user said. */
   messages?: readonly Message[];
-  /** Answers to questions of the agent. */
+  /** Decisions on interrupts of the agent. */
   resume?: readonly Answer[];
 };
 
 /**
- * The answer to a question. With `"runlog.askedBy"` in `metadata`, it counts only for the question of the run with that
- * id.
+ * The decision on an interrupt. With `"runlog.askedBy"` in `metadata`, it counts only for the interrupt of the run with
+ * that id.
  */
 export type Answer = {
   interruptId: string;
@@ -106,7 +106,7 @@ export type Answer = {
   metadata?: Record<string, unknown>;
 };
 
-/** An AG-UI message. Its `role` says which members it has. */
+/** An AG-UI message. Its `role` says which fields it has. */
 export type Message = {
   id: string;
   name?: string;
@@ -137,7 +137,7 @@ export type ToolCall = {
   metadata?: Record<string, any>;
 };
 
-/** A message with any members, because a page can add its own. For all checks, write `message as Message`. */
+/** A message with any fields, because a frontend can add its own. For all checks, write `message as Message`. */
 export type LooseMessage = { [Member in MemberOf<Message>]?: any } & Record<string, any>;
 
 type MemberOf<T> = T extends unknown ? keyof T : never;
@@ -151,14 +151,14 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
   readonly code: string;
-  /** The HTTP status, if a node answered. */
+  /** The HTTP status, if a node responded. */
   readonly status?: number;
-  /** The answer of the node. */
+  /** The response of the node. */
   readonly problem?: Record<string, any>;
 }
 
 /**
- * An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code` in place of "The
+ * An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code` instead of "The
  * agent failed.". It also counts as the `cause` of another error, and in an uncaught step or child. The outermost one
  * wins. Its own `cause` stays private.
  */
@@ -169,8 +169,8 @@ export declare class PublicError extends Error {
 
 /**
  * What a step or a child has thrown, made from its record. It is the same on each host, so it has the thrown class only
- * if that is built in, such as TypeError. Decide by `name`, `code` or `status`. Other members stay if they are numbers,
- * booleans or short texts.
+ * if that is built in, such as TypeError. Decide by `name`, `code` or `status`. Other properties stay if they are
+ * numbers, booleans or short texts.
  */
 export interface Cause extends Error {
   code?: string | number;
@@ -215,14 +215,14 @@ export interface Options {
   /** Headers of each request. A function is called for each request. */
   headers?: Record<string, string> | (() => Record<string, string> | Promise<Record<string, string>>);
   /**
-   * A key or a ticket of a cluster with access control. A function is asked for a new one when the cluster no longer
+   * A key or a ticket of a cluster with access control. A function is called for a new one when the cluster no longer
    * accepts the last one.
    */
   access?: string | (() => string | Promise<string>);
   /**
    * With the tenant `acme`, the run `r1` of your program is `acme:r1` in the cluster, and so are threads, locks and
    * what the stores of TanStack AI keep. A key for the prefix `acme:` then covers every id that your program, a library
-   * or a web page chooses. Ids that begin with `acme:` already stay as they are.
+   * or a frontend chooses. Ids that begin with `acme:` already stay as they are.
    */
   tenant?: string;
   /** Called with each error that the client repeats the request for. */
@@ -353,8 +353,8 @@ export interface StepRunner {
   tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
   /**
    * Lets new code add or remove steps while runs are open. It is false if an earlier host has passed this point with
-   * the old code: take the old path then. The first answer for a name holds for the whole agent, or for the whole step
-   * that asks.
+   * the old code: take the old path then. The first result for a name holds for the whole agent, or for the whole step
+   * that calls it.
    */
   changed(name: string): Promise<boolean>;
   /**
@@ -454,7 +454,7 @@ export interface RunFilter<Name = string> {
   threadId?: string;
   status?: RunStatus;
   agent?: Name;
-  /** Only runs whose metadata has all these members at its top level. A value has at most 256 bytes. */
+  /** Only runs whose metadata has all these fields at its top level. A value has at most 256 bytes. */
   metadata?: Record<string, string | number | boolean>;
   /** Only runs that called this tool. */
   tool?: string;
@@ -511,16 +511,16 @@ export interface Creator {
   sub?: string;
 }
 
-/** A question of an agent. */
+/** A request of an agent for a decision of a person. The run ends with it, and a later run resumes it. */
 export interface Interrupt {
   interruptId: string;
   runId: string;
   status: "pending" | "resolved" | "cancelled" | "expired";
   interrupt: Record<string, any>;
   answeredBy?: Creator;
-  /** The run that has brought the answer. */
+  /** The run that has brought the decision. */
   byRunId?: string;
-  /** The `payload` of the answer. */
+  /** The `payload` of the decision. */
   response?: unknown;
   /**
    * The call as the approver saw it, without any edit. `arguments` is JSON text. In `run.history()`, the interrupts
@@ -543,12 +543,14 @@ export interface InterruptOptions {
   reason?: string;
   message?: string;
   toolCallId?: string;
-  /** After this time, the question can only be cancelled. */
+  /** After this time, the interrupt can only be cancelled. */
   expiresAt?: Date | string;
-  /** Only a credential with `write` on the thread can answer. The run fails if the cluster does not have level 9. */
+  /**
+   * Only a credential with `write` on the thread can decide on it. The run fails if the cluster does not have level 9.
+   */
   needs?: "write";
   /**
-   * The cluster rejects a resolved answer with 422, unless `payload.approved` is a boolean. The question then stays
+   * The cluster rejects a resolved decision with 422, unless `payload.approved` is a boolean. The interrupt then stays
    * open. The run fails with `upgrade_pending` if the cluster does not have level 13.
    */
   expects?: "approval";
@@ -642,11 +644,11 @@ export interface Stats {
 /** One branch of a conversation. */
 export interface History {
   messages: LooseMessage[];
-  /** The questions that the runs of the branch have asked, with their answers. */
+  /** The interrupts that the runs of the branch have raised, with their decisions. */
   interrupts: Array<
     ThreadInfo["interrupts"][number] & {
       /**
-       * Tells an agent that an earlier run got an answer, began its steps and did not finish.
+       * Tells an agent that an earlier run got a decision, began its steps and did not finish.
        *
        * @deprecated Use `run.tool`, which knows what that run has done.
        */
@@ -694,11 +696,11 @@ export interface RecordContext extends StepRunner {
   isReplaying(): boolean;
   /** The number of events in the log. */
   readonly tail: number;
-  /** Makes the run end as `waiting`. The `input.resume` of the next run has the answer. */
+  /** Makes the run end as `waiting`. The `input.resume` of the next run has the decision. */
   interrupt(id: string, details?: InterruptOptions): void;
   /**
-   * The branch of this run, up to its question. It throws `interrupt_outdated` if the run approves a call of another
-   * branch.
+   * The branch of this run, up to its user message. It throws `interrupt_outdated` if the run approves a call of
+   * another branch.
    */
   history(): Promise<History>;
 }
@@ -712,7 +714,7 @@ export declare function currentRun(): RecordContext | undefined;
 export type Priority = "high" | "normal" | "low";
 
 export interface AskOptions<Name = string> {
-  /** Requests with the same key make one run. So a page can repeat a request whose answer was lost. */
+  /** Requests with the same key make one run. So a frontend can repeat a request whose response was lost. */
   key?: string;
   /** The default is a new id. */
   runId?: string;
@@ -747,12 +749,12 @@ export interface AskOptions<Name = string> {
   takeoverMs?: number;
   /**
    * The run never ends as `lost`, however long no host is alive. Use it for jobs. It overrides `takeoverMs`. Children,
-   * answers and retries inherit it. It needs a cluster with level 11.
+   * resuming runs and retries inherit it. It needs a cluster with level 11.
    */
   keepWaiting?: boolean;
   /**
-   * Children, answers and retries inherit it. It needs the same permission as `limit`, and a cluster with level 11.
-   * Default: `normal`.
+   * Children, resuming runs and retries inherit it. It needs the same permission as `limit`, and a cluster with level
+   * 11. Default: `normal`.
    */
   priority?: Priority;
   signal?: AbortSignal;
@@ -761,7 +763,7 @@ export interface AskOptions<Name = string> {
 export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "startAt" | "newBranch"> {
   threadId: string;
   /**
-   * The last run that this page has loaded or followed. It tells the turns that the user has removed from those of
+   * The last run that this frontend has loaded or followed. It tells the turns that the user has removed from those of
    * other tabs.
    */
   shownRunId?: string;
@@ -801,16 +803,17 @@ export interface Schedule extends Omit<ScheduleOptions, "signal"> {
 /** What the agent of `serve` gets. */
 export interface ServeContext<Input = Record<string, any>, M = LooseMessage> extends RecordContext {
   /**
-   * What the run was created with. For a declared agent, an answer to a question also has the members of `firstInput`
-   * that it lacks, except `messages`. Whoever answers can replace them.
+   * What the run was created with. For a declared agent, a run that resumes an interrupt also has the fields of
+   * `firstInput` that it lacks, except `messages`. Whoever resumes it can replace them.
    */
   readonly input: Input;
   /**
-   * The input of the run that began the work, through any chain of questions and retries. Whoever answers cannot change
-   * it, so take amounts and recipients from here. If somebody has deleted that run, reading it throws `no_first_input`.
+   * The input of the run that began the work, through any chain of interrupts and retries. Whoever resumes it cannot
+   * change it, so take amounts and recipients from here. If somebody has deleted that run, reading it throws
+   * `no_first_input`.
    */
   readonly firstInput: Input;
-  /** The branch of the conversation up to the question, as AG-UI messages. */
+  /** The branch of the conversation up to the user message, as AG-UI messages. */
   readonly messages: M[];
   /** The run whose `call` has created this one. It gets what the agent returns. */
   readonly callerRunId?: string;
@@ -837,15 +840,15 @@ export interface ServeOptions<Name = string> {
   /** As in `record`. */
   onTakeover?: "replay" | "continue";
   /**
-   * As in `record`. The client that has asked gets the value from `log.result`. For a declared agent, the default is
-   * `true`.
+   * As in `record`. The client that has called `ask` gets the value from `log.result`. For a declared agent, the
+   * default is `true`.
    */
   result?: boolean;
   /**
    * Keeps a long conversation within the context of the model. Below level 13, `serve` rejects with `upgrade_pending`.
    */
   summarize?: Summarize;
-  /** Called with the outcome of each run that this process has answered. */
+  /** Called with the outcome of each run that this process has executed. */
   onEnd?: (run: Outcome & { runId: string; threadId: string }) => void;
   /** Ends `serve`, and gives its runs up. */
   signal?: AbortSignal;
@@ -875,7 +878,7 @@ export interface HandlerOptions<Name = string> extends Omit<ServeOptions<Name>, 
    * the platform must be 3 s more than the sum of both times.
    */
   withinMs?: number;
-  /** The handler answers early when it has had no run for this time. The default is 1000. */
+  /** The handler responds early when it has had no run for this time. The default is 1000. */
   idleMs?: number;
 }
 
@@ -919,7 +922,7 @@ export type Source<E extends AgentEvent = AgentEvent> = AsyncIterable<E> | Itera
 
 export interface Outcome {
   /**
-   * - `completed`, `waiting` (for an answer of the user), `failed`: the run ended as the source ended, or has timed
+   * - `completed`, `waiting` (for a decision of the user), `failed`: the run ended as the source ended, or has timed
    *   out.
    * - `cancelled`: somebody requested the end of the run.
    * - `fenced`: another host has the run.
@@ -956,6 +959,7 @@ export type RunDetails = {
   epoch: number;
   /** The number of events in the log. */
   tail: number;
+  /** The state `lapsed` means that the lease has expired. */
   lease?: { holder: string; state: "held" | "lapsed" | "released"; leaseMs: number; expiresInMs?: number };
   agent?: string;
   startAt?: number;
@@ -984,7 +988,7 @@ export type RunDetails = {
   retryOf?: string;
   firstRunId?: string;
   createdBy?: Creator;
-  /** Of a run with the status `waiting`: how many of its questions have no answer. */
+  /** Of a run with the status `waiting`: how many of its interrupts have no decision. */
   pendingInterrupts?: number;
   /** Of the RUN_FINISHED. */
   result?: unknown;
@@ -1021,7 +1025,7 @@ export type RunDetails = {
 };
 
 /**
- * A run that a program has made or extended, such as a fixture. It needs only the most important members, and can have
+ * A run that a program has made or extended, such as a fixture. It needs only the most important fields, and can have
  * others.
  */
 export interface RunInfo extends Pick<RunDetails, NeededInRun>, Partial<Omit<RunDetails, NeededInRun>> {
@@ -1037,7 +1041,7 @@ export interface ThreadDetails extends ThreadInfo {
   activeRun: (RunDetails & RunInfo) | null;
 }
 
-/** A thread. A program can also make one, for example as the first state of a page. */
+/** A thread. A program can also make one, for example as the first state of a frontend. */
 export interface ThreadInfo {
   threadId: string;
   messages: LooseMessage[];
@@ -1092,8 +1096,8 @@ export declare class Runlog {
   /** The same for an agent that uses steps. */
   record(agent: (context: RecordContext) => unknown, options?: RecordOptions): Promise<Recording>;
   /**
-   * Creates a run without a host, for example from a web page. A process that calls `serve` answers it. `input` is an
-   * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
+   * Creates a run without a host, for example from a frontend. A process that calls `serve` executes it. `input` is an
+   * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` resumes interrupts of the agent.
    * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending`
    * while the cluster has an older node.
    */
@@ -1126,9 +1130,9 @@ export declare class Runlog {
     keptFailures?: { names: string[]; omitted: number };
   }>;
   /**
-   * Claims the runs that were created without a host, and answers them, also if the process that began an answer has
+   * Claims the runs that were created without a host, and executes them, also if the process that began one has
    * died. Any number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts.
-   * Rejects if the cluster does not accept the credential or an option, or if the credential allows to answer none of
+   * Rejects if the cluster does not accept the credential or an option, or if the credential allows to execute none of
    * these runs.
    */
   serve<Input extends object, Result>(
@@ -1149,8 +1153,8 @@ export declare class Runlog {
    * signature, serves for `workMs`, drains its runs, and tells the cluster that it leaves. It can be called again, also
    * while it works.
    *
-   * It answers 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other runs. It
-   * answers 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
+   * It responds 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other runs.
+   * It responds 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
    * `too_many_takeovers` if more than `maxTakeovers` invocations in a row cut its step off.
    */
   handler<Input extends object, Result>(
@@ -1195,7 +1199,7 @@ export declare class Runlog {
   ): AsyncGenerator<{ cursor: string; event: E }, void, void>;
   /**
    * Joins a conversation like an AG-UI client, with the RunAgentInput that it sends: the conversation as a snapshot,
-   * and the answer in progress. For the option `fetch` of `HttpAgent`. The default `scope` is `thread`, which includes
+   * and the reply in progress. For the option `fetch` of `HttpAgent`. The default `scope` is `thread`, which includes
    * replaced turns.
    */
   connect(
@@ -1203,10 +1207,10 @@ export declare class Runlog {
     options?: { scope?: "thread" | "branch"; signal?: AbortSignal | null },
   ): Promise<Response>;
   /**
-   * `ask` for a page that has the whole conversation as AG-UI messages. The user messages at its end are sent. New ones
-   * join the queue. One whose id the conversation has replaces that message and all later ones, and cancels their runs
-   * and interrupts. With `shownRunId`, a page can also cut its list, or return to an older branch. The results of the
-   * page's tools are sent, too. An empty thread also gets the earlier messages, except instructions.
+   * `ask` for a frontend that has the whole conversation as AG-UI messages. The user messages at its end are sent. New
+   * ones join the queue. One whose id the conversation has replaces that message and all later ones, and cancels their
+   * runs and interrupts. With `shownRunId`, a frontend can also cut its list, or return to an older branch. The results
+   * of the frontend's tools are sent, too. An empty thread also gets the earlier messages, except instructions.
    */
   submit<Input extends { messages: ReadonlyArray<{ id: string; role: string }> }>(
     input: Input,
@@ -1219,12 +1223,12 @@ export declare class Runlog {
     runId: string,
     options?: { scope?: "run" | "branch" | "thread"; signal?: AbortSignal },
   ): Promise<{ runId: string; offset: number; messages: Message[] } & Record<string, any>>;
-  /** A conversation: its messages, the open run, and the questions that wait for an answer. */
+  /** A conversation: its messages, the open run, and the interrupts that wait for a decision. */
   thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadDetails>;
   /**
-   * The branch of the newest run of a conversation: without the answers that the user has replaced. With `turns`, only
-   * so many of the newest questions, with their answers. If there are older ones, pass `nextCursor` as `before` to get
-   * them.
+   * The branch of the newest run of a conversation: without the replies that the user has replaced. With `turns`, only
+   * so many of the newest user messages, with their replies. If there are older ones, pass `nextCursor` as `before` to
+   * get them.
    */
   history(
     threadId: string,
@@ -1245,7 +1249,7 @@ export declare class Runlog {
   /** Yields runs, the newest first. */
   runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
   /**
-   * Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is
+   * Yields the interrupts of all threads whose id begins with `prefix`, the newest first. The default status is
    * `pending`. `threadId` and `agent` need level 10.
    */
   interrupts(options?: {
@@ -1285,14 +1289,14 @@ export declare class Runlog {
   /** Removes a schedule, if it exists. Its runs stay. */
   unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
   /**
-   * Merges members into the metadata of a run, also after its end. `null` removes a member. `retainMs` is how long the
+   * Merges fields into the metadata of a run, also after its end. `null` removes a field. `retainMs` is how long the
    * run is kept after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention.
    */
   patchRun(
     runId: string,
     patch: { metadata?: Record<string, any>; retainMs?: number | null; signal?: AbortSignal },
   ): Promise<RunDetails>;
-  /** Merges members into the metadata of a thread, and returns all of it. `null` removes a member. */
+  /** Merges fields into the metadata of a thread, and returns all of it. `null` removes a field. */
   patchThread(
     threadId: string,
     patch: { metadata: Record<string, any> | null; signal?: AbortSignal },
@@ -1311,14 +1315,14 @@ export declare class Runlog {
    */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**
-   * A credential with a part of this client's permissions, for a web page or an untrusted host. It is valid for an
+   * A credential with a part of this client's permissions, for a frontend or an untrusted host. It is valid for an
    * hour, or for `expiresInMs`. `sub` names its user in the audit log.
    */
   ticket(grants: Grant[], options?: { expiresInMs?: number; sub?: string; signal?: AbortSignal }): Promise<string>;
   /**
-   * Stops this process gently, for example on SIGTERM. It claims no more runs, and lets running steps finish. It gives
-   * a run up when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000) it
-   * acts like `close`. If the cluster then does not answer, it resolves 2 s later, and the leases expire.
+   * Stops this process gracefully, for example on SIGTERM. It claims no more runs, and lets running steps finish. It
+   * gives a run up when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000)
+   * it acts like `close`. If the cluster then does not respond, it resolves 2 s later, and the leases expire.
    */
   drain(options?: { withinMs?: number }): Promise<void>;
   /** Gives up all runs of this client, so that other hosts can take them over at once. */

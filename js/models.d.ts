@@ -8,12 +8,12 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * tool, give that step. It knows Chat Completions, Responses, Anthropic Messages and Gemini, with and without a stream.
  * Other requests pass through.
  *
- * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on
- * each host. The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no
+ * Readers of the run get text and reasoning live. The library gets the reply when it is stored, and the same one on
+ * each host. The step tries again after a 408, 409, 429 or 5xx and after a reply that breaks off. No key and no
  * request is stored. If a provider repeats the id of a call in a conversation, the library gets a new one, which later
  * histories have, too.
  *
- * A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because it
+ * If no durable tool gives a call its result, the next request does. The host warns of such a tool, because it
  * runs again after a crash. It also warns if a run completes and no `fetch` of it has had a model request.
  *
  * @example
@@ -24,7 +24,7 @@ export declare function fetchFor(owner: RecordContext | ToolStep, options?: Dura
 /**
  * A `fetch` that takes its run from the async context.
  *
- * @deprecated Use `fetchFor(run)`. Behind a shared queue, `durableFetch` can give one user the answer of another.
+ * @deprecated Use `fetchFor(run)`. Behind a shared queue, `durableFetch` can give one user the reply of another.
  */
 export declare function durableFetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
 
@@ -33,10 +33,10 @@ export interface DurableFetchOptions {
   fetch?: (input: any, init?: any) => Promise<Response>;
   /** As for a step. The provider's `Retry-After` replaces the delay. Default: 5 attempts, and 500 ms. */
   retry?: { attempts: number; delayMs?: number };
-  /** Limits each attempt, with its whole answer. By default, only the timeouts of the library and of `fetch` count. */
+  /** Limits each attempt, with its whole reply. By default, only the timeouts of the library and of `fetch` count. */
   timeoutMs?: number;
   /**
-   * Keeps the answers out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a
+   * Keeps the replies out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a
    * tool are always silent.
    */
   silent?: boolean;
@@ -50,7 +50,7 @@ export interface DurableFetchOptions {
 /**
  * Returns a `durableFetch` with other settings.
  *
- * @deprecated Use `fetchFor(run, options)`. Behind a shared queue, `createDurableFetch` can give one user the answer of
+ * @deprecated Use `fetchFor(run, options)`. Behind a shared queue, `createDurableFetch` can give one user the reply of
  *   another.
  */
 export declare function createDurableFetch(options?: DurableFetchOptions): Fetch;
@@ -75,15 +75,18 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the
- * model knows. Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the
- * arguments must show the call. If different calls fit equally well, the tool is a step of its own. Its calls then get
- * the results that the next request to a model has for them. After `run.interrupt`, the run with the answer calls the
- * tool for the earlier run's call. Changed arguments need the id. The tool throws `not_approved` if that call has a
- * question, and this run lacks the approval. A refusal is `false`, or a payload whose `approved` is `false`, `null`,
- * `0`, `""` or `"false"`. Any other payload lets the tool run, even "no", so ask with `expects: "approval"`. If
- * parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. `fn`
- * gets the library's further arguments after the step. The result passes through JSON, and an error becomes a
- * `StepFailed`.
+ * model knows. `fn` gets the library's further arguments after the step. The result passes through JSON, and an error
+ * becomes a `StepFailed`.
+ *
+ * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must
+ * identify the call. If different calls fit equally well, the tool is a step of its own. Its calls then get the results
+ * that the next request to a model has for them. If parallel replies have equal calls, the later reply waits up to 3 s
+ * for the tool of the earlier one to begin.
+ *
+ * After `run.interrupt`, the run with the decision calls the tool for the earlier run's call. Changed arguments need
+ * the id. The tool throws `not_approved` if that call has an interrupt, and this run lacks the approval. A denial is
+ * `false`, or a payload whose `approved` is `false`, `null`, `0`, `""` or `"false"`. Any other payload lets the tool
+ * run, even "no", so give the interrupt `expects: "approval"`.
  *
  * @example
  * const charge = durableTool("charge", ({ euros }: { euros: number }, { key }) => pay(euros, key));
@@ -101,7 +104,7 @@ export declare function durableTool<Args = any, Result = unknown>(
 ): (args: Args, ...context: any[]) => Promise<Stored<Result> | string>;
 
 /**
- * A conversation as the members of a request, for each API. The items have the form that the provider's SDK declares.
+ * A conversation as the fields of a request, for each API. The items have the form that the provider's SDK declares.
  */
 export interface Histories {
   /** Chat Completions. LangChain.js takes these messages, too. */
@@ -118,7 +121,7 @@ export interface Histories {
 
 export interface HistoryOptions {
   /**
-   * The model that you will ask, as your requests name it. It gets its own answers back as it has sent them: with ids,
+   * The model that you will call, as your requests name it. It gets its own replies back as it has sent them: with ids,
    * signatures, reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that. `maxChars`
    * counts what the transcript shows of these. OpenAI's reasoning is kept only if it has `encrypted_content`, because a
    * reference can expire.
@@ -138,12 +141,12 @@ export interface HistoryOptions {
 }
 
 /**
- * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
+ * Returns the branch of the conversation up to the run's user message, in the form of an API. Each host gets the same.
  * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A
  * note replaces the attachments that `model` has rejected, also if the agent has caught the error. Without `model`, the
- * refusals of all models count. A picture that a model has made is in a message of the user, unless the model's own
- * answer has it. The calls of earlier runs have the results that this run has given them so far. `maxChars` does not
- * count those. If the run's answer to a question is a refusal (see `durableTool`) or a cancel, that call gets the
+ * rejections of all models count. A picture that a model has made is in a message of the user, unless the model's own
+ * reply has it. The calls of earlier runs have the results that this run has given them so far. `maxChars` does not
+ * count those. If the run's decision on an interrupt is a denial (see `durableTool`) or a cancel, that call gets the
  * result `{"status":"denied"}`.
  *
  * @example

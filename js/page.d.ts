@@ -9,6 +9,7 @@ export type PageClient = Omit<Runlog, "holder" | "record" | "serve" | "handler" 
 export type PageOptions = Omit<Options, "holder" | "leaseMs" | "maxTakeovers" | "globalHooks">;
 
 /**
- * Returns a client for a web page. A bundler leaves the code of hosts out, also with `chatTransport` or `tailChunks`.
+ * Returns a client for a frontend in a browser. A bundler leaves the code of hosts out, also with `chatTransport` or
+ * `tailChunks`.
  */
 export declare function runlog(urls: string | readonly string[], options?: PageOptions): PageClient;

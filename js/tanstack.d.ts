@@ -134,7 +134,7 @@ export interface RunlogPersistence {
 /**
  * Returns the stores, locks and run logs of TanStack AI, kept in runlog. With access control, give `access` and
  * `tenant`. `prefix` begins the names of what the stores keep beside the runs. `runlog erase` deletes the messages and
- * questions of a user's threads. Metadata names no thread, so it stays unless `tenant` or `prefix` names the user.
+ * interrupts of a user's threads. Metadata names no thread, so it stays unless `tenant` or `prefix` names the user.
  */
 export declare function runlogPersistence(
   urls: string | readonly string[] | Runlog,

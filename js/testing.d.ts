@@ -7,7 +7,7 @@ export interface TestCluster {
   /**
    * Moves the time of the cluster on, by at most 400 days. First it waits until the hosts have stored the waits that
    * they have begun. Then sleeps, delays between attempts, `startAt`, schedules, timeouts of runs and calls, and the
-   * expiry of questions become due. Leases, windows, the `timeoutMs` of steps and `Date.now()` do not move. If a step
+   * expiry of interrupts become due. Leases, windows, the `timeoutMs` of steps and `Date.now()` do not move. If a step
    * still runs after ten seconds, it jumps with a warning.
    */
   skip(ms: number): Promise<void>;
@@ -31,7 +31,7 @@ export type Effect = (name: string, key?: string | number) => void;
 /** It can also be the function of a declared agent, with its type of input. */
 export type Agent = (run: ServeContext<any>) => unknown;
 
-/** A question of the agent or of a child, with the members of its AG-UI interrupt. */
+/** An interrupt of the agent or of a child, with the fields of its AG-UI interrupt. */
 export interface Question extends ListedInterrupt {
   id: string;
   reason: string;
@@ -41,20 +41,20 @@ export interface Question extends ListedInterrupt {
 
 export interface CrashTestOptions {
   /**
-   * What the run must reach without a crash. After answers, the last run counts. Without it, an agent that always fails
-   * in the same way passes the test.
+   * What the run must reach without a crash. After decisions, the last run counts. Without it, an agent that always
+   * fails in the same way passes the test.
    */
   status?: "completed" | "waiting" | "failed" | "cancelled";
   /** As for `ask`. */
   input?: object;
-  /** The metadata of the run, and of the runs that get its answers. */
+  /** The metadata of the run, and of the runs that get its decisions. */
   metadata?: Record<string, any>;
-  /** Returns the payload of the answer to a question. Without it, a run that asks ends as `waiting`. */
+  /** Returns the payload of the decision on an interrupt. Without it, an interrupted run ends as `waiting`. */
   answer?: (interrupt: Question) => unknown;
   /** The agents of children, by their names. A function is called for each host, and lets them report effects. */
   agents?: Record<string, Agent> | ((effect: Effect) => Record<string, Agent>);
   /**
-   * Treats the agent and its children as declared agents: after an answer, `run.input` keeps the members of the first
+   * Treats the agent and its children as declared agents: after a decision, `run.input` keeps the fields of the first
    * input.
    */
   declared?: boolean;
