@@ -60,7 +60,7 @@ func TestAgentsWithSettingsAreLimited(t *testing.T) {
 	}
 }
 
-// deadlockOfALimit gives the only place of an agent to a caller. Its child needs the limit of the run "keeper", whose host has died.
+// deadlockOfALimit gives the only slot of an agent to a caller. Its child needs the limit of the run "keeper", whose host has died.
 func deadlockOfALimit(t tb) []event.Command {
 	begins, one, thread := new(ev(t, started)), event.Limit{Key: "k", Max: 1}, event.CallOf("k").Thread("t")
 	return []event.Command{

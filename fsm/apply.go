@@ -9,22 +9,25 @@ import (
 	"github.com/runlog/runlog/fsm/internal/rules"
 )
 
+// How Raft applies committed entries to the machine. The rules decide what an entry changes. This file locks the state
+// for them, and afterwards wakes the readers and the flusher.
+
 var _ raft.BatchingFSM = (*Machine)(nil)
 
-// ApplyBatch applies entries in order. Raft's FSM goroutine calls it. The answer to a command entry is a []event.Result
-// with one result for each command. It is nil if the entry was already applied before a restart: then nobody waits for
-// the answer. If an entry cannot be decoded, or stored state cannot be read, ApplyBatch panics with index and term. If
+// ApplyBatch applies entries in order. Raft's FSM goroutine calls it. The result of a command entry is a []event.Result
+// with one element for each command. It is nil if the entry was already applied before a restart, because nobody waits
+// for it then. If an entry cannot be decoded, or stored state cannot be read, ApplyBatch panics with index and term. If
 // a node skipped the entry, its state would differ from that of the other nodes.
 func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	results := make([]any, len(logs))
 	for i, l := range logs {
 		if l.Type == raft.LogCommand {
-			answers[i] = m.Apply(l)
+			results[i] = m.Apply(l)
 		} else {
 			m.advance(l)
 		}
 	}
-	return answers
+	return results
 }
 
 // Apply applies one command entry; see [Machine.ApplyBatch].
@@ -48,8 +51,9 @@ func (m *Machine) Apply(l *raft.Log) any {
 		m.state.Active.Bytes = max(m.state.Active.Bytes, before+len(l.Data))
 	}
 	m.hashes.add(l.Index, m.state.Active.Meta.StateHash)
-	cut := m.state.Active.WantsCut()
-	// The lessor learns of a change before a reader can see it. Otherwise a claim could miss a run that was shown as ready.
+	wantsCut := m.state.Active.WantsCut()
+	// The lessor (the leader's loop that expires leases) learns of a change before a reader can see it. Otherwise a claim
+	// could miss a run that a reader has seen as ready.
 	m.applied.set(l.Index)
 	if len(out.Leases) > 0 && m.onLease != nil {
 		m.onLease(l.Term, out.Leases)
@@ -60,8 +64,8 @@ func (m *Machine) Apply(l *raft.Log) any {
 	if len(out.Leases) > 0 && m.afterLease != nil {
 		m.afterLease(l.Term, out.Leases)
 	}
-	if cut {
-		m.flusher.hurry()
+	if wantsCut {
+		m.flusher.requestFlush()
 	}
 	m.metrics.applied(start, len(out.Results))
 	return out.Results
@@ -76,7 +80,7 @@ func (m *Machine) waitForRoom() {
 	for m.state.Stopped == nil && m.state.Active.Full() {
 		if m.state.Frozen == nil {
 			m.state.Cut()
-			m.flusher.hurry()
+			m.flusher.requestFlush()
 			return
 		}
 		m.metrics.stalls.Inc()

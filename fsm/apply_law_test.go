@@ -36,7 +36,7 @@ func TestRefusedCommandChangesNothing(t *testing.T) {
 				}
 			}
 		}
-		m.requireAnswersOf(t, l)
+		m.requireReadsOf(t, l)
 	})
 }
 
@@ -84,7 +84,7 @@ func TestLessorHearsOfEachChange(t *testing.T) {
 	})
 }
 
-// A reader that waits is woken when its answer changes.
+// A reader that waits is woken when its result changes.
 func TestReadersAreWoken(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -164,7 +164,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 	})
 }
 
-// An open call has an open run or a pending question. Otherwise nothing could end it. The law takes only the claim that a call is
+// An open call has an open run or a pending interrupt. Otherwise nothing could end it. The law takes only the claim that a call is
 // open from the rules of calls, and looks for the reason in what a reader of the thread sees.
 func TestOpenCallCanEnd(t *testing.T) {
 	tier.Long(t)

@@ -12,7 +12,7 @@ import (
 
 func ptr[T any](v T) *T { return &v }
 
-// TestAppendOrder: if there are several reasons to refuse an append, the answer has the first one in the documented
+// TestAppendOrder: if there are several reasons to refuse an append, the result has the first one in the documented
 // order.
 func TestAppendOrder(t *testing.T) {
 	t.Parallel()
@@ -254,7 +254,7 @@ func TestDeleteRun(t *testing.T) {
 	m.close(t)
 	m = open(t, dir)
 	gone("reopened")
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for did := true; did; {
 		var err error
 		if did, err = c.SweepDoomed(); err != nil {

@@ -11,7 +11,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// ArchiveReader answers what the code that writes the archive must know. See [read.ArchiveReader].
+// The public names for the archive. The archive keeps ended runs in packs, which are objects in a bucket. This file has
+// aliases for the types that deal with packs, and functions that check and blank their content.
+
+// ArchiveReader gives the code that writes the archive what it must know about the state. See [read.ArchiveReader].
 type ArchiveReader = read.ArchiveReader
 
 // ArchiveState is the setting of the archive and its counts. See [read.ArchiveState].

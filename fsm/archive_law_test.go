@@ -28,9 +28,9 @@ type archiveLaw struct {
 	uploaded *event.ArchiveRuns // not committed yet
 }
 
-// TestArchiveChangesNoAnswer: whatever is archived, dropped, rewritten or restored, all commands and all reads have the
+// TestArchiveChangesNoResult: whatever is archived, dropped, rewritten or restored, all commands and all reads have the
 // same results as without an archive, and the nodes have the same state.
-func TestArchiveChangesNoAnswer(t *testing.T) {
+func TestArchiveChangesNoResult(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -55,10 +55,10 @@ func TestArchiveChangesNoAnswer(t *testing.T) {
 func genArchivedCommand(t *rapid.T) event.Command {
 	run := rapid.SampledFrom(lawRuns).Draw(t, "run")
 	fork := rapid.SampledFrom(lawForks).Draw(t, "fork")
-	a := batch(t, run, rapid.SampledFrom([]string{`{"type":"RUN_STARTED","threadId":"t"}`, answers("resolved", "i")}).Draw(t, "start"),
+	a := batch(t, run, rapid.SampledFrom([]string{`{"type":"RUN_STARTED","threadId":"t"}`, resumingStart("resolved", "i")}).Draw(t, "start"),
 		said(string(run), "text"), `{"type":"RAW","source":"runlog.record","event":{"step":"s"}}`)
 	a.Producer = &event.Producer{ID: "p"}
-	end := rapid.SampledFrom([]string{finished, failed, asks("i")}).Draw(t, "end")
+	end := rapid.SampledFrom([]string{finished, failed, interruptedEnd("i")}).Draw(t, "end")
 	switch rapid.IntRange(0, 14).Draw(t, "kind") {
 	case 0:
 		return rapid.SampledFrom([]event.Command{
@@ -135,7 +135,7 @@ func (l *archiveLaw) step(t *rapid.T) {
 		}
 		l.doArchive(t, c)
 	case "chores":
-		node.doChores(t)
+		node.doMaintenance(t)
 	case "snapshot":
 		l.follower.restoreFrom(t, l.leader)
 	case "new leader":
@@ -147,9 +147,9 @@ func (l *archiveLaw) step(t *rapid.T) {
 }
 
 func (l *archiveLaw) compare(t *rapid.T, machines ...*machine) {
-	want := allAnswers(l.plain)
+	want := allReadResults(l.plain)
 	for _, m := range machines {
-		for i, got := range allAnswers(m) {
+		for i, got := range allReadResults(m) {
 			if got != want[i] {
 				t.Fatalf("got  %s\nwant %s", got, want[i])
 			}
@@ -176,8 +176,8 @@ func (l *archiveLaw) compareBackup(t *rapid.T) {
 	l.compare(t, l.follower)
 }
 
-// allAnswers returns the results of all kinds of reads, as text.
-func allAnswers(m *machine) (all []string) {
+// allReadResults returns the results of all kinds of reads, as text.
+func allReadResults(m *machine) (all []string) {
 	ctx := context.Background()
 	add := func(results ...any) { all = append(all, fmt.Sprint("read ", len(all), ": ", asText(results...))) }
 	for _, run := range lawRuns {

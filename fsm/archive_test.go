@@ -197,12 +197,12 @@ func (m *machine) onFlusher(t tb, f func()) {
 	}
 }
 
-// doChores does all upkeep.
-func (m *machine) doChores(t tb) {
+// doMaintenance does all maintenance.
+func (m *machine) doMaintenance(t tb) {
 	t.Helper()
 	m.flushNow(t)
 	m.onFlusher(t, func() {
-		for c := m.flusher.chores; c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.MergeEnded); {
+		for c := m.flusher.maintenance; c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.MergeEnded); {
 		}
 		m.state.RenewView()
 	})
@@ -261,7 +261,7 @@ func TestCopiesAreDroppedAfterTheirTimeAndACheck(t *testing.T) {
 		m.flushNow(t)
 	}
 	m.do(t, batch(t, "r", finished))
-	m.doChores(t)
+	m.doMaintenance(t)
 	readAll := func() (all string) { // which leaves checkpoints
 		for _, scope := range []event.Scope{event.ScopeRun, event.ScopeThread} {
 			text, err := m.transcriptOf(t.Context(), "r", scope)
@@ -533,7 +533,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			return err
 		}, func() {
 			m.do(t, event.DeleteRun{Run: "c"})
-			m.doChores(t)
+			m.doMaintenance(t)
 		})
 		if err != nil || len(out.Runs) != 2 {
 			t.Errorf("%v, %v", out.Runs, err)
@@ -551,7 +551,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 		m, packs, _ := setUp(t)
 		err := whileReadWaits(packs, func() error { return asErr(m.Messages(t.Context(), "fork", 0, 100, 1<<20)) }, func() {
 			m.do(t, event.DeleteStream{Name: "fork"})
-			m.doChores(t)
+			m.doMaintenance(t)
 		})
 		if !errors.Is(err, event.ErrStreamNotFound) {
 			t.Error(err)

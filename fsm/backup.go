@@ -11,11 +11,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// Backups of the whole state, and their restore into an empty directory.
+
 // Backup writes the state as of the call, or a later one. The backup does not say whether the cluster is secure. It
-// has the events of archived runs, so it needs the archive now, and its restore does not.
+// includes the events of archived runs. So Backup needs the archive, but a restore of the backup does not.
 func (m *Machine) Backup(ctx context.Context, w io.Writer) error { return m.BackupNoting(ctx, w, nil) }
 
-// BackupNoting is like [Machine.Backup], and notes secure as [stored.BackupInfo.Secure].
+// BackupNoting is like [Machine.Backup], and records secure as [stored.BackupInfo.Secure].
 func (m *Machine) BackupNoting(ctx context.Context, w io.Writer, secure *bool) error {
 	return m.backup(ctx, w, secure, true)
 }
@@ -35,7 +37,7 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 		return err
 	}
 	defer st.ReleaseLong()
-	// The header stays in the buffer until the archive has answered once. So a caller that has sent nothing yet can
+	// The header stays in the buffer until the archive has responded once. So a caller that has sent nothing yet can
 	// still report why the backup failed.
 	out := bufio.NewWriter(w)
 	var read stored.BlockReader
@@ -49,7 +51,7 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 		}
 	}
 	if err := st.BackupReading(ctx, out, m.Roster().Level, secure, read); err != nil {
-		return fmt.Errorf("fsm: backup: %w", m.state.NoteDamage(err))
+		return fmt.Errorf("fsm: backup: %w", m.state.StopIfDamaged(err))
 	}
 	return out.Flush()
 }

@@ -44,18 +44,18 @@ func TestStartTimesAreConverted(t *testing.T) {
 	}
 }
 
-// The question is asked with right clocks. Then they are an hour ahead for a moment.
-func TestQuestionsExpireByTheTimeOfDay(t *testing.T) {
+// The interrupt is raised with right clocks. Then they are an hour ahead for a moment.
+func TestInterruptsExpireByTheTimeOfDay(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
 		m.doAt(noon, event.RaiseLevel{Level: event.LevelEndings},
 			batch(t, "long", inThread("long"), asksUntil("long", noon+600_000)), batch(t, "short", inThread("short"), asksUntil("short", noon+1000)))
 		m.doAt(noon+anHour, event.LeaderStart{Term: 2})
 		m.doAt(noon+anHour+1000, event.SetClock{AheadMs: anHour})
-		if refusal := m.doAt(0, batch(t, "late", answers("resolved", "short")))[0].Refusal; !errors.Is(refusal, event.ErrInterruptNotPending) {
+		if refusal := m.doAt(0, batch(t, "late", resumingStart("resolved", "short")))[0].Refusal; !errors.Is(refusal, event.ErrInterruptNotPending) {
 			t.Errorf("a late answer gets %v", refusal)
 		}
-		if refusal := m.doAt(0, batch(t, "in time", answers("resolved", "long"), failed))[0].Refusal; refusal != nil {
+		if refusal := m.doAt(0, batch(t, "in time", resumingStart("resolved", "long"), failed))[0].Refusal; refusal != nil {
 			t.Errorf("an answer in time gets %v", refusal)
 		}
 	}, func(m *machine, where string) {

@@ -65,7 +65,7 @@ func TestCompressedEventsKeepTheirBytes(t *testing.T) {
 		}
 	}
 	m.archiveAll(t)
-	m.doChores(t)
+	m.doMaintenance(t)
 	m.requireRun(t, "r", want)
 }
 

@@ -34,9 +34,10 @@ type Config struct {
 	CheckpointBytes int
 	// Packs reads archived runs. If it is nil, such reads fail with [event.ErrArchiveUnavailable]. Apply never uses it.
 	Packs PackSource
-	// Indexes reads the catalogs of the archive's packs. If it is nil, searches read the archived runs without a row.
+	// Indexes reads the catalogs of the archive's packs. If it is nil, searches read the events of those archived runs that
+	// this node's index lacks.
 	Indexes IndexSource
-	// IndexEvery is the time between two updates of the index. If it is 0, runs get no rows.
+	// IndexEvery is the time between two updates of the search index. If it is 0, runs are not added to the index.
 	IndexEvery time.Duration
 	// IndexBytes is the size of the index above which it drops the words of archived runs. 0 means 1 GiB.
 	IndexBytes int64

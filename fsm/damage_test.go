@@ -20,9 +20,9 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// TestDamageIsNotAnAnswer removes or changes one stored value of each kind, and reads the run in every way. No answer
+// TestDamageIsNotAResult removes or changes one stored value of each kind, and reads the run in every way. No result
 // can have missing data, and the owner must be notified.
-func TestDamageIsNotAnAnswer(t *testing.T) {
+func TestDamageIsNotAResult(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	flip := func(txn *badger.Txn, key []byte) error {
@@ -54,7 +54,7 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 				create := event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started)), Metadata: []byte(`{"a":1}`)}
 				a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, custom(1))
 				a.Producer = &event.Producer{ID: "p"}
-				m.do(t, batch(t, "asks", `{"type":"RUN_STARTED","threadId":"t"}`, asks("i")))
+				m.do(t, batch(t, "asks", `{"type":"RUN_STARTED","threadId":"t"}`, interruptedEnd("i")))
 				m.do(t, create, a, &event.CreateStream{Name: "s", ContentType: "text/plain", Messages: [][]byte{[]byte("one")}})
 				m.flushNow(t)
 				keys, err := m.state.Store.AppendKeys(nil, []byte{kind}, 100)
@@ -121,7 +121,7 @@ func useAll(m *Machine, t *testing.T) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			m.state.Mu.Unlock() // the process would be gone
-			err = m.state.NoteDamage(fmt.Errorf("%w: %v", stored.ErrDamaged, p))
+			err = m.state.StopIfDamaged(fmt.Errorf("%w: %v", stored.ErrDamaged, p))
 		}
 	}()
 	a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"n"}`)

@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// Names that have moved to package stored. They stay here for existing importers.
+
 // ErrDamaged says that stored state cannot be trusted.
 //
 // Deprecated: Use [stored.ErrDamaged].

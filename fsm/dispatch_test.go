@@ -24,7 +24,7 @@ type dispatchWorld struct {
 	created          int
 	calls            map[event.RunID][]event.CallID
 	waits            map[event.RunID]*event.ReleaseToWait // the last one of each run
-	yielded          map[event.RunID]event.Epoch          // the epoch in which a run is without its place
+	yielded          map[event.RunID]event.Epoch          // the epoch in which a run is without its slot
 }
 
 func (w *dispatchWorld) do(t *rapid.T, c event.Command) event.Result {
@@ -90,7 +90,7 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 		return r.Wait == nil || r.Wait.For != event.WaitHost || r.Agent != c.Agent || r.CancelRequested || !c.Covers(r.ThreadID, r.RunID)
 	})
 	picks := w.lessor.Claims().Leave(w.lessor.Claims().Enter(c))
-	// Apply admits more runs that keep a place in their limit than the lessor needs to serve the children that wait for it.
+	// Apply admits more runs that keep a slot in their limit than the lessor needs to serve the children that wait for it.
 	due := slices.ContainsFunc(ready, func(r event.Run) bool {
 		return w.steady.Agents().Of(c.Agent).Concurrency == 0 || r.Limit == nil || r.Lease == nil || r.Lease.State != event.LeaseStateLapsed
 	})
@@ -107,7 +107,7 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 // disturb changes one run as its host, a user or the lessor would.
 func (w *dispatchWorld) disturb(t *rapid.T) {
 	r := w.some(t)
-	end := batch(t, r.RunID, rapid.SampledFrom([]string{finished, asks("q")}).Draw(t, "end"))
+	end := batch(t, r.RunID, rapid.SampledFrom([]string{finished, interruptedEnd("q")}).Draw(t, "end"))
 	end.Epoch = &r.Epoch
 	w.do(t, rapid.SampledFrom([]event.Command{
 		end, end, event.CancelRun{Run: r.RunID}, event.StartRun{Run: r.RunID}, event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch},
@@ -239,8 +239,8 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 	})
 }
 
-// The caller has given its place to another run. In whatever way it loses its host, the next one must wait for a place.
-func TestYieldedPlaceDoesNotComeBackWithANewHost(t *testing.T) {
+// The caller has given its slot to another run. In whatever way it loses its host, the next one must wait for a slot.
+func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 	t.Parallel()
 	lapse, rejoin := event.LapseLease{Run: "caller", Epoch: 1, Tail: 1}, event.SetPlace{Run: "caller", Epoch: 1}
 	for name, commands := range map[string][]event.Command{
@@ -322,7 +322,7 @@ func TestChildrenAreListedAndKept(t *testing.T) {
 			event.CreateRun{Run: "caller", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
 			event.CreateRun{Run: "t/other", Thread: "t/other", Started: ptr(ev(t, started))},
 			event.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "caller", CallerEpoch: 1, RetainMs: ptr(int64(0))},
-			batch(t, event.RunID(child), asks("q")),
+			batch(t, event.RunID(child), interruptedEnd("q")),
 			event.CreateRun{Run: "answer", Thread: child, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))})
 		if r := m.do(t, event.PurgeRun{Run: event.RunID(child)})[0]; r.Refusal == nil {
 			t.Error("a child was purged while its caller is open")

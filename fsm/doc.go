@@ -1,5 +1,5 @@
 // Package fsm is the replicated state machine. It applies committed Raft entries in memory, writes the changes to
-// Badger later, wakes tails, and answers reads.
+// Badger later, wakes tails, and serves reads.
 //
 // # Parts
 //
@@ -20,7 +20,7 @@
 //
 // Apply changes only an overlay in memory. A cut freezes it, always between two entries. The flusher then writes the
 // frozen overlay to Badger, together with the applied index of exactly this part of the log. This is one transaction;
-// for larger changes see stored/large_flush.go. The flusher does upkeep in between. The Raft log is the write-ahead
+// for larger changes see stored/large_flush.go. The flusher does maintenance in between. The Raft log is the write-ahead
 // log: after a crash Badger is behind, and the entries after its applied index are replayed. Package badgerdb contains
 // what is specific to Badger.
 //
@@ -28,7 +28,7 @@
 //
 // Apply is pure: the same entries give the same state and the same state hash on every node, whatever was flushed,
 // cached or restored in between. It reads no clock, random source, environment or map order. If stored state cannot be
-// read (a wrong checksum, a known run without its record), the node stops. It never answers "not found" in this case.
+// read (a wrong checksum, a known run without its record), the node stops. It never returns "not found" in this case.
 //
 // Readers get step records without their content. The only exceptions are [read.RunReader.StepRecords],
 // [read.ThreadReader.ThreadStepRecords], [project.ProjectionReader.EarlierSteps] and [read.RunReader.WholeRecords].

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// TestEarlierHolders: a run remembers its last holders, also after a restart. Below event.LevelAccess it must not,
+// TestEarlierHolders: a run stores its last holders, also after a restart. Below event.LevelAccess it must not,
 // because older members could not read it.
 func TestEarlierHolders(t *testing.T) {
 	t.Parallel()

@@ -18,7 +18,7 @@ type entryDecoder struct {
 	events []byte
 }
 
-// spareBytes is the room after its output with which zstd takes its faster path: more than one block.
+// spareBytes is the free capacity that zstd needs after its output to take its faster path. It is more than one block.
 const spareBytes = 129 << 10
 
 func newEntryDecoder() entryDecoder {
@@ -27,7 +27,7 @@ func newEntryDecoder() entryDecoder {
 	return entryDecoder{zstd: z}
 }
 
-// decode returns the entry with an [event.Append] in the place of each [event.CompressedAppend].
+// decode returns the entry with an [event.Append] instead of each [event.CompressedAppend].
 func (d *entryDecoder) decode(l *raft.Log) (rules.Entry, error) {
 	decoded, err := event.DecodeEntry(l.Data)
 	if err != nil {

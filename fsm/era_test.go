@@ -13,8 +13,8 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// refoundAt applies the entries with which a restored cluster begins.
-func (m *machine) refoundAt(t tb, now event.Time) {
+// beginRestoredAt applies the entries with which a restored cluster begins.
+func (m *machine) beginRestoredAt(t tb, now event.Time) {
 	m.do(t, event.RaiseLevel{Level: event.LevelChanges}, event.Refound{ClusterID: "restored"})
 	m.doAt(now, event.LeaderStart{Term: 2})
 }
@@ -30,7 +30,7 @@ func TestRestoreUsesNoOffsetAgain(t *testing.T) {
 			m.do(t, batch(t, "flushed", started))
 			m.flushNow(t)
 			m.do(t, batch(t, "in memory", started))
-			m.refoundAt(t, now)
+			m.beginRestoredAt(t, now)
 			m.do(t, batch(t, "new", started), event.LeaderStart{Term: 3})
 		}, func(m *machine, where string) {
 			first := must(m.Changes(t.Context(), 0, 0)).First
@@ -80,10 +80,10 @@ func TestCursorSkipsNoRunAfterRestore(t *testing.T) {
 		}
 		kept := write("kept", rapid.Bool().Draw(t, "open"), lost, restored)
 		if rapid.Bool().Draw(t, "the lost cluster is a restore, too") {
-			lost.refoundAt(t, nextYear+event.Time(rapid.IntRange(1, 5).Draw(t, "later")))
+			lost.beginRestoredAt(t, nextYear+event.Time(rapid.IntRange(1, 5).Draw(t, "later")))
 		}
 		gone := write("lost", false, lost)
-		restored.refoundAt(t, nextYear)
+		restored.beginRestoredAt(t, nextYear)
 		own := write("new", false, restored)
 		has := func(at event.ThreadCursor) bool { return must(restored.ThreadHas(ctx, "t", at, own[len(own)-1])) }
 		isOld := func(r event.ThreadRecord) bool { return r.Run[0] != 'n' }
@@ -111,7 +111,7 @@ func TestStepRecordsAfterAPurgeAndARestore(t *testing.T) {
 	if r := m.do(t, event.PurgeRun{Run: "old"})[0]; r.Refusal != nil {
 		t.Fatal(r.Refusal)
 	}
-	m.refoundAt(t, nextYear)
+	m.beginRestoredAt(t, nextYear)
 	m.do(t, batch(t, "new", inThread("new"), `{"type":"RAW","source":"runlog.record","event":{}}`))
 	if page, _, err := m.ThreadStepRecords(t.Context(), "t", event.ThreadCursor{}, 10, 1<<20); err != nil || len(page.Records) != 1 {
 		t.Errorf("%+v, %v", page, err)

@@ -10,20 +10,23 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// A deletion only makes content unreachable: Badger's files and the search index still have its bytes. Erasure removes
+// them.
+
 // Deletions returns a number that changes whenever this node's files may have got deleted content: when an entry deletes
 // something, when an entry writes to a deleted run, and when the state is replaced. It is 0 if the machine was opened
 // empty and none of this has happened. It changes before [Machine.Applied] includes the entry.
 func (m *Machine) Deletions() uint64 { return m.state.Deletions.Load() }
 
-// upkeepPoll is how often Erase looks whether Badger's other upkeep has ended.
-const upkeepPoll = 100 * time.Millisecond
+// maintenancePoll is how often Erase checks whether Badger's other maintenance has ended.
+const maintenancePoll = 100 * time.Millisecond
 
 // Erase returns nil when no file of the state or its index has the content of runs and streams that were deleted before the call.
 // Records that forks read stay: see [Machine.KeepingForks]. Erase rewrites all tables, and waits for running scrubs and
 // exports. So it can take long. The machine works meanwhile.
 func (m *Machine) Erase(ctx context.Context) error {
 	if err := m.erase(ctx); err != nil {
-		return fmt.Errorf("fsm: erase: %w", m.state.NoteDamage(err))
+		return fmt.Errorf("fsm: erase: %w", m.state.StopIfDamaged(err))
 	}
 	return nil
 }
@@ -44,7 +47,7 @@ func (m *Machine) erase(ctx context.Context) error {
 	for {
 		var started bool
 		err := m.state.Tasks.Await(ctx, st, func() error {
-			started = m.flusher.chores.StartErase(ctx, func(err error) { ended <- err })
+			started = m.flusher.maintenance.StartErase(ctx, func(err error) { ended <- err })
 			return nil
 		})
 		if err != nil {
@@ -53,7 +56,7 @@ func (m *Machine) erase(ctx context.Context) error {
 		if started {
 			break
 		}
-		if err := sleep.For(ctx, upkeepPoll); err != nil {
+		if err := sleep.For(ctx, maintenancePoll); err != nil {
 			return err
 		}
 	}

@@ -62,7 +62,7 @@ func TestExportedNamesStay(t *testing.T) {
 		found = append(found, fmt.Sprintf("%s %T", name, v))
 	}
 	for f := range reflect.TypeFor[exported]().Fields() {
-		found = append(found, membersOf(f.Name, f.Type)...)
+		found = append(found, fieldsAndMethodsOf(f.Name, f.Type)...)
 	}
 	for _, line := range listed {
 		if !slices.Contains(found, line) {
@@ -76,8 +76,8 @@ func TestExportedNamesStay(t *testing.T) {
 	}
 }
 
-// membersOf returns a line for each exported field and method of a struct or an interface.
-func membersOf(name string, typ reflect.Type) (lines []string) {
+// fieldsAndMethodsOf returns a line for each exported field and method of a struct or an interface.
+func fieldsAndMethodsOf(name string, typ reflect.Type) (lines []string) {
 	if typ.Kind() == reflect.Struct {
 		for f := range typ.Fields() {
 			if f.IsExported() {

@@ -10,32 +10,33 @@ import (
 	"github.com/runlog/runlog/internal/watchdog"
 )
 
-// flusher is the only goroutine that writes to Badger. It writes overlays first. Between them, it does
-// local upkeep: checkpoints, merged segments, and removing the rest of deleted runs.
+// flusher is the only goroutine that writes to Badger. Its main job is to write overlays, which hold the changes that
+// are only in memory so far. Between them, it does local maintenance: it writes checkpoints, merges segments, and
+// removes the rest of deleted runs.
 type flusher struct {
-	state   *state.State
-	cfg     *Config
-	metrics *metrics
-	flushes *waitIndex // wakes the callers that wait for flushes
-	ended   upkeep.EndedIndex
-	chores  *upkeep.Chores // of the current store; only for tasks
+	state       *state.State
+	cfg         *Config
+	metrics     *metrics
+	flushes     *waitIndex // wakes the callers that wait for flushes
+	ended       upkeep.EndedIndex
+	maintenance *upkeep.Chores // of the current store; only for tasks
 
-	kick    chan struct{} // capacity 1: requests a flush now
-	quit    chan struct{}
-	stopped chan struct{}
+	flushRequests chan struct{} // capacity 1: requests a flush now
+	quit          chan struct{}
+	stopped       chan struct{}
 }
 
-// choresPerFlush is how often the flusher does upkeep in one Config.FlushInterval.
-const choresPerFlush = 10
+// maintenancePerFlush is how often the flusher does maintenance in one Config.FlushInterval.
+const maintenancePerFlush = 10
 
-// restAfter is the number of rounds of upkeep without work after which the flusher makes only one in each
-// Config.FlushInterval. So an idle node wakes less often. These rounds are enough to note the size of the MANIFEST.
-const restAfter = 4 * choresPerFlush
+// idleRoundsBeforeRest is the number of rounds of maintenance without work after which the flusher makes only one in each
+// Config.FlushInterval. So an idle node wakes less often. These rounds are enough to record the size of Badger's MANIFEST.
+const idleRoundsBeforeRest = 4 * maintenancePerFlush
 
-func newChores(f *flusher) *upkeep.Chores {
+func newMaintenance(f *flusher) *upkeep.Chores {
 	s := f.state
 	return upkeep.New(upkeep.Host{
-		Store: s.Store, Log: f.cfg.Logger, Every: max(f.cfg.FlushInterval/choresPerFlush, time.Millisecond),
+		Store: s.Store, Log: f.cfg.Logger, Every: max(f.cfg.FlushInterval/maintenancePerFlush, time.Millisecond),
 		Flushed: s.FlushedIndex, RenewView: s.RenewView, Fatal: s.Fatal,
 		Level: s.Level, Ended: &f.ended, Merged: f.metrics.merged,
 	})
@@ -58,10 +59,10 @@ func (f *flusher) stop() {
 	<-f.stopped
 }
 
-// hurry requests a flush now instead of at the next tick.
-func (f *flusher) hurry() {
+// requestFlush requests a flush now instead of at the next tick.
+func (f *flusher) requestFlush() {
 	select {
-	case f.kick <- struct{}{}:
+	case f.flushRequests <- struct{}{}:
 	default: // already requested
 	}
 }
@@ -70,17 +71,17 @@ func (f *flusher) run(st *stored.Store) {
 	defer close(f.stopped)
 	tick := time.NewTicker(f.cfg.FlushInterval)
 	defer tick.Stop()
-	chores := newChores(f)
-	f.chores = chores
-	upkeep := time.NewTicker(chores.Every)
-	defer upkeep.Stop()
-	defer chores.Stop()
+	maintenance := newMaintenance(f)
+	f.maintenance = maintenance
+	maintenanceTick := time.NewTicker(maintenance.Every)
+	defer maintenanceTick.Stop()
+	defer maintenance.Stop()
 	age := 0  // of the active overlay, in intervals
-	idle := 0 // rounds of upkeep in a row without work
+	idle := 0 // rounds of maintenance in a row without work
 	flush := func() {
 		age = 0
 		tick.Reset(f.cfg.FlushInterval)
-		chores.NoteFlushed(f.flush())
+		maintenance.NoteFlushed(f.flush())
 	}
 	for {
 		select {
@@ -88,24 +89,24 @@ func (f *flusher) run(st *stored.Store) {
 			for f.flush() != nil { // one flush more than needed if an overlay was already frozen
 			}
 			return
-		case <-f.kick:
+		case <-f.flushRequests:
 			flush()
 		case <-tick.C:
 			if age++; f.due(age) {
 				flush()
 			} else {
-				chores.NoteLoad()
+				maintenance.NoteLoad()
 			}
-		case <-upkeep.C:
-			if chores.Work() {
-				if idle >= restAfter {
-					upkeep.Reset(chores.Every)
+		case <-maintenanceTick.C:
+			if maintenance.Work() {
+				if idle >= idleRoundsBeforeRest {
+					maintenanceTick.Reset(maintenance.Every)
 				}
 				idle = 0
-			} else if idle++; idle == restAfter {
-				upkeep.Reset(f.cfg.FlushInterval)
+			} else if idle++; idle == idleRoundsBeforeRest {
+				maintenanceTick.Reset(f.cfg.FlushInterval)
 			}
-			if err := f.state.NoteDamage(st.NoteManifest()); err != nil {
+			if err := f.state.StopIfDamaged(st.NoteManifest()); err != nil {
 				f.cfg.Logger.Warn("cannot note the size of the MANIFEST", "error", err)
 			}
 		case t := <-f.state.Tasks:
@@ -163,7 +164,8 @@ func (f *flusher) flush() *stored.Overlay {
 	return o
 }
 
-// write writes the frozen overlay, and returns the index of names that includes it.
+// write writes the frozen overlay, and returns the index of names that includes it. It calls alive whenever it has made
+// progress.
 func (f *flusher) write(o *stored.Overlay, alive func()) (names stored.NameIndex, err error) {
 	if err := f.state.Store.Write(o, alive); err != nil {
 		return names, err

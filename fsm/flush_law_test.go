@@ -26,10 +26,10 @@ func (m *machine) follow(t tb, l *leader, c committed) {
 	}
 }
 
-// requireStateOf compares the answers of all readers, and all that is stored.
+// requireStateOf compares the results of all readers, and all that is stored.
 func (m *machine) requireStateOf(t tb, l *leader) {
 	t.Helper()
-	m.requireAnswersOf(t, l)
+	m.requireReadsOf(t, l)
 	if got, want := m.sums(t), l.sums(t); got != want {
 		t.Fatalf("the follower has %x, and the leader %x", got, want)
 	}
@@ -69,7 +69,7 @@ func TestReplayAfterCrash(t *testing.T) {
 				m.crash(t)
 				m = l.follower(dir)
 				m.ApplyBatch(l.log)
-				m.requireAnswersOf(t, l)
+				m.requireReadsOf(t, l)
 			}
 			if rapid.IntRange(0, 9).Draw(t, "configuration?") == 9 {
 				own := []*raft.Log{{Index: c.Index + 1, Term: 1, Type: raft.LogConfiguration}}
@@ -85,7 +85,7 @@ func TestReplayAfterCrash(t *testing.T) {
 	})
 }
 
-// The follower misses some entries, and gets a snapshot in their place.
+// The follower misses some entries, and gets a snapshot instead.
 func TestSnapshotAnywhere(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -96,7 +96,7 @@ func TestSnapshotAnywhere(t *testing.T) {
 		for c := range l.draw(t, 300) {
 			switch {
 			case slices.Contains(snapshots, c.Index):
-				chores := newChores(&l.flusher)
+				chores := newMaintenance(&l.flusher)
 				for l.flushNow(t); rapid.Bool().Draw(t, "chore?"); {
 					chores.Work()
 				}
@@ -131,7 +131,7 @@ func TestHalfAFlushIsNotSeen(t *testing.T) {
 		for c := range l.draw(t, 120) {
 			m.follow(t, l, c)
 			if rest = m.flushSome(t, rest, rapid.IntRange(0, 20).Draw(t, "keys")); rapid.IntRange(0, 5).Draw(t, "read?") == 5 {
-				m.requireAnswersOf(t, l)
+				m.requireReadsOf(t, l)
 			}
 		}
 	})

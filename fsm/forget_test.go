@@ -35,7 +35,7 @@ func (s *scheduler) pass(hours event.Time) {
 	for idle := 0; idle < 3; idle++ {
 		s.now += 60_000
 		s.must(event.SetClock{})
-		s.doChores(s.t)
+		s.doMaintenance(s.t)
 		s.indexAll(s.t)
 		due, unreadable := s.Overdue(100)
 		if unreadable != nil {
@@ -82,9 +82,9 @@ func TestTenPeriodsLeaveNoMoreKeysThanTwo(t *testing.T) {
 			s.must(
 				event.CreateRun{Run: event.RunID(child), Thread: child, Started: new(ev(t, started)), Caller: id, CallerEpoch: *end.Epoch},
 				batch(t, event.RunID(child), finished), end,
-				batch(t, "turn"+id, inThread("turn"+id), asks(string(id))), // this thread never ends
+				batch(t, "turn"+id, inThread("turn"+id), interruptedEnd(string(id))), // this thread never ends
 				event.CreateRun{Run: "erased" + id, Thread: chat, Started: new(ev(t, started)), Metadata: []byte(`{"user":"ana"}`)},
-				batch(t, "erased"+id, said("m", "hello"), asks("q")))
+				batch(t, "erased"+id, said("m", "hello"), interruptedEnd("q")))
 			if n%10 == 0 {
 				s.flushNow(t)
 			}
@@ -210,7 +210,7 @@ func TestNeededIDsStay(t *testing.T) {
 	}
 }
 
-// Runs and questions that name a forgotten run can be read and purged, also after another run has got its id.
+// Runs and interrupts that name a forgotten run can be read and purged, also after another run has got its id.
 func TestRunsOutliveForgottenIDs(t *testing.T) {
 	t.Parallel()
 	for _, reused := range []bool{false, true} {
@@ -254,7 +254,7 @@ func TestNewThreadHasNothingOfAForgottenOne(t *testing.T) {
 	}
 }
 
-func TestThreadReadersHearOfForgottenPlaces(t *testing.T) {
+func TestThreadReadersLearnOfForgottenPositions(t *testing.T) {
 	s := newForgetter(t, "")
 	s.must(forgetting(new(int64(0))))
 	s.endedRuns(t, 3)

@@ -188,7 +188,7 @@ func TestRequestsOfASearchToTheArchive(t *testing.T) {
 	expect("without rows", 3+1)
 	m.indexNow(t)
 	expect("with the words of the packs", 1)
-	m.searching.IndexBytes = 1
+	m.searchSettings.IndexBytes = 1
 	m.indexNow(t)
 	if expect("with a small index", 3+1); m.indexHas(t, "\nw7x\n") {
 		t.Error("the small index has words")

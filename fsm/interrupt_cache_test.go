@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-func TestAnswerThatWasReadVanishesWithItsRun(t *testing.T) {
+func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
@@ -18,7 +18,7 @@ func TestAnswerThatWasReadVanishesWithItsRun(t *testing.T) {
 			t.Fatalf("%+v, %v; want the answer %q", v.Interrupts, err, want)
 		}
 	}
-	m.do(t, batch(t, "asks", inThread("asks"), asks("i")), batch(t, "answers", answers("resolved", "i"), finished))
+	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished))
 	expect(`{"for":"i"}`)
 	expect(`{"for":"i"}`)
 	m.do(t, event.DeleteRun{Run: "answers"})
@@ -43,10 +43,10 @@ func TestPendingInterruptsOfAllThreadsFollowFlushes(t *testing.T) {
 			m.flushNow(t)
 		}
 	}
-	m.do(t, batch(t, "first", inThread("first"), asks("a")))
+	m.do(t, batch(t, "first", inThread("first"), interruptedEnd("a")))
 	m.flushNow(t)
 	expect("a")
-	m.do(t, batch(t, "second", answers("resolved", "a"), asks("b")))
+	m.do(t, batch(t, "second", resumingStart("resolved", "a"), interruptedEnd("b")))
 	expect("b")
 	m.restoreFrom(t, m)
 	expect("b")

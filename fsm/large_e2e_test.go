@@ -96,13 +96,13 @@ func TestCompactGivesSpaceBack(t *testing.T) {
 	m.do(t, keepRuns(1))
 	m.purgeDue(t)
 	m.flushNow(t)
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for c.Step(c.SweepDoomed) {
 	}
 	if owed, err := c.Owed(); err != nil || owed < full {
 		t.Fatalf("%d bytes of %d are said to have been removed, %v", owed, full, err)
 	}
-	after := newChores(&m.flusher) // of the next start
+	after := newMaintenance(&m.flusher) // of the next start
 	if owed, err := after.Owed(); err != nil || owed == 0 {
 		t.Fatalf("%d bytes are remembered, %v", owed, err)
 	}

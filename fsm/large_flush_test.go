@@ -19,7 +19,7 @@ func (m *machine) converse(t tb, n int) {
 	var commands []event.Command
 	for n := range n {
 		id := event.RunID(fmt.Sprintf("run-%d", n))
-		if commands = append(commands, batch(t, id, inThread(id), asks(string(id)))); len(commands) == 1000 {
+		if commands = append(commands, batch(t, id, inThread(id), interruptedEnd(string(id)))); len(commands) == 1000 {
 			m.do(t, commands...)
 			commands = nil
 		}

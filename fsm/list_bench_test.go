@@ -18,7 +18,7 @@ func BenchmarkList(b *testing.B) {
 	}
 	defer m.Close()
 	const runs = 100_000
-	ends := []string{finished, failed, asks("i"), `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`}
+	ends := []string{finished, failed, interruptedEnd("i"), `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`}
 	index := uint64(0)
 	for i := 0; i < runs; {
 		var group []event.Command
@@ -128,7 +128,7 @@ func BenchmarkListTenant(b *testing.B) {
 		b.Fatal(err)
 	}
 	for whole := false; !whole; { // the flusher builds the index of thread ids
-		err := m.state.Look(func() error {
+		err := m.state.Lookup(func() error {
 			view := m.state.View()
 			defer view.Close()
 			_, whole, err = view.Store.ThreadIDs(view.Txn, "acme:", 20_000)

@@ -21,16 +21,16 @@ import (
 type LocalCopies struct {
 	machine *Machine
 
-	dropping sync.Mutex                 // held while copies are dropped
-	damaged  map[event.PackID]time.Time // packs whose check has failed, and when
-	resume   Pack                       // after which the next call begins
+	dropping    sync.Mutex                 // held while copies are dropped
+	damaged     map[event.PackID]time.Time // packs whose check has failed, and when
+	resumeAfter Pack                       // the next call of DropLocalCopies begins after this pack
 }
 
 const (
 	// recheckAfter is how long a node waits before it reads a damaged pack again.
 	recheckAfter = time.Minute
-	// unreadPerCall limits the work of a call while the whole bucket is down.
-	unreadPerCall = 8
+	// maxUnreadablePacks is the number of unreadable packs after which a call ends. It limits the work while the bucket is down.
+	maxUnreadablePacks = 8
 )
 
 // DropLocalCopies drops the segments, used ids and checkpoints of the runs in each pack whose last run ended at least
@@ -43,30 +43,30 @@ func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damag
 	c.dropping.Lock()
 	defer c.dropping.Unlock()
 	maps.DeleteFunc(c.damaged, func(_ event.PackID, at time.Time) bool { return now.Sub(at) >= recheckAfter })
-	var unread []error
-	last := c.resume
-	c.resume = Pack{}
-	for skipped := last != (Pack{}); len(unread) < unreadPerCall; {
+	var readErrors []error
+	last := c.resumeAfter
+	c.resumeAfter = Pack{}
+	for skipped := last != (Pack{}); len(readErrors) < maxUnreadablePacks; {
 		next, err := c.nextDue(ctx, &last, now)
 		switch {
-		case next == nil && err == nil && skipped && len(unread) == 0:
-			last, skipped, damaged = Pack{}, false, nil // no error would make the caller come back for the first packs
+		case next == nil && err == nil && skipped && len(readErrors) == 0:
+			last, skipped, damaged = Pack{}, false, nil // start over: without an error, the caller would not call again for the skipped packs
 			continue
 		case next == nil:
-			return damaged, cmp.Or(err, cmp.Or(unread...))
+			return damaged, cmp.Or(err, cmp.Or(readErrors...))
 		}
 		last = *next
 		switch err := c.dropPack(ctx, next, now); {
 		case errors.Is(err, event.ErrArchiveDamaged):
 			damaged = append(damaged, next.ID)
 		case errors.Is(err, event.ErrArchiveUnavailable):
-			unread = append(unread, err)
+			readErrors = append(readErrors, err)
 		case err != nil:
 			return damaged, err
 		}
 	}
-	c.resume = last
-	return damaged, unread[0]
+	c.resumeAfter = last
+	return damaged, readErrors[0]
 }
 
 // nextDue returns the first pack after last whose copies are due, or nil. It reads the setting each time, so that a
@@ -163,7 +163,7 @@ func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time)
 func (c *LocalCopies) dropSome(ctx context.Context, st *stored.Store, pack event.PackID, runs []stored.StreamID) ([]stored.StreamID, error) {
 	var done int
 	err := c.machine.state.Tasks.Await(ctx, st, func() (err error) {
-		done, err = c.machine.flusher.chores.DropCopies(pack, runs)
+		done, err = c.machine.flusher.maintenance.DropCopies(pack, runs)
 		c.machine.state.ForgetRecent(runs[:done])
 		return err
 	})

@@ -27,7 +27,7 @@ func (p *coldPacks) OpenPack(ctx context.Context, id event.PackID) (io.ReadClose
 
 func TestUnreadablePacksHoldUpNoOthers(t *testing.T) {
 	t.Parallel()
-	for _, cold := range []int{1, unreadPerCall, unreadPerCall + 1} {
+	for _, cold := range []int{1, maxUnreadablePacks, maxUnreadablePacks + 1} {
 		m, packs := archiving(t)
 		source := &coldPacks{PackSource: packs, cold: map[event.PackID]bool{}}
 		var last event.PackID
@@ -42,9 +42,9 @@ func TestUnreadablePacksHoldUpNoOthers(t *testing.T) {
 		m.state.Packs = source
 		perPack := m.copyKeys(t) / (cold + 2)
 		now := time.Now()
-		for range 1 + cold/unreadPerCall {
+		for range 1 + cold/maxUnreadablePacks {
 			source.opened = 0
-			if _, err := m.DropLocalCopies(t.Context(), now); !errors.Is(err, event.ErrArchiveUnavailable) || source.opened > unreadPerCall+2 {
+			if _, err := m.DropLocalCopies(t.Context(), now); !errors.Is(err, event.ErrArchiveUnavailable) || source.opened > maxUnreadablePacks+2 {
 				t.Fatalf("%d cold packs: %v after %d requests", cold, err, source.opened)
 			}
 		}

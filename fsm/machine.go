@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Machine is the state machine of one node. Raft calls it, it stores its state on disk, and it answers requests through
+// Machine is the state machine of one node. Raft calls it, it stores its state on disk, and it serves requests through
 // its readers. The readers can be passed on separately. Only Raft's FSM goroutine can call Apply, ApplyBatch, Snapshot
 // and Restore. Everything else can be called from any goroutine.
 type Machine struct {
@@ -34,20 +34,20 @@ type Machine struct {
 
 	state               *state.State
 	cfg                 Config
-	searching           search.Settings
+	searchSettings      search.Settings
 	metrics             *metrics
 	watches             state.Watches
 	entries             entryDecoder
 	flusher             flusher
 	projections         project.Cache // under the state's lock
-	hashes              *pastHashes   // under the state's lock
+	hashes              *hashHistory  // under the state's lock
 	index               *search.Index
 	indexer             *search.Indexer
 	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
 
-	opened  uint64 // the applied index that Open found
-	applied waitIndex
-	flushes waitIndex
+	appliedAtOpen uint64 // the applied index that Open found
+	applied       waitIndex
+	flushes       waitIndex
 }
 
 // Open opens the state in cfg.Dir, or creates an empty one. It fails with [stored.ErrDamaged] if the stored state is damaged.
@@ -65,8 +65,8 @@ func Open(cfg Config) (*Machine, error) {
 		return nil, err
 	}
 	m := newMachine(cfg)
-	m.take(st, &res)
-	m.opened = m.state.Active.Meta.Index
+	m.useStore(st, &res)
+	m.appliedAtOpen = m.state.Active.Meta.Index
 	m.flusher.start()
 	m.indexer.Start()
 	return m, nil
@@ -76,8 +76,8 @@ func Open(cfg Config) (*Machine, error) {
 func newMachine(cfg Config) *Machine {
 	dir := search.OpenIndex(cfg.indexDir())
 	s := state.New(cfg.Packs, dir.Touch, cfg.Fatal)
-	m := &Machine{state: s, cfg: cfg, entries: newEntryDecoder(), index: dir, searching: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, dir)}
-	m.flusher = flusher{state: s, cfg: &m.cfg, metrics: m.metrics, flushes: &m.flushes, kick: make(chan struct{}, 1)}
+	m := &Machine{state: s, cfg: cfg, entries: newEntryDecoder(), index: dir, searchSettings: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, dir)}
+	m.flusher = flusher{state: s, cfg: &m.cfg, metrics: m.metrics, flushes: &m.flushes, flushRequests: make(chan struct{}, 1)}
 
 	m.RunReader = read.NewRunReader(s, &m.watches)
 	m.ThreadReader = read.NewThreadReader(s, &m.watches)
@@ -90,7 +90,7 @@ func newMachine(cfg Config) *Machine {
 	m.AccessReader = read.NewAccessReader(s)
 	m.ProjectionReader = project.NewProjectionReader(s, &m.projections, cfg.CheckpointBytes, m.metrics.checkpoints, cfg.Logger)
 	m.RetryReader = project.NewRetryReader(&m.ProjectionReader)
-	m.Finder = search.NewFinder(s, dir, &m.searching, m.Applied)
+	m.Finder = search.NewFinder(s, dir, &m.searchSettings, m.Applied)
 	m.indexer = search.NewIndexer(&m.Finder)
 	m.Deadlines = read.NewDeadlines(s, &m.flusher.ended)
 	m.ArchiveReader = read.NewArchiveReader(s, m.Flush)
@@ -98,14 +98,14 @@ func newMachine(cfg Config) *Machine {
 	return m
 }
 
-// take makes st the machine's store. res contains the data that was read from it. Nothing else can run at this time:
+// useStore makes st the machine's store. res contains the data that was read from it. Nothing else can run at this time:
 // either the machine is being opened, or the caller holds the lock and the flusher is stopped.
-func (m *Machine) take(st *stored.Store, res *stored.Resident) {
+func (m *Machine) useStore(st *stored.Store, res *stored.Resident) {
 	m.state.Adopt(st, res, m.cfg.TailCacheBytes)
 	m.flusher.ended.Whole.Store(false)
 	m.index.TouchAll()
 	m.projections.Reset()
-	m.hashes = new(pastHashes)
+	m.hashes = new(hashHistory)
 	m.hashes.add(res.Meta.Index, res.Meta.StateHash)
 	m.applied.set(res.Meta.Index)
 	m.flushes.set(res.Meta.Index)
@@ -129,7 +129,7 @@ func (m *Machine) Close() error {
 	st := m.state.Store
 	m.state.Store = nil
 	m.state.Latest.Retire()
-	if !st.Compacted(closePatience) {
+	if !st.Compacted(closeTimeout) {
 		// The process then ends as if it were killed. All data is on disk, and the next start continues from there.
 		m.cfg.Logger.Warn("the state was not closed, because disk space is still being given back")
 		return nil
@@ -137,8 +137,8 @@ func (m *Machine) Close() error {
 	return st.Close()
 }
 
-// closePatience is how long Close waits for a compaction. A compaction can take minutes.
-const closePatience = 5 * time.Second
+// closeTimeout is how long Close waits for a compaction. A compaction can take minutes.
+const closeTimeout = 5 * time.Second
 
 // Applied returns the index of the last applied entry. Invariant: Flushed <= Applied.
 func (m *Machine) Applied() uint64 { return m.applied.get() }
@@ -147,7 +147,7 @@ func (m *Machine) Applied() uint64 { return m.applied.get() }
 func (m *Machine) Flushed() uint64 { return m.flushes.get() }
 
 // AppliedAtOpen returns the applied index that [Open] found. The log is replayed from there.
-func (m *Machine) AppliedAtOpen() uint64 { return m.opened }
+func (m *Machine) AppliedAtOpen() uint64 { return m.appliedAtOpen }
 
 // WaitApplied returns once the entry at index has been applied.
 func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
@@ -158,7 +158,7 @@ func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
 func (m *Machine) Flush(ctx context.Context) error {
 	index := m.Applied()
 	for done := m.Flushed(); done < index; done = m.Flushed() {
-		m.flusher.hurry() // again, if an already frozen overlay was written first
+		m.flusher.requestFlush() // again, if an already frozen overlay was written first
 		if err := m.flushes.wait(ctx, done+1); err != nil {
 			return err
 		}
@@ -206,8 +206,8 @@ func (m *Machine) AfterLease(f func(term uint64, changed []event.LeaseView)) { m
 // on this node changes nothing.
 func (m *Machine) Clock() event.Clock { return m.state.Clock() }
 
-// UpdateIndex gives rows to the runs that have ended. It is only for a machine without Config.IndexEvery, and only one call
+// UpdateIndex adds ended runs to the search index. It is only for a machine without Config.IndexEvery, and only one call
 // can run at a time.
 func (m *Machine) UpdateIndex(ctx context.Context) error {
-	return m.state.NoteDamage(m.indexer.Round(ctx))
+	return m.state.StopIfDamaged(m.indexer.Round(ctx))
 }

@@ -168,7 +168,7 @@ func TestReadsWhereverRecordsAre(t *testing.T) {
 	m.close(t)
 	m = open(t, dir)
 	check("reopened")
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for {
 		did, err := c.MergeEnded()
 		if err != nil {

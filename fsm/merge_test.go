@@ -37,7 +37,7 @@ func TestWrittenOnce(t *testing.T) {
 	m.flushNow(t)
 	m.do(t, batch(t, "two", custom(2), finished), batch(t, "whole", started, custom(3), finished))
 	m.flushNow(t)
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for c.Step(c.MergeEnded) {
 	}
 	for _, kind := range []byte{stored.KeyUnmerged, stored.KeyMerged, stored.KeySegment} {
@@ -102,7 +102,7 @@ func (m *machine) segmentsOf(run event.RunID) (unmerged, merged int) {
 func (m *machine) mergeOnce(t tb) (did bool) {
 	t.Helper()
 	m.onFlusher(t, func() {
-		did = must(m.flusher.chores.MergeEnded())
+		did = must(m.flusher.maintenance.MergeEnded())
 		m.state.RenewView()
 	})
 	return did
@@ -162,7 +162,7 @@ func TestMergeInOneCall(t *testing.T) {
 	if _, merged := m.segmentsOf("r"); merged != 4 {
 		t.Errorf("%d merged keys", merged)
 	}
-	m.doChores(t)
+	m.doMaintenance(t)
 	m.requireRun(t, "r", want)
 }
 
@@ -172,15 +172,15 @@ func TestMergeIsInterrupted(t *testing.T) {
 	t.Parallel()
 	requireMerged := func(t *testing.T, m *machine, want []string) {
 		m.requireRun(t, "r", want)
-		m.onFlusher(t, func() { must(m.flusher.chores.IndexEnded()) })
-		m.doChores(t)
+		m.onFlusher(t, func() { must(m.flusher.maintenance.IndexEnded()) })
+		m.doMaintenance(t)
 		if unmerged, merged := m.segmentsOf("r"); unmerged+merged > 4 {
 			t.Errorf("%d unmerged and %d merged keys", unmerged, merged)
 		}
 		m.requireRun(t, "r", want)
 	}
 	requireGone := func(t *testing.T, m *machine) {
-		if m.doChores(t); m.copyKeys(t) != 0 {
+		if m.doMaintenance(t); m.copyKeys(t) != 0 {
 			t.Errorf("%d keys are left", m.copyKeys(t))
 		}
 	}
@@ -284,7 +284,7 @@ func TestPowerCutDuringMerge(t *testing.T) {
 				t.Errorf("%d %% of the step have left %d of %d merged keys", percent, merged, complete)
 			}
 			again.requireRun(t, "r", want)
-			again.doChores(t)
+			again.doMaintenance(t)
 			again.requireRun(t, "r", want)
 			if unmerged, merged := again.segmentsOf("r"); unmerged != 0 || merged != 4 || again.sums(t) != sums {
 				t.Errorf("%d unmerged and %d merged keys, sums %x, want %x", unmerged, merged, again.sums(t), sums)
@@ -327,7 +327,7 @@ func TestErasureAfterMerge(t *testing.T) {
 		if err := m.Erase(t.Context()); err != nil {
 			t.Error(err)
 		}
-		m.doChores(t)
+		m.doMaintenance(t)
 		m.requireRun(t, "kept", kept)
 		m.close(t)
 		for _, path := range must(filepath.Glob(filepath.Join(m.cfg.Dir, "db-*", "*"))) {
@@ -338,14 +338,14 @@ func TestErasureAfterMerge(t *testing.T) {
 	})
 }
 
-// A picture takes about its own size, not that of its base64. The short answer after it is no reason to copy it.
+// A picture takes about its own size, not that of its base64. The short reply after it is no reason to copy it.
 func TestPictureIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
 	const size = 300_000
 	m.stream(t, "r", append([]string{randomBase64(size)}, slices.Repeat([]string{"token"}, 20)...)...)
-	m.doChores(t)
+	m.doMaintenance(t)
 	var export bytes.Buffer
 	must(m.Export(t.Context(), &export))
 	_, merged := m.segmentsOf("r")

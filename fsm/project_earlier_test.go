@@ -7,9 +7,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// answering returns the RUN_STARTED of a run in the thread t that approves a question.
-func answering(question string) string {
-	return fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"t","input":{"resume":[{"interruptId":%q,"status":"resolved"}]}}`, question)
+// approving returns the RUN_STARTED of a run in the thread t that approves an interrupt.
+func approving(interruptID string) string {
+	return fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"t","input":{"resume":[{"interruptId":%q,"status":"resolved"}]}}`, interruptID)
 }
 
 func (m *machine) mustAppend(t tb, id event.RunID, events ...string) {
@@ -19,11 +19,11 @@ func (m *machine) mustAppend(t tb, id event.RunID, events ...string) {
 	}
 }
 
-// addQuestion adds a run that makes the call c and asks about it.
-func (m *machine) addQuestion(t tb, question string) {
+// addInterrupt adds a run that makes the call c and raises an interrupt for it.
+func (m *machine) addInterrupt(t tb, interruptID string) {
 	t.Helper()
-	m.mustAppend(t, event.RunID("asks-"+question), `{"type":"RUN_STARTED","threadId":"t"}`, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`,
-		fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"tool_call","toolCallId":"c"}]}}`, question))
+	m.mustAppend(t, event.RunID("asks-"+interruptID), `{"type":"RUN_STARTED","threadId":"t"}`, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`,
+		fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"tool_call","toolCallId":"c"}]}}`, interruptID))
 }
 
 var paysAndFails = []string{
@@ -33,13 +33,13 @@ var paysAndFails = []string{
 	`{"type":"RUN_ERROR","message":"no"}`,
 }
 
-// addApprovals adds n questions. Each is approved twice, because the first run with the answer fails.
+// addApprovals adds n interrupts. Each is approved twice, because the first run with the decision fails.
 func (m *machine) addApprovals(t tb, n int) {
 	for i := range n {
-		question := fmt.Sprint("q", i)
-		m.addQuestion(t, question)
-		m.mustAppend(t, event.RunID("fails-"+question), append([]string{answering(question)}, paysAndFails...)...)
-		m.mustAppend(t, event.RunID("ends-"+question), answering(question), `{"type":"RUN_FINISHED"}`)
+		interruptID := fmt.Sprint("q", i)
+		m.addInterrupt(t, interruptID)
+		m.mustAppend(t, event.RunID("fails-"+interruptID), append([]string{approving(interruptID)}, paysAndFails...)...)
+		m.mustAppend(t, event.RunID("ends-"+interruptID), approving(interruptID), `{"type":"RUN_FINISHED"}`)
 	}
 }
 
@@ -47,16 +47,16 @@ func TestEarlierStepsOfArchivedRuns(t *testing.T) {
 	t.Parallel()
 	m, packs := archiving(t)
 	m.addApprovals(t, 3)
-	m.addQuestion(t, "last")
+	m.addInterrupt(t, "last")
 	m.archiveAll(t)
-	m.mustAppend(t, "b", answering("last"))
+	m.mustAppend(t, "b", approving("last"))
 	packs.reset(nil)
 	if found, err := m.EarlierSteps(t.Context(), "b"); err != nil || len(found.Steps) > 0 || packs.requests > 0 {
 		t.Errorf("an ordinary approval: %+v, %d requests to the archive, %v", found, packs.requests, err)
 	}
 	m.mustAppend(t, "b", paysAndFails...)
 	m.archiveAll(t)
-	m.mustAppend(t, "r", answering("last"))
+	m.mustAppend(t, "r", approving("last"))
 	found, err := m.EarlierSteps(t.Context(), "r")
 	if err != nil || len(found.Steps) != 1 {
 		t.Fatalf("%+v, %v", found, err)

@@ -46,7 +46,7 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 		a.Producer = &event.Producer{ID: "p"}
 		all.do(t, event.CreateRun{Run: run, Thread: event.ThreadID(fmt.Sprint("t", i%7)), Started: ptr(ev(t, started))}, a,
 			&event.CreateStream{Name: name, ContentType: "text/plain", Messages: message("one")})
-		all.do(t, batch(t, run, asks(fmt.Sprint("i", i))), &event.CreateStream{Name: name + "-fork", Fork: &event.Fork{Source: name}},
+		all.do(t, batch(t, run, interruptedEnd(fmt.Sprint("i", i))), &event.CreateStream{Name: name + "-fork", Fork: &event.Fork{Source: name}},
 			&event.CreateStream{Name: name + "-run", Fork: &event.Fork{Source: event.StreamName(run), OfRun: true}})
 		if i == 300 {
 			await.Until(t, "a scrub has ended meanwhile", func() bool { return proofs.Load() > 0 || t.Failed() })

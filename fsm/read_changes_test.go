@@ -60,7 +60,7 @@ func TestChanges(t *testing.T) {
 		step(nil, event.ReleaseLease{Run: "r", Epoch: 1})
 		step([]string{"cancelRequested r running e1 h t3"}, event.CancelRun{Run: "r"}, event.CancelRun{Run: "r"})
 		step([]string{"ended r cancelled e1 h t4"}, event.EnforceCancel{Run: "r", Epoch: 1, Tail: 3, MaxBytes: 1 << 20})
-		step([]string{"created q running e0  t0", "waiting q waiting e0  t2"}, batch(t, "q", started, asks("i")))
+		step([]string{"created q running e0  t0", "waiting q waiting e0  t2"}, batch(t, "q", started, interruptedEnd("i")))
 		step(nil, event.PatchRun{Run: "r", Patch: []byte(`{"a":1}`)})
 	}, func(m *machine, where string) {
 		if got := m.changes(t); fmt.Sprint(got) != fmt.Sprint(w) {
@@ -95,7 +95,7 @@ func TestChangesAreForgotten(t *testing.T) {
 	}
 	check(m)
 	m.do(t, batch(t, "r0", custom(1))) // on a busy node, some entry is always waiting for its flush
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for {
 		did, err := c.SweepChanges()
 		if err != nil {

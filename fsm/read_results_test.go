@@ -12,10 +12,10 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// requireAnswersOf fails if a reader can tell the machine from the leader.
-func (m *machine) requireAnswersOf(t tb, l *leader) {
+// requireReadsOf fails if a reader can tell the machine from the leader.
+func (m *machine) requireReadsOf(t tb, l *leader) {
 	t.Helper()
-	got, want := m.answers(), l.answers()
+	got, want := m.readResults(), l.readResults()
 	for _, what := range slices.Sorted(maps.Keys(want)) {
 		if got[what] != want[what] {
 			t.Fatalf("%s, after entry %d\n%s", what, l.Applied(), difference(want[what], got[what]))
@@ -33,8 +33,8 @@ func difference(want, got string) string {
 	return fmt.Sprintf("want %.600s\ngot  %.600s", want[from:], got[from:])
 }
 
-// answers returns what readers get to know about the things of a workload.
-func (m *machine) answers() map[string]string {
+// readResults returns what readers get to know about the things of a workload.
+func (m *machine) readResults() map[string]string {
 	ctx, all := context.Background(), map[string]string{}
 	about := func(what ...any) func(...any) {
 		return func(results ...any) { all[fmt.Sprintf("%+v", what)] = asText(results...) }

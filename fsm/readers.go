@@ -7,6 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
+// The readers that a [Machine] embeds are in internal packages. These aliases give them public names.
+
 // RunReader returns the status and the events of runs, and lists runs. See [read.RunReader].
 type RunReader = read.RunReader
 

@@ -69,7 +69,7 @@ func replayRecording(t *testing.T, recording io.Reader) (entries int) {
 	}
 }
 
-// extendsJSON reports whether two values are equal, except for what a later version may add: members, and advice at the end of
+// extendsJSON reports whether two values are equal, except for what a later version may add: fields, and advice at the end of
 // the reason for a refusal.
 func extendsJSON(now, was string) bool {
 	var a, b any

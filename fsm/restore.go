@@ -14,7 +14,7 @@ import (
 // between two entries. After a crash before the switch, the node has the old state. After the switch, it has the new
 // one. Raft's FSM goroutine calls Restore.
 //
-// A snapshot that this node took itself contains no state. Restore refuses it, because its state is the one that is
+// A snapshot that this node took itself contains no state. Restore rejects it, because its state is the one that is
 // already open.
 func (m *Machine) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
@@ -41,7 +41,7 @@ func (m *Machine) switchTo(next *stored.Store, res *stored.Resident) error {
 		err = stored.SwitchCurrent(m.cfg.Dir, filepath.Base(next.Dir()))
 	}
 	if err == nil {
-		m.take(next, res)
+		m.useStore(next, res)
 	}
 	m.state.Mu.Unlock()
 	if err != nil {

@@ -15,21 +15,21 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// keptRun is a run in the simple model of retention. A run with the status waiting has asked one question.
+// keptRun is a run in the simple model of retention. A run with the status waiting has raised one interrupt.
 type keptRun struct {
-	id       event.RunID
-	status   event.Status
-	endedAt  event.Time
-	retain   *int64
-	answers  *keptRun // the run whose question it answers
-	answerer *keptRun // the run that has the answer to its question
+	id        event.RunID
+	status    event.Status
+	endedAt   event.Time
+	retain    *int64
+	resumes   *keptRun // the run whose interrupt it resumes
+	resumedBy *keptRun // the run that resumes its interrupt
 }
 
-func (r *keptRun) open() bool       { return r.status == event.StatusRunning }
-func (r *keptRun) completed() bool  { return r.status == event.StatusCompleted }
-func (r *keptRun) pending() bool    { return r.status == event.StatusWaiting && r.answerer == nil }
-func (r *keptRun) inAnswer() bool   { return r.answerer != nil && r.answerer.open() }
-func (r *keptRun) lostAnswer() bool { return r.status == event.StatusFailed && r.answers != nil }
+func (r *keptRun) open() bool           { return r.status == event.StatusRunning }
+func (r *keptRun) completed() bool      { return r.status == event.StatusCompleted }
+func (r *keptRun) pending() bool        { return r.status == event.StatusWaiting && r.resumedBy == nil }
+func (r *keptRun) isBeingResumed() bool { return r.resumedBy != nil && r.resumedBy.open() }
+func (r *keptRun) lostDecision() bool   { return r.status == event.StatusFailed && r.resumes != nil }
 
 // keeper is the simple model: the existing runs of one thread, in the order of their creation.
 type keeper struct {
@@ -48,7 +48,7 @@ func (k *keeper) due(now event.Time) []event.RunID {
 		old := keepMs != nil && *keepMs != event.RetainForever && r.endedAt+event.Time(*keepMs) <= now
 		newer := k.those(func(o *keptRun) bool { return o.retain == nil && o.endedAt > r.endedAt })
 		surplus := r.retain == nil && k.by.MaxRuns != nil && len(newer) >= int(*k.by.MaxRuns)
-		return !r.open() && (old || surplus && !r.pending()) && !r.inAnswer() && !k.isEvidence(r) && !k.hasFirstInput(r)
+		return !r.open() && (old || surplus && !r.pending()) && !r.isBeingResumed() && !k.isEvidence(r) && !k.hasFirstInput(r)
 	}))
 }
 
@@ -56,23 +56,23 @@ func (k *keeper) due(now event.Time) []event.RunID {
 func (k *keeper) hasFirstInput(r *keptRun) bool {
 	return slices.ContainsFunc(k.runs, func(later *keptRun) bool {
 		first := later
-		for first.answers != nil {
-			first = first.answers
+		for first.resumes != nil {
+			first = first.resumes
 		}
 		return first == r && later != r && (later.open() || later.pending())
 	})
 }
 
-// isEvidence reports whether another run's question needs a run, because the tool of that question may have run.
+// isEvidence reports whether another run's interrupt needs a run, because the tool of that interrupt may have run.
 func (k *keeper) isEvidence(r *keptRun) bool {
 	at := slices.Index(k.runs, r)
 	for i, asker := range k.runs {
 		switch {
-		case !asker.pending() && !asker.inAnswer():
-		case i < at && r.lostAnswer():
+		case !asker.pending() && !asker.isBeingResumed():
+		case i < at && r.lostDecision():
 			return true
-		case i > at && slices.ContainsFunc(k.runs[at:i], (*keptRun).lostAnswer) && !slices.ContainsFunc(k.runs[at:i], (*keptRun).completed):
-			return true // the question can repeat an older one
+		case i > at && slices.ContainsFunc(k.runs[at:i], (*keptRun).lostDecision) && !slices.ContainsFunc(k.runs[at:i], (*keptRun).completed):
+			return true // the interrupt can repeat an older one
 		}
 	}
 	return false
@@ -122,8 +122,8 @@ func (l *retentionLaw) create(t *rapid.T) {
 	l.made++
 	r := &keptRun{id: event.RunID(fmt.Sprintf("r%03d", l.made)), status: event.StatusRunning, retain: drawTerm(t)}
 	begin := inThread(r.id)
-	if r.answers = rapid.SampledFrom(append(l.model.those((*keptRun).pending), nil)).Draw(t, "answers"); r.answers != nil {
-		begin, r.answers.answerer = answers("resolved", string(r.answers.id)), r
+	if r.resumes = rapid.SampledFrom(append(l.model.those((*keptRun).pending), nil)).Draw(t, "answers"); r.resumes != nil {
+		begin, r.resumes.resumedBy = resumingStart("resolved", string(r.resumes.id)), r
 	}
 	l.must(t, event.CreateRun{Run: r.id, Thread: "t", RetainMs: r.retain}, batch(t, r.id, begin))
 	l.model.runs = append(l.model.runs, r)
@@ -134,11 +134,11 @@ func (l *retentionLaw) end(t *rapid.T) {
 		l.create(t)
 	}
 	r := rapid.SampledFrom(l.model.those((*keptRun).open)).Draw(t, "which")
-	ends := map[event.Status]string{event.StatusCompleted: finished, event.StatusFailed: failed, event.StatusWaiting: asks(string(r.id))}
+	ends := map[event.Status]string{event.StatusCompleted: finished, event.StatusFailed: failed, event.StatusWaiting: interruptedEnd(string(r.id))}
 	r.status = rapid.SampledFrom(slices.Sorted(maps.Keys(ends))).Draw(t, "end")
 	l.must(t, batch(t, r.id, ends[r.status]))
-	if r.endedAt = l.now; r.lostAnswer() {
-		r.answers.answerer = nil
+	if r.endedAt = l.now; r.lostDecision() {
+		r.resumes.resumedBy = nil
 	}
 }
 
@@ -151,7 +151,7 @@ func (l *retentionLaw) patch(t *rapid.T) {
 	l.must(t, event.PatchRun{Run: r.id, Retain: &event.RetainPatch{Ms: r.retain}})
 }
 
-// purge does what a leader does until it finds no run. One purge can change whether another run is needed, so the model judges
+// purge does what a leader does until it finds no run. One purge can change whether another run is needed, so the model decides
 // each verdict twice: when the leader finds it, and when Apply gets it.
 func (l *retentionLaw) purge(t *rapid.T) {
 	l.must(t) // time goes on
@@ -213,7 +213,7 @@ func (l *retentionLaw) check(t *rapid.T) {
 
 // index does the upkeep that the law needs. Otherwise the flusher does this when it has time.
 func (m *machine) indexAll(t tb) {
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for did := true; did; {
 		var err error
 		if did, err = c.IndexEnded(); err != nil {

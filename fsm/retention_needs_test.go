@@ -11,7 +11,7 @@ import (
 
 // commandsOf builds the commands of a thread, by the name of each step.
 func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
-	child, approves := event.CallOf("k").Thread("t"), answers("resolved", "q")
+	child, approves := event.CallOf("k").Thread("t"), resumingStart("resolved", "q")
 	held := func(run event.RunID, raws ...string) event.Command {
 		a := batch(t, run, raws...)
 		a.Epoch = ptr(event.Epoch(1))
@@ -26,9 +26,9 @@ func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 	}
 	for _, step := range steps {
 		commands = append(commands, map[string][]event.Command{
-			"asks":            {batch(t, "asker", inThread("asker"), asks("q"))},
+			"asks":            {batch(t, "asker", inThread("asker"), interruptedEnd("q"))},
 			"asks briefly":    {batch(t, "asker", inThread("asker"), asksUntil("q", noon+1000))},
-			"asks again":      {batch(t, "again", inThread("again"), asks("q"))},
+			"asks again":      {batch(t, "again", inThread("again"), interruptedEnd("q"))},
 			"pays, fails":     {batch(t, "paid", approves, custom(1), failed)},
 			"approves":        {batch(t, "second", approves)},
 			"completes":       {batch(t, "second", finished)},
@@ -36,13 +36,13 @@ func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 			"pays unasked":    {batch(t, "paid", inThread("paid"), `{"type":"TOOL_CALL_RESULT","messageId":"m","toolCallId":"c","content":"paid"}`, finished)},
 			"begins":          {batch(t, "open", inThread("open"))},
 			"fails":           {batch(t, "first", inThread("first"), failed)},
-			"retry asks":      {event.CreateRun{Run: "asker", Thread: "t", Parent: "first", Retry: true, Started: ptr(ev(t, started))}, batch(t, "asker", asks("q"))},
+			"retry asks":      {event.CreateRun{Run: "asker", Thread: "t", Parent: "first", Retry: true, Started: ptr(ev(t, started))}, batch(t, "asker", interruptedEnd("q"))},
 			"calls":           calls("caller", started),
 			"approves, calls": calls("caller", approves),
 			"caller ends":     {held("caller", finished)},
-			"caller asks":     {held("caller", asks("q"))},
-			"answer asks":     {batch(t, "second", approves, asks("next"))},
-			"approves next":   {batch(t, "third", answers("resolved", "next"))},
+			"caller asks":     {held("caller", interruptedEnd("q"))},
+			"answer asks":     {batch(t, "second", approves, interruptedEnd("next"))},
+			"approves next":   {batch(t, "third", resumingStart("resolved", "next"))},
 			"caller fails":    {held("caller", failed)},
 		}[step]...)
 	}
@@ -123,7 +123,7 @@ func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 	}
 }
 
-func TestDeletingEvidenceCancelsItsQuestion(t *testing.T) {
+func TestDeletingEvidenceCancelsItsInterrupt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		steps   []string
@@ -142,7 +142,7 @@ func TestDeletingEvidenceCancelsItsQuestion(t *testing.T) {
 	} {
 		m := open(t, "")
 		m.play(t, c.steps...)
-		results := m.do(t, event.DeleteRun{Run: c.deleted}, batch(t, "last", answers("resolved", "q")))
+		results := m.do(t, event.DeleteRun{Run: c.deleted}, batch(t, "last", resumingStart("resolved", "q")))
 		if !errors.Is(results[0].Refusal, c.refusal) || !errors.Is(results[1].Refusal, c.answer) {
 			t.Errorf("%q: deleting %s gets %v, and an answer %v", c.steps, c.deleted, results[0].Refusal, results[1].Refusal)
 		}

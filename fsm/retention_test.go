@@ -155,7 +155,7 @@ func TestRestoredClusterPurgesNothing(t *testing.T) {
 	}
 }
 
-// TestPurgedRunSaysSo: a request for a purged run gets the answer that the run was purged, also after a restart.
+// TestPurgedRunSaysSo: a request for a purged run gets the result that the run was purged, also after a restart.
 func TestPurgedRunSaysSo(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -54,7 +54,7 @@ func TestIDsAgainFromTheirLevelOn(t *testing.T) {
 	}
 }
 
-// Agents ask a new question with the id of an answered one. Each question gets its own answer.
+// Agents raise a new interrupt with the id of a resumed one. Each interrupt gets its own decision.
 func TestInterruptIDsAgain(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
@@ -82,7 +82,7 @@ func TestInterruptIDsAgain(t *testing.T) {
 	pending("r2")
 	accepted(m.do(t, batch(t, "r3", strings.Replace(answers("2"), `"x"`, `"r3"`, 1))))
 	accepted(m.do(t, batch(t, "r3", `{"type":"RUN_ERROR","message":"gone"}`)))
-	pending("r2") // the answer came to nothing
+	pending("r2") // the decision came to nothing
 	accepted(m.do(t, batch(t, "r4", strings.Replace(answers("3"), `"x"`, `"r4"`, 1), `{"type":"RUN_FINISHED"}`)))
 	if res := m.do(t, batch(t, "r5", strings.Replace(answers("4"), `"x"`, `"r5"`, 1))); !errors.Is(res[0].Refusal, event.ErrInterruptNotPending) {
 		t.Fatalf("answered twice: %v", res[0].Refusal)

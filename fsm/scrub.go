@@ -39,5 +39,5 @@ func (m *Machine) Scrub(ctx context.Context) error {
 		}
 		return nil
 	})
-	return m.state.NoteDamage(err)
+	return m.state.StopIfDamaged(err)
 }

@@ -47,7 +47,7 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 				c.change()
 				c.changeIndex()
 			}
-			c.m.searching.ScanTime = scanTime
+			c.m.searchSettings.ScanTime = scanTime
 			all := c.read()
 			for range 3 {
 				may, filter := c.caller(), c.filter()
@@ -128,7 +128,7 @@ func (c *conversations) part() []string {
 	return []string{fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%s}`, jsonString(c.text()))}
 }
 
-// begin creates a run. Its input can have a question, and before it the history of the thread's ended runs.
+// begin creates a run. Its input can have a user message, and before it the history of the thread's ended runs.
 func (c *conversations) begin() {
 	thread := pickOne(c.t, sampleThreads...)
 	id := event.RunID(event.Tenant(thread) + c.id())
@@ -189,7 +189,7 @@ func (c *conversations) change() {
 	}
 }
 
-// changeIndex does something that must not change any answer.
+// changeIndex does something that must not change any result.
 func (c *conversations) changeIndex() {
 	t, m := c.t, c.m
 	switch pickOne(t, "index", "index", "index", "nothing", "nothing", "archive", "archive", "strip", "damage", "lose", "erase", "restart") {
@@ -202,7 +202,7 @@ func (c *conversations) changeIndex() {
 			}
 		}
 	case "strip":
-		m.searching.IndexBytes = 1
+		m.searchSettings.IndexBytes = 1
 		m.indexNow(t)
 	case "damage":
 		c.changeFile(func(path string, data []byte) error {

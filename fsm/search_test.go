@@ -273,7 +273,7 @@ func TestLateFailuresWithFilters(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`
 	for i, failed := range []bool{false, true, true} {
 		run := event.RunID(fmt.Sprint("asks", i))
-		m.do(t, event.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, asks(string(run))))
+		m.do(t, event.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, interruptedEnd(string(run))))
 		m.addRun(t, event.RunID(fmt.Sprint("answers", i)), "t", "",
 			fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"","metadata":{"failed":%v}}`, failed))
 	}

@@ -41,19 +41,21 @@ func situations(t tb) []situation {
 		a.Epoch = ptr(event.Epoch(1))
 		return a
 	}
-	ask := func(id event.RunID, question string) event.Command { return batch(t, id, inThread(id), asks(question)) }
+	ask := func(id event.RunID, question string) event.Command {
+		return batch(t, id, inThread(id), interruptedEnd(question))
+	}
 	look := func(id event.RunID) event.Command { return event.PatchRun{Run: id, Patch: []byte(`{}`)} }
 	one := event.Limit{Key: "k", Max: 1}
 
 	running := commands{event.CreateRun{Run: "main", Thread: "t", Started: begins, Limit: one}, acquire("main")}
 	childAsks := slices.Concat(running, commands{
-		event.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, asks("q")),
+		event.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, interruptedEnd("q")),
 	})
 	answered := slices.Concat(childAsks, commands{event.CreateRun{Run: "answer", Thread: thread, Started: approves("q")}})
 	answerAgain := event.CreateRun{Run: "again", Thread: thread, Started: approves("q")}
 	waitForChild := &event.ReleaseToWait{Run: "main", Epoch: 1, Calls: []event.CallID{call}}
 	asksAgain := func(agent event.AgentName) commands {
-		return commands{event.CreateRun{Run: "reply", Thread: thread, Started: begins, Agent: agent}, batch(t, "reply", asks("q"))}
+		return commands{event.CreateRun{Run: "reply", Thread: thread, Started: begins, Agent: agent}, batch(t, "reply", interruptedEnd("q"))}
 	}
 	var openMessages []string
 	for i := range 20 {
@@ -124,7 +126,7 @@ func situations(t tb) []situation {
 		name: "one of two approvals of a call asks something else with the id of the other",
 		commands: commands{
 			batch(t, "asker", inThread("asker"), startsCall, strings.Replace(asksAboutCall, "[", `[{"id":"p","reason":"r","toolCallId":"c"},`, 1)),
-			event.CreateRun{Run: "other", Thread: "t", Started: approves("p")}, approval, batch(t, "other", asks("q")),
+			event.CreateRun{Run: "other", Thread: "t", Started: approves("p")}, approval, batch(t, "other", interruptedEnd("q")),
 		},
 		want: event.CodeInvalidEvent, since: event.LevelConversations, before: "done",
 	}, {
@@ -240,8 +242,8 @@ func situations(t tb) []situation {
 	}, {
 		name: "retention keeps the first input for a second question",
 		commands: commands{
-			event.CreateRun{Run: "first", Thread: "t", Started: begins, RetainMs: ptr(int64(0))}, batch(t, "first", asks("q")),
-			batch(t, "answer", answers("resolved", "q"), asks("p")), event.PurgeRun{Run: "first"},
+			event.CreateRun{Run: "first", Thread: "t", Started: begins, RetainMs: ptr(int64(0))}, batch(t, "first", interruptedEnd("q")),
+			batch(t, "answer", resumingStart("resolved", "q"), interruptedEnd("p")), event.PurgeRun{Run: "first"},
 		},
 		want: event.CodeStaleVerdict, since: event.LevelChanges, before: "done",
 	}, {
@@ -251,7 +253,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "a caller wakes when its child's question is deleted with another run",
 		commands: slices.Concat(childAsks, commands{
-			waitForChild, event.CreateRun{Run: "other", Thread: thread, Started: begins}, batch(t, "other", asks("q")), event.DeleteRun{Run: "other"}, look("main"),
+			waitForChild, event.CreateRun{Run: "other", Thread: thread, Started: begins}, batch(t, "other", interruptedEnd("q")), event.DeleteRun{Run: "other"}, look("main"),
 		}),
 		want: "waits for host", since: event.LevelChanges, before: "waits for calls",
 	}, {
@@ -273,8 +275,8 @@ func situations(t tb) []situation {
 	}, {
 		name: "a call ends when one question is replaced and the other one is deleted",
 		commands: slices.Concat(childAsks, commands{
-			event.CreateRun{Run: "first", Thread: thread, Started: approves("q")}, batch(t, "first", asks("o", "p")),
-			event.CreateRun{Run: "second", Thread: thread, Started: approves("p")}, batch(t, "second", asks("q")), waitForChild,
+			event.CreateRun{Run: "first", Thread: thread, Started: approves("q")}, batch(t, "first", interruptedEnd("o", "p")),
+			event.CreateRun{Run: "second", Thread: thread, Started: approves("p")}, batch(t, "second", interruptedEnd("q")), waitForChild,
 		}, asksAgain("other"), commands{event.DeleteRun{Run: "first"}, look("main")}),
 		want: "waits for host", since: event.LevelLifetimes, before: "waits for calls",
 	}, {
@@ -311,7 +313,7 @@ func situations(t tb) []situation {
 		name: "a retry takes its question back from a message that no host has seen",
 		commands: slices.Concat(running, commands{
 			event.CreateRun{Run: "message", Thread: "t", Started: begins, Enqueue: true}, ask("asker", "q"),
-			batch(t, "answer", answers("resolved", "q"), failed), write("main", finished),
+			batch(t, "answer", resumingStart("resolved", "q"), failed), write("main", finished),
 			event.CreateRun{Run: "retry", Thread: "t", Parent: "answer", Retry: true, Started: approves("q")},
 		}),
 		want: "waits for host", since: event.LevelEndings, before: event.CodeInterruptNotPending,
@@ -330,7 +332,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "a user answers a call that a writer has given to another agent",
 		commands: slices.Concat(childAsks, commands{
-			event.CreateRun{Run: "answer", Thread: thread, Started: approves("q"), Agent: "other"}, batch(t, "answer", asks("p")),
+			event.CreateRun{Run: "answer", Thread: thread, Started: approves("q"), Agent: "other"}, batch(t, "answer", interruptedEnd("p")),
 			event.CreateRun{Run: "next", Thread: thread, Started: approves("p"), Sender: user},
 		}),
 		want: "waits for host",
@@ -344,8 +346,8 @@ func situations(t tb) []situation {
 	}, {
 		name: "a user cannot answer two agents at once through a stream",
 		commands: commands{
-			ask("asker", "q"), event.CreateRun{Run: "other", Thread: "t", Started: begins, Agent: "other"}, batch(t, "other", asks("p")),
-			&event.OpenRunStream{Run: "answer", Sender: user, Messages: event.RunMessages{Events: []event.Event{ev(t, answers("resolved", "q", "p"))}}},
+			ask("asker", "q"), event.CreateRun{Run: "other", Thread: "t", Started: begins, Agent: "other"}, batch(t, "other", interruptedEnd("p")),
+			&event.OpenRunStream{Run: "answer", Sender: user, Messages: event.RunMessages{Events: []event.Event{ev(t, resumingStart("resolved", "q", "p"))}}},
 		},
 		want: new(event.AnswerForbidden).Code(), since: event.LevelEndings, before: "waits for host",
 	}, {

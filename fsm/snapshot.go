@@ -17,16 +17,17 @@ const SnapshotMarker = "RUNLOGM1"
 // Snapshot is called on Raft's FSM goroutine. The snapshot contains no state. Persist waits until Badger has everything
 // up to the snapshot's index. After that, Raft can remove the log before it.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
-	return &marker{m: m, index: m.Applied()}, nil
+	return &markerSnapshot{m: m, index: m.Applied()}, nil
 }
 
-type marker struct {
+// markerSnapshot is a Raft snapshot that has only an index. The state itself is in Badger.
+type markerSnapshot struct {
 	m     *Machine
 	index uint64
 }
 
 // Persist waits for the flush and writes the marker. It can run at the same time as Apply.
-func (s *marker) Persist(sink raft.SnapshotSink) error {
+func (s *markerSnapshot) Persist(sink raft.SnapshotSink) error {
 	err := s.m.Flush(context.Background())
 	if err == nil {
 		_, err = fmt.Fprintf(sink, "%s%016x", SnapshotMarker, s.index)
@@ -45,7 +46,7 @@ func joinCancel(sink raft.SnapshotSink, err error) error {
 }
 
 // Release does nothing, because a marker uses no resources.
-func (s *marker) Release() {}
+func (s *markerSnapshot) Release() {}
 
 // Export writes the state as of the call, or a later one. It returns the applied index of this state.
 func (m *Machine) Export(ctx context.Context, w io.Writer) (index uint64, err error) {
@@ -59,7 +60,7 @@ func (m *Machine) Export(ctx context.Context, w io.Writer) (index uint64, err er
 	defer st.ReleaseLong()
 	begin := func(mt *stored.Meta) error { index = mt.Index; return nil }
 	if err := st.Export(ctx, w, begin); err != nil {
-		return 0, fmt.Errorf("fsm: export: %w", m.state.NoteDamage(err))
+		return 0, fmt.Errorf("fsm: export: %w", m.state.StopIfDamaged(err))
 	}
 	return index, nil
 }

@@ -1,26 +1,26 @@
 package fsm
 
-// hashesKept is the number of entries for which a node remembers its state hash. This is enough for some seconds at the
+// hashesKept is the number of entries for which a node keeps its state hash. This is enough for some seconds at the
 // highest load, and needs 256 KiB.
 const hashesKept = 1 << 14
 
-// pastHashes contains the state hashes after the latest entries. So nodes can compare their hashes although they are
+// hashHistory contains the state hashes after the latest entries. So nodes can compare their hashes although they are
 // never at the same entry at the same time.
-type pastHashes struct {
-	ring [hashesKept]pastHash
+type hashHistory struct {
+	ring [hashesKept]indexedHash
 	next int // where the next hash is stored
 }
 
-type pastHash struct{ index, hash uint64 }
+type indexedHash struct{ index, hash uint64 }
 
 // add stores the hash after an entry. Entries without commands are not stored, because they change nothing.
-func (p *pastHashes) add(index, hash uint64) {
-	p.ring[p.next] = pastHash{index, hash}
+func (p *hashHistory) add(index, hash uint64) {
+	p.ring[p.next] = indexedHash{index, hash}
 	p.next = (p.next + 1) % hashesKept
 }
 
 // at returns the hash after the last entry up to index, or false if that entry is too old.
-func (p *pastHashes) at(index uint64) (hash uint64, ok bool) {
+func (p *hashHistory) at(index uint64) (hash uint64, ok bool) {
 	// Entries are in order, so the first match from the end is the right one.
 	for i := 1; i <= hashesKept; i++ {
 		h := p.ring[(p.next-i+hashesKept)%hashesKept]

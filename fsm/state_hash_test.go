@@ -70,7 +70,7 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.CancelRun{Run: "q", Reason: "user", WithinMs: 10},
 		event.EnforceCancel{Run: "q", Epoch: 1, Tail: 1, MaxBytes: 4096},
 		event.DeleteRun{Run: "r"},
-		batch(t, "s", `{"type":"RUN_STARTED","threadId":"u"}`, asks("i")),
+		batch(t, "s", `{"type":"RUN_STARTED","threadId":"u"}`, interruptedEnd("i")),
 		event.DeleteThread{Thread: "u"},
 		event.AcquireLock{Name: "l", Holder: "h", LeaseMs: 1000},
 		event.LapseLock{Name: "l", Epoch: 1},

@@ -221,7 +221,7 @@ func (m *model) append(c *event.AppendStream) (duplicate bool, err error) {
 }
 
 // TestStreamsKeepToTheProtocol: for any operations on a few streams, in any order and with any flushes, the machine
-// gives the same answers and has the same messages as the model. This also holds for a restored copy.
+// gives the same results and has the same messages as the model. This also holds for a restored copy.
 func TestStreamsKeepToTheProtocol(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -266,7 +266,7 @@ func lawEntry(index uint64, now event.Time, c event.Command) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, event.Entry{Time: now, Commands: []event.Command{c}})}
 }
 
-// agrees applies a command to the model and returns how the machine's answer differs.
+// agrees applies a command to the model and returns how the machine's result differs.
 func (m *model) agrees(c event.Command, r event.Result) string {
 	var want error
 	switch c := c.(type) {
@@ -320,7 +320,7 @@ func (m *machine) holds(t *rapid.T, mod *model) {
 		want, wantErr := mod.live(name)
 		var s *stored.Stream
 		var v event.Stream
-		err := m.state.Look(func() (err error) {
+		err := m.state.Lookup(func() (err error) {
 			if s, err = m.state.FindStream(name); err != nil {
 				return err
 			}

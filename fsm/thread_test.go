@@ -15,7 +15,7 @@ const (
 	failed   = `{"type":"RUN_ERROR","message":"m"}`
 )
 
-func asks(ids ...string) string {
+func interruptedEnd(ids ...string) string {
 	list := ""
 	for i, id := range ids {
 		if i > 0 {
@@ -26,7 +26,7 @@ func asks(ids ...string) string {
 	return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + list + `]}}`
 }
 
-func answers(status string, ids ...string) string {
+func resumingStart(status string, ids ...string) string {
 	list := ""
 	for i, id := range ids {
 		if i > 0 {
@@ -133,7 +133,7 @@ func TestThreadOrder(t *testing.T) {
 	})
 }
 
-// TestInterrupts: an interrupt can be answered only once. If the answering run fails, the interrupt is pending again.
+// TestInterrupts: an interrupt can be resumed only once. If the resuming run fails, the interrupt is pending again.
 func TestInterrupts(t *testing.T) {
 	t.Parallel()
 	status := func(m *machine, where string, want ...string) {
@@ -154,15 +154,15 @@ func TestInterrupts(t *testing.T) {
 		}
 	}
 	everywhere(t, func(m *machine) {
-		m.do(t, batch(t, "a", inThread("a"), asks("i", "j")))
-		refused(m, batch(t, "x", answers("resolved", "nobody")), event.InterruptNotPending{InterruptID: "nobody"})
-		// Two answers in one entry: the second one must see the first.
-		r := m.do(t, batch(t, "b", answers("resolved", "i")), batch(t, "c", answers("resolved", "i")))
+		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i", "j")))
+		refused(m, batch(t, "x", resumingStart("resolved", "nobody")), event.InterruptNotPending{InterruptID: "nobody"})
+		// Two decisions in one entry: the second one must see the first.
+		r := m.do(t, batch(t, "b", resumingStart("resolved", "i")), batch(t, "c", resumingStart("resolved", "i")))
 		if r[0].Refusal != nil || !errors.Is(asError(r[1].Refusal), event.ErrInterruptNotPending) {
 			t.Fatalf("%+v", r)
 		}
 		m.flushNow(t)
-		refused(m, event.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, answers("resolved", "j", "i")))},
+		refused(m, event.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, resumingStart("resolved", "j", "i")))},
 			event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b {"for":"i"}`, `j pending a  `)
@@ -171,31 +171,31 @@ func TestInterrupts(t *testing.T) {
 		}
 	})
 	everywhere(t, func(m *machine) {
-		m.do(t, batch(t, "a", inThread("a"), asks("i", "j")))
-		m.do(t, batch(t, "b", answers("resolved", "i", "j")), batch(t, "b", failed))
-		create := event.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, answers("cancelled", "i"))), Key: event.IdempotencyKey{1}}
+		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i", "j")))
+		m.do(t, batch(t, "b", resumingStart("resolved", "i", "j")), batch(t, "b", failed))
+		create := event.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
 		if r := m.do(t, create)[0]; !r.Created {
 			t.Fatalf("%+v", r)
 		}
-		if r := m.do(t, create)[0]; !r.Created { // repeated: answered as before
+		if r := m.do(t, create)[0]; !r.Created { // repeated: the same result as before
 			t.Fatalf("%+v", r)
 		}
-		m.do(t, batch(t, "c", asks("k")))
+		m.do(t, batch(t, "c", interruptedEnd("k")))
 	}, func(m *machine, where string) {
 		status(m, where, `i cancelled a c {"for":"i"}`, `j pending a  `, `k pending c  `)
 	})
 	everywhere(t, func(m *machine) {
-		m.do(t, batch(t, "a", inThread("a"), asks("i")), batch(t, "b", answers("resolved", "i"), finished))
+		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")), batch(t, "b", resumingStart("resolved", "i"), finished))
 		m.flushNow(t)
 		m.do(t, event.DeleteRun{Run: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b `)
 	})
 	everywhere(t, func(m *machine) {
-		m.do(t, batch(t, "a", inThread("a"), asks("i")))
+		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")))
 		m.flushNow(t)
 		m.do(t, event.DeleteRun{Run: "a"})
-		refused(m, batch(t, "b", answers("resolved", "i")), event.InterruptNotPending{InterruptID: "i"})
+		refused(m, batch(t, "b", resumingStart("resolved", "i")), event.InterruptNotPending{InterruptID: "i"})
 	}, func(m *machine, where string) {
 		status(m, where)
 	})
@@ -213,7 +213,7 @@ func asError(r event.Refusal) error {
 func TestDeleteThread(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
-		m.do(t, batch(t, "a", inThread("a"), asks("i")), batch(t, "b", inThread("b")))
+		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")), batch(t, "b", inThread("b")))
 		if r := m.do(t, event.DeleteThread{Thread: "t"})[0]; !errors.Is(asError(r.Refusal), event.ErrRunActive) {
 			t.Fatalf("%+v", r)
 		}
@@ -292,11 +292,11 @@ func ctxOf(t tb) context.Context {
 }
 
 // An export has no heads of deleted runs. A thread can still name such a run.
-func TestDeletedAnswerAfterASnapshot(t *testing.T) {
+func TestDeletedDecisionAfterASnapshot(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	m.do(t, batch(t, "asks", inThread("asks"), asks("i")), batch(t, "answers", answers("resolved", "i"), finished), event.DeleteRun{Run: "answers"})
+	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished), event.DeleteRun{Run: "answers"})
 	m.restoreFrom(t, m)
 	v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
 	if err != nil || len(v.Interrupts) != 1 || v.Interrupts[0].ByRunID != "answers" || v.Interrupts[0].Response != nil {

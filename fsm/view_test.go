@@ -43,7 +43,7 @@ func coldState(t *testing.T, log *slog.Logger) *machine {
 	m := open(t, t.TempDir())
 	for _, c := range []event.Command{
 		event.LeaderStart{Term: 1, ClusterID: "c"},
-		batch(t, "ended", inThread("ended"), asks("i")),
+		batch(t, "ended", inThread("ended"), interruptedEnd("i")),
 		event.CreateRun{Run: "held", Thread: "t", Parent: "ended", Holder: "h", LeaseMs: 5000},
 		event.CreateRun{Run: "free", Thread: "u"},
 		&event.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: ptr(int64(1))},
@@ -101,7 +101,7 @@ func TestAppendsDoNotWaitForTheDisk(t *testing.T) {
 	defer close(disk.mend)
 	m.do(t, batch(t, "new", started))
 	disk.hangs.Store(true)
-	m.flusher.hurry()
+	m.flusher.requestFlush()
 	<-disk.hung
 
 	done := make(chan string)
@@ -157,7 +157,7 @@ func TestDeletedWhileRead(t *testing.T) {
 
 	m.do(t, event.DeleteStream{Name: "g"}, event.DeleteStream{Name: "f"}, event.DeleteStream{Name: "s"}, event.DeleteRun{Run: "ended"})
 	m.flushNow(t)
-	c := newChores(&m.flusher)
+	c := newMaintenance(&m.flusher)
 	for did := true; did; {
 		if did = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds); did {
 			m.state.RenewView()
@@ -182,7 +182,7 @@ func TestDeletedWhileRead(t *testing.T) {
 }
 
 // TestReadDuringDeletion reads streams again and again while they are deleted and created again. A reader gets all
-// messages, or the answer that there is no stream.
+// messages, or the result that there is no stream.
 func TestReadDuringDeletion(t *testing.T) {
 	t.Parallel()
 	fatal := make(chan error, 1)

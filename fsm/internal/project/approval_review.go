@@ -12,24 +12,31 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// ReviewAnswers checks that the answers in the RUN_STARTED of a run still mean what their sender saw. The error is an
-// [*event.InterruptNotPending] if another run has replaced an interrupt or its call. Apply finds all other flaws of an answer.
-// Usually the run that asked is the newest one, and no event is read. Otherwise admit gets the fold, and calls it when there is room.
+// A person approves the tool call of an interrupt. Before that decision arrives, later runs of the thread can have
+// replaced the call. Only the transcript shows this, and Apply cannot compute transcripts. So a node reviews the
+// decision before it proposes the resuming run.
+
+// ReviewAnswers checks that the decisions in the RUN_STARTED of a run still mean what their sender saw. The error is an
+// [*event.InterruptNotPending] if another run has replaced an interrupt or its tool call. Apply finds all other flaws of
+// a decision.
+//
+// Usually the interrupted run is the newest one, and no event is read. Otherwise the transcript must be computed. admit
+// gets the function that does so, and calls it when the node has capacity.
 func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	for tries := 0; ; tries++ {
 		review, err := rd.reviewOnce(ctx, thread, run, started, admit)
-		if errors.Is(err, event.ErrInterruptNotPending) && hasAnswered(rd.state, run) {
+		if errors.Is(err, event.ErrInterruptNotPending) && hasResumed(rd.state, run) {
 			return review, nil // a repeated request gets its first outcome
 		}
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return review, rd.state.NoteDamage(err)
+			return review, rd.state.StopIfDamaged(err)
 		}
 	}
 }
 
-func hasAnswered(s *state.State, id event.RunID) bool {
+func hasResumed(s *state.State, id event.RunID) bool {
 	r, err := s.ReadRun(id)
 	if err != nil {
 		return false
@@ -48,17 +55,17 @@ func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadI
 	return review, admit(ctx, func(ctx context.Context) error { return rd.reviewApprovals(ctx, thread, approved) })
 }
 
-// reviewApprovals reviews the calls of each run that has asked.
+// reviewApprovals reviews the approved tool calls of each interrupted run.
 func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.ThreadID, approved approvals) error {
 	all, err := rd.readThread(ctx, thread)
 	if err != nil {
 		return err
 	}
 	defer closeAll(all)
-	// The messages of a queued run can still become a part of the answer's history.
+	// The messages of a queued run can still become a part of the resuming run's history. So only skipped runs are left out.
 	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.Ended() })
-	for at, asker := range runs {
-		if interrupts := approved[asker.Run.SID]; interrupts != nil {
+	for at, interrupted := range runs {
+		if interrupts := approved[interrupted.Run.SID]; interrupts != nil {
 			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {
 				return err
 			}
@@ -67,12 +74,13 @@ func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.Th
 	return nil
 }
 
-// approvals has the ids of approved interrupts by the runs that asked.
+// approvals has the ids of approved interrupts by the runs that raised them.
 type approvals map[stored.StreamID][]string
 
-// overtakenApprovals returns the approvals of interrupts that another run follows. It rejects an answer that names a wrong asker.
+// overtakenApprovals returns the approvals of those interrupts whose run is no longer the newest of the thread. It rejects
+// a decision that names another run than the one that raised its interrupt.
 func overtakenApprovals(ctx context.Context, s *state.State, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, approvals, error) {
-	t, err := read.NewThreadMoment(s, thread)
+	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -90,8 +98,8 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 		return 0, nil, err
 	}
 	decisions, approved := event.DecisionsOf(started.Raw), make(approvals)
-	for _, answer := range started.Header.Dialogue.Answers {
-		switch i := interrupts[stored.FingerprintOf(answer.InterruptID)]; {
+	for _, resume := range started.Header.Dialogue.Answers {
+		switch i := interrupts[stored.FingerprintOf(resume.InterruptID)]; {
 		case i == nil:
 		case !decisions[i.ID].Fits(i.Asked):
 			return t.Review(), nil, &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.Asked}
@@ -102,12 +110,12 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	return t.Review(), approved, nil
 }
 
-// reviewCalls follows the calls of interrupts through the later runs. The last run of history has asked. A run that had an approval
-// for the call may have changed it, because approvers can edit arguments.
+// reviewCalls checks that the later runs have not replaced the tool calls of interrupts. The last run of history has raised
+// these interrupts. A run that had an approval for the call may have changed it, because approvers can edit arguments.
 func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*state.RunRead, interrupts []string) error {
-	asker := history[len(history)-1]
+	interrupted := history[len(history)-1]
 	var calls map[string]string
-	err := asker.Each(ctx, asker.Run.Terminal, func(r event.Record) bool {
+	err := interrupted.Each(ctx, interrupted.Run.Terminal, func(r event.Record) bool {
 		calls = event.AskedCalls(r.Raw)
 		return false
 	})
@@ -119,7 +127,7 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 	if err := reserveFold(ctx, projection.KindTranscript, runs[len(runs)-1].Run.Tail, runs...); err != nil {
 		return err
 	}
-	transcript, err := rd.foldRuns(ctx, history, projection.KindTranscript, asker.Run.Tail)
+	transcript, err := rd.foldRuns(ctx, history, projection.KindTranscript, interrupted.Run.Tail)
 	if err != nil {
 		return err
 	}

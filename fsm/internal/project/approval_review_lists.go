@@ -13,14 +13,19 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The run with an approval can wait behind an older open run. That older run must not change the approved tool call,
+// for example with a snapshot of its messages. A node reviews such events before it proposes them. approval_review.go
+// has the review of the approval itself.
+
 // PrecedesApproval reports whether the approval of a call waits behind an open run. It reads no event.
 func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error) {
 	_, approved, err := approvalsBehind(rd.state, thread, run)
-	return len(approved) > 0, rd.state.NoteDamage(err)
+	return len(approved) > 0, rd.state.StopIfDamaged(err)
 }
 
-// ReviewCallLists checks the next events of a run. The error is an [*event.InvalidEvent] if one that [event.ListsCalls] changes a
-// call whose approval waits behind that run. Apply cannot tell such an event from one that only repeats the call.
+// ReviewCallLists checks the next events of a run. The error is an [*event.InvalidEvent] if one of them lists tool calls
+// (see [event.ListsCalls]), and changes a call whose approval waits behind that run. Apply cannot tell such an event from
+// one that only repeats the call.
 func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error) {
 	for tries := 0; ; tries++ {
 		review, approved, err := approvalsBehind(rd.state, thread, run)
@@ -28,12 +33,12 @@ func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.Th
 			err = rd.reviewListsOnce(ctx, thread, run, approved, events)
 		}
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return review, rd.state.NoteDamage(err)
+			return review, rd.state.StopIfDamaged(err)
 		}
 	}
 }
 
-// approvedCalls has the interrupts whose calls are approved, by the runs that asked.
+// approvedCalls has the interrupts whose calls are approved, by the runs that raised them.
 type approvedCalls map[stored.StreamID][]*stored.Interrupt
 
 func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.ThreadID, run event.RunID, approved approvedCalls, events []event.Event) error {
@@ -42,17 +47,17 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 		return err
 	}
 	defer closeAll(all)
-	runs := heard(all, run)
+	runs := runsInHistory(all, run)
 	runs = runs[:1+slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })]
 	if len(runs) == 0 {
 		return nil
 	}
-	for asker, interrupts := range approved { // in any order
-		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == asker })
-		if at < 0 { // a later run has asked with the same id again
+	for interrupted, interrupts := range approved { // in any order
+		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == interrupted })
+		if at < 0 { // a later run has raised an interrupt with the same id
 			at = len(runs) - 1
 		}
-		if err := rd.tryLists(ctx, runs, at, interrupts, events); err != nil {
+		if err := rd.checkListedCalls(ctx, runs, at, interrupts, events); err != nil {
 			return err
 		}
 	}
@@ -61,7 +66,7 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 
 // approvalsBehind returns the calls that the open runs after an open run have approved.
 func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (event.Review, approvedCalls, error) {
-	t, err := read.NewThreadMoment(s, thread)
+	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -83,13 +88,14 @@ func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (ev
 	return t.CallsReview(), approved, nil
 }
 
-// tryLists adds the events that list calls to the transcript of runs, and watches the calls about which runs[asker] has asked.
-func (rd *ProjectionReader) tryLists(ctx context.Context, runs []*state.RunRead, asker int, interrupts []*stored.Interrupt, events []event.Event) error {
+// checkListedCalls computes the transcript of runs, and adds those events to it that list calls. It fails if that replaces the
+// call of one of the interrupts, which runs[interrupted] has raised.
+func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.RunRead, interrupted int, interrupts []*stored.Interrupt, events []event.Event) error {
 	tail := runs[len(runs)-1].Run.Tail
 	if err := reserveFold(ctx, projection.KindTranscript, tail, runs...); err != nil {
 		return err
 	}
-	transcript, err := rd.foldRuns(ctx, runs[:asker+1], projection.KindTranscript, runs[asker].Run.Tail)
+	transcript, err := rd.foldRuns(ctx, runs[:interrupted+1], projection.KindTranscript, runs[interrupted].Run.Tail)
 	if err != nil {
 		return err
 	}
@@ -97,7 +103,7 @@ func (rd *ProjectionReader) tryLists(ctx context.Context, runs []*state.RunRead,
 	for n, i := range interrupts {
 		watches[n] = projection.WatchCall(transcript, i.Call)
 	}
-	for _, s := range runs[asker+1:] {
+	for _, s := range runs[interrupted+1:] {
 		if _, err := continueTranscript(ctx, transcript, s); err != nil {
 			return err
 		}

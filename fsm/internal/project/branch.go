@@ -11,32 +11,35 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// A thread branches when a user edits a message or regenerates a reply. This file finds the branch of a run, which is
+// the runs that lead to it, and computes the projections of that branch.
+
 // FoldBranch computes a projection of the branch that ends at a run; see [event.ScopeBranch]. Of that run it takes the
 // events before offset at, or all if at is nil. The branch stops at a parent that is deleted, unknown or in another
-// thread, and the answer names this parent. All data is from one moment. The caller owns the fold.
+// thread, and the result names this parent. All data is from one moment. The caller owns the fold.
 func (rd *ProjectionReader) FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error) {
 	out, _, err := rd.foldBranch(ctx, id, kind, at)
 	return out, err
 }
 
-// foldBranch is FoldBranch. It also reports whether the branch [isSettled].
+// foldBranch is FoldBranch. It also reports whether the branch [isCacheable].
 func (rd *ProjectionReader) foldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, bool, error) {
 	for tries := 0; ; tries++ {
-		out, settled, err := rd.foldBranchOnce(ctx, id, kind, at)
+		out, cacheable, err := rd.foldBranchOnce(ctx, id, kind, at)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return out, settled, rd.state.NoteDamage(err)
+			return out, cacheable, rd.state.StopIfDamaged(err)
 		}
 	}
 }
 
-func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (out projection.ThreadFold, settled bool, err error) {
+func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (out projection.ThreadFold, cacheable bool, err error) {
 	all, err := rd.readBranchCandidates(ctx, id)
 	if err != nil {
 		return out, false, err
 	}
 	defer closeAll(all)
 	runs, missing := chainTo(all, id, true)
-	if runs = heard(runs, id); len(runs) == 0 {
+	if runs = runsInHistory(runs, id); len(runs) == 0 {
 		return out, false, state.ErrThreadChanged // the run was deleted a moment ago
 	}
 	to := runs[len(runs)-1].Run.Tail
@@ -49,7 +52,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing, Queued: queuedBefore(all, id)}
 	out.Runs[len(runs)-1].Tail = to
-	return out, isSettled(all, runs), err
+	return out, isCacheable(all, runs), err
 }
 
 // queuedBefore returns [projection.ThreadFold.Queued]. runs are those of one thread, in order of creation.
@@ -65,8 +68,8 @@ func queuedBefore(runs []*state.RunRead, head event.RunID) uint64 {
 	return 0
 }
 
-// readBranchCandidates reads the runs that can be on the branch of a run. The first run of a thread follows no other, unless it
-// names a parent. Each claim of a new thread comes here, so it does not search the thread.
+// readBranchCandidates opens the runs that can be on the branch of a run. The first run of a thread follows no other,
+// unless it names a parent. For such a run, the thread is not searched, because each claim of a new thread comes here.
 func (rd *ProjectionReader) readBranchCandidates(ctx context.Context, id event.RunID) ([]*state.RunRead, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
@@ -87,20 +90,20 @@ func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*sta
 	if branch {
 		runs = inTurnOrder(runs)
 	}
-	places := make(map[event.RunID]int, len(runs))
+	indexOf := make(map[event.RunID]int, len(runs))
 	for i, s := range runs {
-		places[s.Run.ID] = i
+		indexOf[s.Run.ID] = i
 	}
 	for id := head; id != ""; {
-		i, found := places[id]
+		i, found := indexOf[id]
 		if !found {
 			missing = id // also if the parents form a circle
 			break
 		}
-		delete(places, id)
+		delete(indexOf, id)
 		chain = append(chain, runs[i])
 		if id = runs[i].Run.Parent; branch {
-			id = followed(runs, i)
+			id = predecessor(runs, i)
 		}
 	}
 	slices.Reverse(chain)
@@ -108,14 +111,14 @@ func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*sta
 }
 
 // inTurnOrder returns the runs of a thread with each retry directly after the run that it continues. So a message that was queued
-// behind the failed run follows the retry. Only passed runs stand between the two, so that no later run follows them. It does not
-// change its argument.
+// behind the failed run follows the retry. Only passed runs (idle runs that a forced retry has bypassed) stand between the two,
+// so that no later run follows them. It does not change its argument.
 func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	ordered := make([]*state.RunRead, 0, len(runs))
 	for _, s := range runs {
 		at := len(ordered)
 		if s.Run.RetryOf() != "" {
-			at = placeOfRetry(ordered, s.Run)
+			at = indexOfRetry(ordered, s.Run)
 		}
 		for i := at; i < len(ordered); i++ {
 			if later := ordered[i]; later.Run.Dispatch.Passed() {
@@ -129,9 +132,9 @@ func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	return ordered
 }
 
-// placeOfRetry returns the index of a retry among the older runs of its thread. If the failed run is deleted, the retry still
+// indexOfRetry returns the index of a retry among the older runs of its thread. If the failed run is deleted, the retry still
 // comes before the messages that have waited for it. Otherwise the branch of the next turn would lack them.
-func placeOfRetry(older []*state.RunRead, retry *stored.Run) int {
+func indexOfRetry(older []*state.RunRead, retry *stored.Run) int {
 	for i, s := range slices.Backward(older) {
 		if retry.Retries(s.Run) {
 			return i + 1
@@ -142,16 +145,16 @@ func placeOfRetry(older []*state.RunRead, retry *stored.Run) int {
 		wasOpen := !s.Run.Ended() || s.Run.EndedAt > retry.StartedAt
 		if wasOpen && s.Run.RetryOf() == "" {
 			at = i
-		} else if !state.Unseen(s.Run) {
+		} else if !state.IsUnclaimedMessage(s.Run) {
 			break
 		}
 	}
 	return at
 }
 
-// followed returns the run that runs[i] follows on its branch. It is empty if the branch begins there. The runs are
+// predecessor returns the run that runs[i] follows on its branch. It is empty if the branch begins there. The runs are
 // [inTurnOrder].
-func followed(runs []*state.RunRead, i int) event.RunID {
+func predecessor(runs []*state.RunRead, i int) event.RunID {
 	switch r := runs[i].Run; {
 	case r.Parent == r.ID:
 		return ""
@@ -184,7 +187,7 @@ func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.Threa
 	for tries := 0; ; tries++ {
 		fold, err := rd.newestBranchOnce(ctx, thread, end)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return fold, rd.state.NoteDamage(err)
+			return fold, rd.state.StopIfDamaged(err)
 		}
 	}
 }
@@ -195,13 +198,13 @@ func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.T
 		return nil, err
 	}
 	defer closeAll(all)
-	before := slices.DeleteFunc(inTurnOrder(heard(all, "")), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
+	before := slices.DeleteFunc(inTurnOrder(runsInHistory(all, "")), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
 	if len(before) == 0 {
 		return nil, nil
 	}
 	last := before[len(before)-1].Run
 	runs, missing := chainTo(all, last.ID, true)
-	runs = slices.DeleteFunc(heard(runs, ""), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
+	runs = slices.DeleteFunc(runsInHistory(runs, ""), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
 	if missing != "" || len(runs) == len(before) && slices.IsSortedFunc(runs, byCreation) {
 		return nil, nil
 	}

@@ -12,17 +12,19 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// maxLaterRuns is how many runs after the head of a kept branch are read to continue it. A full queue has fewer.
+// The transcript of a thread's newest branch is cached, so that each turn of a chat processes only the new events.
+
+// maxLaterRuns is how many runs after the head of a cached branch are read to continue it. A full queue has fewer.
 const maxLaterRuns = 128
 
 // BranchTranscript is [ProjectionReader.FoldBranch] for a transcript that is only read. Each turn of a chat does that several times,
-// so the newest branch of a thread is kept. If the run continues it, the cost depends only on the events since the last read.
+// so the newest branch of a thread is cached. If the run continues it, the cost depends only on the events since the last read.
 //
 // The caller must not change the branch. It calls release when it has read the branch, because other readers wait for it.
 func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
-		return branch, nil, rd.state.NoteDamage(err)
+		return branch, nil, rd.state.StopIfDamaged(err)
 	}
 	run := s.Run
 	s.Close()
@@ -30,28 +32,28 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
 		return branch, func() {}, err
 	}
-	var kept *threadTranscripts
-	if err := rd.state.Look(func() error { kept = rd.cache.transcripts; return nil }); err != nil {
+	var cache *transcriptCache
+	if err := rd.state.Lookup(func() error { cache = rd.cache.transcripts; return nil }); err != nil {
 		return branch, nil, err
 	}
 	deleted, err := rd.deletedRuns(run.Thread)
 	if err != nil {
-		return branch, nil, rd.state.NoteDamage(err)
+		return branch, nil, rd.state.StopIfDamaged(err)
 	}
 	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
-	t := kept.take(key)
+	t := cache.acquire(key)
 	if t != nil && t.fold != nil && t.fold.Size() > largeTranscriptBytes && read.CompareCursors(t.at, end) > 0 {
-		kept.giveBack(key, t)
+		cache.release(key, t)
 		key.behind = true
-		t = kept.take(key)
+		t = cache.acquire(key)
 	}
 	if t == nil {
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
 		return branch, func() {}, err
 	}
-	release = func() { kept.giveBack(key, t) }
+	release = func() { cache.release(key, t) }
 	if t.deleted == deleted && t.fold != nil && read.CompareCursors(t.at, end) <= 0 {
-		ctx := memory.OnWait(ctx, t.turn.stall)
+		ctx := memory.OnWait(ctx, t.lock.stall)
 		if err := t.reserve(ctx); err != nil {
 			release()
 			return branch, nil, err
@@ -63,34 +65,34 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 		}
 	}
 	release()
-	branch, settled, err := rd.foldBranch(ctx, id, projection.KindTranscript, &at)
-	if err != nil || !settled {
+	branch, cacheable, err := rd.foldBranch(ctx, id, projection.KindTranscript, &at)
+	if err != nil || !cacheable {
 		return branch, func() {}, err
 	}
-	if t = kept.take(key); t == nil {
+	if t = cache.acquire(key); t == nil {
 		return branch, func() {}, nil
 	}
-	// If a run was deleted meanwhile, the next reader finds another number, and begins again.
+	// If a run was deleted meanwhile, the next reader finds another count of deleted runs, and computes the branch again.
 	if t.deleted != deleted || t.fold == nil || read.CompareCursors(t.at, end) <= 0 {
 		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
-		t.branch = keptBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
+		t.branch = cachedBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
 	}
 	return branch, release, nil
 }
 
-// isSettled reports whether only later runs can change the chain that ends at a run, and whether the next run without a parent follows
-// it. all are the runs of the thread, in order of creation.
-func isSettled(all, chain []*state.RunRead) bool {
+// isCacheable reports whether a chain of runs can be cached. That needs two things: only later runs can change the chain, and
+// the next run without a parent will follow its last run. all are the runs of the thread, in order of creation.
+func isCacheable(all, chain []*state.RunRead) bool {
 	head := chain[len(chain)-1]
 	at := slices.Index(all, head)
-	turns := inTurnOrder(heard(all[:at+1], ""))
+	turns := inTurnOrder(runsInHistory(all[:at+1], ""))
 	return len(turns) > 0 && turns[len(turns)-1] == head &&
 		!slices.ContainsFunc(all[:at], func(s *state.RunRead) bool { return !s.Run.Ended() }) &&
 		!slices.ContainsFunc(chain, func(s *state.RunRead) bool { return s.Run.Ordinal > head.Run.Ordinal })
 }
 
-// continueBranch processes the events between a kept branch and an offset of a run. It reports false, and changes nothing, if the branch
-// of that run may not begin with the kept one, or is not settled.
+// continueBranch processes the events between a cached branch and an offset of a run. It reports false, and changes
+// nothing, if the branch of that run may not begin with the cached one, or is not cacheable.
 func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscript, run *stored.Run, at event.Offset) (bool, error) {
 	later, complete, err := rd.readFrom(run.Thread, t.at.Ordinal)
 	defer closeAll(later)
@@ -98,13 +100,13 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 		return false, err
 	}
 	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.branch.missing }) {
-		return false, nil // such a run can have its place anywhere in the branch
+		return false, nil // such a run can be anywhere in the branch
 	}
 	if t.branch.missing != "" && slices.ContainsFunc(t.branch.runs, func(r projection.ThreadRun) bool { return r.RunID == t.branch.missing }) {
 		return false, nil // the parents form a circle, which each head cuts at another run
 	}
 	chain, _ := chainTo(later, run.ID, true)
-	if chain = heard(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isSettled(later, chain) {
+	if chain = runsInHistory(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {
 		return false, nil
 	}
 	state.PauseTogether(later...)
@@ -116,7 +118,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 		if i > 0 {
 			t.at, t.begun = event.ThreadCursor{Ordinal: s.Run.Ordinal}, false
 		}
-		t.noteArchived(s)
+		t.stallIfArchived(s)
 		if err := t.extend(ctx, s, to); err != nil {
 			return false, err
 		}
@@ -126,10 +128,11 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	return true, nil
 }
 
-// readFrom opens the runs of a thread from a place on. complete is false if they are too many. The caller closes them, also after an error.
+// readFrom opens the runs of a thread from a position on. complete is false if they are too many. The caller closes them,
+// also after an error.
 func (rd *ProjectionReader) readFrom(thread event.ThreadID, from event.Ordinal) (runs []*state.RunRead, complete bool, err error) {
 	for n := from; n <= from+maxLaterRuns; n++ {
-		s, left, err := rd.state.ReadPlace(thread, n)
+		s, left, err := rd.state.ReadPosition(thread, n)
 		if err != nil || s == nil && left == nil {
 			return runs, true, err
 		}

@@ -13,35 +13,35 @@ import (
 )
 
 // Cache has the transcripts that a [ProjectionReader] has computed from the current store.
-type Cache struct{ transcripts *threadTranscripts }
+type Cache struct{ transcripts *transcriptCache }
 
 // Reset empties the cache. It must be called for each new store, also the first, with the state's lock held exclusively.
 // Reads that have begun keep the old transcripts, so they cannot add to the new ones.
-func (c *Cache) Reset() { c.transcripts = newThreadTranscripts(roomForLarge()) }
+func (c *Cache) Reset() { c.transcripts = newTranscriptCache(largePoolLimit()) }
 
-// threadTranscripts keeps the transcripts of the threads that were read last. Chat pages read the same thread again and
+// transcriptCache keeps the transcripts of the threads that were read last. Chat frontends read the same thread again and
 // again, and between two reads only its newest run changes. So a read processes only the events since the last one.
-type threadTranscripts struct {
+type transcriptCache struct {
 	mu sync.Mutex
-	// Transcripts with many files have their own room, so that they do not displace all others.
-	usual, large *room
+	// Transcripts with many files have their own pool, so that they do not displace all others.
+	usual, large *transcriptPool
 }
 
-// room limits the bytes of some transcripts, as [projection.MemoryOf] estimates them.
-type room struct {
+// transcriptPool is an LRU cache that limits the bytes of its transcripts, as [projection.MemoryOf] estimates them.
+type transcriptPool struct {
 	byID        simplelru.LRUCache[transcriptKey, *threadTranscript]
 	used, limit int
 }
 
-func newRoom(limit int) *room {
-	r := &room{limit: limit}
+func newTranscriptPool(limit int) *transcriptPool {
+	r := &transcriptPool{limit: limit}
 	// NewLRU fails only if the size is not positive.
 	r.byID, _ = simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { r.used -= t.size })
 	return r
 }
 
 // add removes the transcripts that were not read for the longest time, until the new one fits.
-func (r *room) add(id transcriptKey, t *threadTranscript) {
+func (r *transcriptPool) add(id transcriptKey, t *threadTranscript) {
 	if t.size > r.limit {
 		return // it would displace all others, and then itself
 	}
@@ -52,16 +52,16 @@ func (r *room) add(id transcriptKey, t *threadTranscript) {
 	}
 }
 
-// roomFor returns the room for a transcript of this size.
-func (c *threadTranscripts) roomFor(size int) *room {
+// poolFor returns the pool for a transcript of this size.
+func (c *transcriptCache) poolFor(size int) *transcriptPool {
 	if size > largeTranscriptBytes && size <= c.large.limit {
 		return c.large
 	}
 	return c.usual
 }
 
-// roomForLarge returns the limit of all large transcripts.
-func roomForLarge() int {
+// largePoolLimit returns the limit of all large transcripts.
+func largePoolLimit() int {
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		return int(min(limit/largeShare, math.MaxInt))
 	}
@@ -69,10 +69,10 @@ func roomForLarge() int {
 }
 
 // entry returns a thread's transcript, which can be empty.
-func (c *threadTranscripts) entry(id transcriptKey) *threadTranscript {
+func (c *transcriptCache) entry(id transcriptKey) *threadTranscript {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range []*room{c.usual, c.large} {
+	for _, r := range []*transcriptPool{c.usual, c.large} {
 		if t, ok := r.byID.Get(id); ok {
 			return t
 		}
@@ -82,38 +82,39 @@ func (c *threadTranscripts) entry(id transcriptKey) *threadTranscript {
 	return t
 }
 
-// take is entry, and locks the transcript. It returns nil if that can take long. The reader then computes its own.
-func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
-	if t := c.entry(id); t.turn.take() {
+// acquire returns the locked [transcriptCache.entry]. It returns nil if the wait for the lock can be long. The reader then
+// computes a transcript of its own.
+func (c *transcriptCache) acquire(id transcriptKey) *threadTranscript {
+	if t := c.entry(id); t.lock.acquire() {
 		return t
 	}
 	return nil
 }
 
-// giveBack unlocks a transcript, and puts it into the room for its new size.
-func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
+// release unlocks a transcript, and puts it into the pool for its new size.
+func (c *transcriptCache) release(id transcriptKey, t *threadTranscript) {
 	size := 0
 	if t.fold != nil {
 		size = projection.MemoryOf(t.fold)
 	}
-	t.turn.end()
+	t.lock.release()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old := c.roomFor(t.size)
+	old := c.poolFor(t.size)
 	if now, ok := old.byID.Peek(id); !ok || now != t {
 		return // it was removed meanwhile
 	}
 	old.byID.Remove(id)
 	t.size = size
-	c.roomFor(size).add(id, t)
+	c.poolFor(size).add(id, t)
 }
 
 // transcriptKey names the transcript of a whole thread, or that of its newest branch.
 type transcriptKey struct {
 	thread event.ThreadID
 	branch bool
-	// behind names a second copy of a large branch. A fold cannot go back, and hosts read up to the user's message while browsers
-	// read to the end.
+	// behind names a second copy of a large branch, which ends earlier. Hosts read up to the user's message, while browsers
+	// read to the end. A fold cannot go back, so one copy cannot serve both.
 	behind bool
 }
 
@@ -128,23 +129,23 @@ const (
 
 // threadTranscript is the transcript of a thread up to a position.
 type threadTranscript struct {
-	turn    turn               // held while somebody reads or continues the transcript
+	lock    cacheLock          // held while somebody reads or continues the transcript
 	fold    projection.Fold    // nil: nobody has computed it yet
 	at      event.ThreadCursor // all events before it are in the fold
-	begun   bool               // the run at this place has begun in the fold
+	begun   bool               // the run at the cursor has begun in the fold
 	deleted uint64             // see deletedRuns
-	branch  keptBranch         // only for the transcript of a branch
+	branch  cachedBranch       // only for the transcript of a branch
 
-	size int // in its room; protected by threadTranscripts.mu
+	size int // in its pool; protected by transcriptCache.mu
 }
 
-// keptBranch describes the runs in the transcript of a thread's newest branch. The last of them is its head.
-type keptBranch struct {
+// cachedBranch describes the runs in the transcript of a thread's newest branch. The last of them is its head.
+type cachedBranch struct {
 	head    stored.StreamID
 	runs    []projection.ThreadRun
 	missing event.RunID
 }
 
-func newThreadTranscripts(largeBytes int) *threadTranscripts {
-	return &threadTranscripts{usual: newRoom(cachedTranscriptBytes), large: newRoom(largeBytes)}
+func newTranscriptCache(largeBytes int) *transcriptCache {
+	return &transcriptCache{usual: newTranscriptPool(cachedTranscriptBytes), large: newTranscriptPool(largeBytes)}
 }

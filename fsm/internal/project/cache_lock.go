@@ -2,17 +2,17 @@ package project
 
 import "sync"
 
-// turn is a lock whose holder can send the others away. It does so before it waits for the archive or for memory, because the
-// waiting times of a queue would add up. The zero value is free.
-type turn struct {
+// cacheLock is a lock whose holder can make the waiters give up. The holder does so before it waits for the archive or for
+// memory. Otherwise the waiting times of all readers in the queue would add up. The zero value is unlocked.
+type cacheLock struct {
 	mu      sync.Mutex
 	held    bool
 	stalled bool
 	changed sync.Cond
 }
 
-// take waits for the turn. It returns false if the holder is stalled.
-func (t *turn) take() bool {
+// acquire waits for the lock. It returns false, without the lock, if the holder is stalled.
+func (t *cacheLock) acquire() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.changed.L == nil {
@@ -25,15 +25,15 @@ func (t *turn) take() bool {
 	return !t.stalled
 }
 
-// stall says that the holder can need a long time.
-func (t *turn) stall() {
+// stall says that the holder can need a long time, so that the waiters give up.
+func (t *cacheLock) stall() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stalled = true
 	t.changed.Broadcast()
 }
 
-func (t *turn) end() {
+func (t *cacheLock) release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.held, t.stalled = false, false

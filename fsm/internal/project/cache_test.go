@@ -12,16 +12,16 @@ import (
 func TestLargeTranscriptsDisplaceOnlyEachOther(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	kept := newThreadTranscripts(70 << 20)
+	kept := newTranscriptCache(70 << 20)
 	chunk := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"` + strings.Repeat("x", 1<<20) + `"}`)}
 	keep := func(thread event.ThreadID, chunks int, want string) {
 		key := transcriptKey{thread: thread}
-		transcript := kept.take(key)
+		transcript := kept.acquire(key)
 		transcript.fold = projection.New(projection.KindTranscript)
 		for range chunks {
 			transcript.fold.Apply(chunk)
 		}
-		kept.giveBack(key, transcript)
+		kept.release(key, transcript)
 		var threads []string
 		bytes := 0
 		for _, key := range append(kept.usual.byID.Keys(), kept.large.byID.Keys()...) {

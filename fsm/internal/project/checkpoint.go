@@ -12,17 +12,18 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// checkpoints writes and finds the checkpoints of all folds. It can be used from any goroutine.
+// checkpoints writes and finds the checkpoints of all folds. A checkpoint is the encoded state of a fold at an offset, from
+// which later reads continue. It can be used from any goroutine.
 type checkpoints struct {
-	every int // the minimum size of the records between two checkpoints
-	tasks state.Tasks
-	log   *slog.Logger
-	left  prometheus.Counter
+	every   int // the minimum size of the records between two checkpoints
+	tasks   state.Tasks
+	log     *slog.Logger
+	written prometheus.Counter
 }
 
-// leave gives the fold's state to the flusher. If the flusher is busy, no checkpoint is written, and the next reader
+// offer asks the flusher to write the fold's state. If the flusher is busy, no checkpoint is written, and the next reader
 // that comes this far tries again. A run that is only in the archive gets no checkpoints, because nothing would drop them.
-func (c *checkpoints) leave(s *state.RunRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
+func (c *checkpoints) offer(s *state.RunRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
 	if s.Pointer != nil {
 		return
 	}
@@ -39,7 +40,7 @@ func (c *checkpoints) leave(s *state.RunRead, kind projection.Kind, at event.Off
 		if dropped, err := st.Dropped(sid); dropped || err != nil {
 			return err
 		}
-		c.left.Inc()
+		c.written.Inc()
 		return st.WriteCheckpoint(stored.CheckpointPrefix(sid, kind), at, state)
 	})
 }
@@ -49,7 +50,7 @@ func (c *checkpoints) nearest(s *state.RunRead, kind projection.Kind, to event.O
 	for limit := to; ; limit-- {
 		state, at, err := s.Store.ReadCheckpoint(stored.CheckpointPrefix(s.Run.SID, kind), limit)
 		if err != nil {
-			c.passOver(s.Run.ID, at, err)
+			c.logUnusable(s.Run.ID, at, err)
 		} else if state == nil {
 			return newFold(s.Run, kind), 0
 		} else {
@@ -57,7 +58,7 @@ func (c *checkpoints) nearest(s *state.RunRead, kind projection.Kind, to event.O
 			if err = fold.UnmarshalBinary(state); err == nil {
 				return fold, at
 			}
-			c.passOver(s.Run.ID, at, err)
+			c.logUnusable(s.Run.ID, at, err)
 		}
 		if at == 0 {
 			return newFold(s.Run, kind), 0
@@ -66,8 +67,8 @@ func (c *checkpoints) nearest(s *state.RunRead, kind projection.Kind, to event.O
 	}
 }
 
-// passOver logs that a checkpoint cannot be used. After an upgrade it is normal that a checkpoint has another version.
-func (c *checkpoints) passOver(run event.RunID, at event.Offset, err error) {
+// logUnusable logs that a checkpoint cannot be used. After an upgrade it is normal that a checkpoint has another version.
+func (c *checkpoints) logUnusable(run event.RunID, at event.Offset, err error) {
 	if !errors.Is(err, projection.ErrVersion) {
 		c.log.Warn("a checkpoint is ignored", "run", run, "offset", at, "error", err)
 	}

@@ -41,7 +41,7 @@ func (rd *ProjectionReader) NearestCheckpoint(runs []*state.RunRead, kind projec
 
 // LeaveCheckpoint does what a reader of the transcript does when it has come far, up to an offset of runs[i].
 func (rd *ProjectionReader) LeaveCheckpoint(runs []*state.RunRead, i int, at event.Offset) {
-	f := threadFolder{checkpoints: rd.checkpoints, runs: runs, far: 1 << 20, fold: projection.New(projection.KindTranscript)}
+	f := threadFolder{checkpoints: rd.checkpoints, runs: runs, sinceCheckpoint: 1 << 20, fold: projection.New(projection.KindTranscript)}
 	f.addPrefixes(projection.KindTranscript)
 	f.checkpoint(i, at)
 }

@@ -13,22 +13,24 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A run with newBranch is a root: it follows no other run. A chat has a root only where an edit or a regeneration has replaced its
-// first message. If the first run of a thread is a root, it has replaced nothing, so its program uses roots for independent jobs.
-// A job is a root with all runs that follow it.
+// A thread can hold several independent jobs. This file finds the runs that belong to one of them.
+//
+// A run with newBranch is a root: it follows no other run. A job is a root with all runs that follow it. A chat has a root
+// only where an edit or a regeneration has replaced its first message. If the first run of a thread is a root, it has
+// replaced nothing. So its program uses roots for independent jobs.
 
-// EndOfJob returns the newest run of the job to which the run asker belongs. It returns "" unless the thread has several jobs.
-// It also does so if a later run can have replaced asker.
-func (rd *ProjectionReader) EndOfJob(ctx context.Context, thread event.ThreadID, asker event.RunID) (event.RunID, error) {
+// EndOfJob returns the newest run of the job to which the interrupted run belongs. It returns "" unless the thread has
+// several jobs. It also does so if a later run can have replaced the interrupted run.
+func (rd *ProjectionReader) EndOfJob(ctx context.Context, thread event.ThreadID, interrupted event.RunID) (event.RunID, error) {
 	for tries := 0; ; tries++ {
-		end, err := rd.endOfJobOnce(ctx, thread, asker)
+		end, err := rd.endOfJobOnce(ctx, thread, interrupted)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return end, rd.state.NoteDamage(err)
+			return end, rd.state.StopIfDamaged(err)
 		}
 	}
 }
 
-func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.ThreadID, asker event.RunID) (event.RunID, error) {
+func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.ThreadID, interrupted event.RunID) (event.RunID, error) {
 	if hasJobs, err := beginsWithRoot(ctx, rd.state, thread); !hasJobs || err != nil {
 		return "", err
 	}
@@ -39,19 +41,19 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 	defer closeAll(runs)
 	roots := slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return !isRoot(s.Run) })
 	rootOf := rootsOf(runs)
-	own := slices.IndexFunc(roots, func(s *state.RunRead) bool { return s.Run.ID == rootOf[asker] })
-	if own < 0 || len(roots) == 1 {
+	job := slices.IndexFunc(roots, func(s *state.RunRead) bool { return s.Run.ID == rootOf[interrupted] })
+	if job < 0 || len(roots) == 1 {
 		return "", nil
 	}
-	end := newestOfJob(runs, rootOf, rootOf[asker])
-	if end == nil || end.Dispatch.Unheard() && end.Parent == "" { // only its turn decides which run that one follows
+	end := newestOfJob(runs, rootOf, rootOf[interrupted])
+	if end == nil || end.Dispatch.Unheard() && end.Parent == "" { // which run it follows is decided only when it leaves the queue
 		return "", nil
 	}
 	branch, _ := chainTo(runs, end.ID, true)
-	if !slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.ID == asker }) {
+	if !slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.ID == interrupted }) {
 		return "", nil
 	}
-	if replaced, err := mayBeReplaced(ctx, roots[own], roots[own+1:]); replaced || err != nil {
+	if replaced, err := mayBeReplaced(ctx, roots[job], roots[job+1:]); replaced || err != nil {
 		return "", err
 	}
 	return end.ID, nil
@@ -78,7 +80,7 @@ func rootsOf(runs []*state.RunRead) map[event.RunID]event.RunID {
 	for i, s := range runs {
 		if isRoot(s.Run) {
 			rootOf[s.Run.ID] = s.Run.ID
-		} else if root, found := rootOf[followed(runs, i)]; found {
+		} else if root, found := rootOf[predecessor(runs, i)]; found {
 			rootOf[s.Run.ID] = root
 		}
 	}
@@ -95,12 +97,13 @@ func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root
 	return nil
 }
 
-// mayBeReplaced reports whether a later root lacks [event.IndependentKey], or has the message of a job again.
+// mayBeReplaced reports whether a later root can have replaced a job. It can if it lacks [event.IndependentKey], or if it
+// has the same user message as the job's root.
 func mayBeReplaced(ctx context.Context, root *state.RunRead, later []*state.RunRead) (bool, error) {
 	if len(later) == 0 {
 		return false, nil
 	}
-	own, err := readStart(ctx, root)
+	job, err := readStart(ctx, root)
 	if err != nil {
 		return false, err
 	}
@@ -109,7 +112,7 @@ func mayBeReplaced(ctx context.Context, root *state.RunRead, later []*state.RunR
 		if err != nil {
 			return false, err
 		}
-		if !other.isIndependent || own.messageID != "" && other.messageID == own.messageID {
+		if !other.isIndependent || job.messageID != "" && other.messageID == job.messageID {
 			return true, nil
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// All reads of a node share a budget of memory. These functions estimate what a projection needs, and wait until it is
+// free.
+
 // reserveFold waits for the memory to fold runs, the last one up to offset to. A fold can be as large as its records.
 func reserveFold(ctx context.Context, kind projection.Kind, to event.Offset, runs ...*state.RunRead) error {
 	if kind == projection.KindState || kind == kindRun { // their sizes have limits
@@ -22,12 +25,13 @@ func reserveFold(ctx context.Context, kind projection.Kind, to event.Offset, run
 	return reserve(ctx, bytes, runs[0])
 }
 
-// bytesOf returns the most that a number of a run's records can have.
+// bytesOf returns an upper bound for the size of that many records of a run.
 func bytesOf(s *state.RunRead, records event.Offset) int64 {
 	return min(int64(s.Bytes), int64(records)*event.MaxResultBytes)
 }
 
-// reserve waits for the memory of a read that begins with the run first. Older runs go to the archive earlier.
+// reserve waits for the memory of a read that begins with the run first. Only that run is checked for being archived,
+// because older runs go to the archive earlier.
 func reserve(ctx context.Context, bytes int64, first *state.RunRead) error {
 	if bytes <= memory.SmallBytes {
 		return nil
@@ -39,7 +43,7 @@ func reserve(ctx context.Context, bytes int64, first *state.RunRead) error {
 	return memory.Reserve(ctx, memory.Need{Bytes: bytes, Remote: archived})
 }
 
-// reserve waits for the memory of an answer from a kept transcript.
+// reserve waits for the memory of a response that is made from a cached transcript.
 func (t *threadTranscript) reserve(ctx context.Context) error {
 	if t.fold == nil {
 		return nil

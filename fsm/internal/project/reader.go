@@ -13,7 +13,7 @@ import (
 )
 
 // ProjectionReader computes projections of runs and threads. It continues from checkpoints that earlier reads left.
-// Each answer shows this node's state at one moment, which can be behind the committed state. It can be called from any
+// Each result shows this node's state at one moment, which can be behind the committed state. It can be called from any
 // goroutine.
 type ProjectionReader struct {
 	state       *state.State
@@ -24,7 +24,7 @@ type ProjectionReader struct {
 // NewProjectionReader returns a reader of the projections of s. It leaves at least checkpointBytes of records between two
 // checkpoints, and counts the checkpoints in written.
 func NewProjectionReader(s *state.State, cache *Cache, checkpointBytes int, written prometheus.Counter, log *slog.Logger) ProjectionReader {
-	return ProjectionReader{s, cache, &checkpoints{every: checkpointBytes, tasks: s.Tasks, log: log, left: written}}
+	return ProjectionReader{s, cache, &checkpoints{every: checkpointBytes, tasks: s.Tasks, log: log, written: written}}
 }
 
 // Project computes a projection from a run's events before offset at, or from all events if at is nil. It returns the
@@ -50,7 +50,7 @@ func (rd *ProjectionReader) Fold(ctx context.Context, id event.RunID, kind proje
 	for tries := 0; ; tries++ {
 		fold, offset, err := rd.foldOnce(ctx, id, kind, at, scope)
 		if err == nil || !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return fold, offset, rd.state.NoteDamage(err)
+			return fold, offset, rd.state.StopIfDamaged(err)
 		}
 	}
 }
@@ -77,7 +77,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 		return nil, 0, err
 	}
 	defer closeAll(before)
-	runs := append(heard(before, ""), s)
+	runs := append(runsInHistory(before, ""), s)
 	state.PauseTogether(runs...)
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	return fold, to, err
@@ -96,16 +96,16 @@ func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind 
 	if from == 0 {
 		projection.NumberRun(fold, uint64(s.Run.Ordinal)+1) // its number in the thread
 	}
-	far := 0
+	sinceCheckpoint := 0
 	err := s.Each(ctx, from, func(r event.Record) bool {
 		if r.Offset >= to {
 			return false
 		}
 		fold.Apply(r)
-		far += len(r.Raw)
-		if far >= max(rd.checkpoints.every, 2*fold.Size()) { // a copy of tool results is no faster to read than their events
-			rd.checkpoints.leave(s, kind, r.Offset+1, fold)
-			far = 0
+		sinceCheckpoint += len(r.Raw)
+		if sinceCheckpoint >= max(rd.checkpoints.every, 2*fold.Size()) { // a copy of tool results is no faster to read than their events
+			rd.checkpoints.offer(s, kind, r.Offset+1, fold)
+			sinceCheckpoint = 0
 		}
 		return r.Offset+1 < to
 	})

@@ -28,13 +28,13 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	var causes []string
 	var calls []event.CallID
 	var thread event.ThreadID
-	var after state.Sequel
+	var after state.AfterFailure
 	var children []failedCall
 	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
 		last := log.reads[chain[len(chain)-1]].Run
 		var cleaned bool
-		if err = rd.state.Look(func() (err error) {
-			after, err = state.FindSequel(rd.state, last, rd.state.Roster.Load().Level, func(event.RunID) bool { return note.MayPass })
+		if err = rd.state.Lookup(func() (err error) {
+			after, err = state.FindAfterFailure(rd.state, last, rd.state.Roster.Load().Level, func(event.RunID) bool { return note.MayPass })
 			cleaned = state.CleanedUp(rd.state, last)
 			return err
 		}); err != nil {
@@ -51,9 +51,9 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 				return err
 			}
 		}
-		note.Forced = note.Forced || after.Retry != nil // Apply answers with that run
+		note.Forced = note.Forced || after.Retry != nil // Apply returns that run
 		if note.From != "" {
-			plan, err = rd.planCut(log, chain, id, note, cleaned)
+			plan, err = rd.planFromStep(log, chain, id, note, cleaned)
 			if after.Retry != nil && errors.Is(err, event.ErrNotRetryable) { // so that retry is from another step
 				return &event.NotRetryable{Reason: event.RetryMovedOn}
 			}
@@ -78,13 +78,13 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	if err != nil {
 		return plan, err
 	}
-	kept, err := plans.keptFailures(ctx, children, plan.Doubts)
+	kept, err := plans.remainingFailures(ctx, children, plan.Doubts)
 	plan.Passed, plan.Doubts.Failed = after.Passed, append(plan.Doubts.Failed, kept...)
 	return plan, err
 }
 
-// planCut plans a retry from a step. It asks for force only if that helps.
-func (rd *RetryReader) planCut(log *earlierLog, chain []*earlier.Run, id event.RunID, note event.RetryNote, cleaned bool) (event.RetryPlan, error) {
+// planFromStep plans a retry from a step. It returns a refusal that force can override only if no other refusal applies.
+func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id event.RunID, note event.RetryNote, cleaned bool) (event.RetryPlan, error) {
 	plan, cut, err := earlier.PlanCut(log, chain, id, note)
 	if err != nil {
 		return plan, err
@@ -111,7 +111,8 @@ func (rd *RetryReader) planCut(log *earlierLog, chain []*earlier.Run, id event.R
 	return plan, nil
 }
 
-// callsOf returns the calls that these steps have made, if they are calls. first is the run with which the retries began.
+// callsOf returns for each step the id of its call of a child. The step need not have made that call. first is the run
+// with which the retries began.
 func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []string) (calls []event.CallID, err error) {
 	if len(steps) == 0 {
 		return nil, nil
@@ -121,7 +122,7 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 		return nil, err
 	}
 	for _, name := range steps {
-		// The run's own key comes first: a tool continues no earlier one if the model has only reused the id of its call.
+		// Try the key of this run first. If the model has only reused the id of a tool call, the step continues no earlier one.
 		call := event.CallOf(event.StepKey(first.ID, name))
 		if made, err := rd.wasMade(call, log.reads[first].Run.Thread); err != nil {
 			return nil, err
@@ -135,7 +136,7 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 
 // wasMade reports whether a call from that thread has a child, or has had one that is deleted.
 func (rd *RetryReader) wasMade(call event.CallID, from event.ThreadID) (bool, error) {
-	err := rd.state.Look(func() error {
+	err := rd.state.Lookup(func() error {
 		_, err := rd.state.FindRun(event.RunID(call.Thread(from)))
 		return err
 	})
@@ -148,12 +149,13 @@ func (rd *RetryReader) wasMade(call event.CallID, from event.ThreadID) (bool, er
 	return false, err
 }
 
-// checkChild refuses the retry of a run whose step has failed, if that step is a call that would get the same failure again.
+// checkChild is for a run that has failed in a step. It refuses the retry if that step has called a child, and would get
+// the same failure again.
 func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, plans *childPlans) error {
 	var child event.RunID
-	stays := false    // the call has an end that no retry changes
+	isFinal := false  // the call has an end that no retry changes
 	cleaning := false // a host can get a cleanup of the child before the retry continues that child
-	err := rd.state.Look(func() error {
+	err := rd.state.Lookup(func() error {
 		if _, err := rd.state.FindRun(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) { // the step is no call
 			return nil
 		} else if err != nil && !errors.Is(err, event.ErrRunDeleted) {
@@ -166,15 +168,15 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 		if r != nil && err == nil {
 			cleaning = r.Failed() && r.Dispatch.Cleanups > 0 || !r.Ended() && r.Dispatch.TimedOut() && rd.state.OpenRuns.CleansUpAfterFailure(r.ID)
 		}
-		if stays = ended && (r == nil || !r.Failed()); !ended && !cleaning || r != nil && r.Status == event.StatusCompleted {
+		if isFinal = ended && (r == nil || !r.Failed()); !ended && !cleaning || r != nil && r.Status == event.StatusCompleted {
 			child = ""
 		}
 		return err
 	})
 	switch {
 	case child == "" || err != nil:
-		return rd.state.NoteDamage(err)
-	case stays:
+		return rd.state.StopIfDamaged(err)
+	case isFinal:
 		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
 	case cleaning:
 		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: child}
@@ -204,7 +206,7 @@ func (rd *RetryReader) RetriedSteps(ctx context.Context, retry event.RunID) (ste
 	return steps, runs, err
 }
 
-// OutrunCalls returns the calls whose children a retry does not continue; see [earlier.Outrun].
+// OutrunCalls returns the calls whose children a retry does not continue. [earlier.Outrun] decides which these are.
 func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls []event.CallID, err error) {
 	err = rd.withRetry(ctx, retry, func(log *earlierLog, chain []*earlier.Run, retry *earlier.Run) error {
 		steps, err := earlier.Outrun(log, chain, retry)
@@ -220,7 +222,7 @@ func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (call
 func (rd *RetryReader) withRetry(ctx context.Context, id event.RunID, use func(*earlierLog, []*earlier.Run, *earlier.Run) error) error {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
-		return rd.state.NoteDamage(err)
+		return rd.state.StopIfDamaged(err)
 	}
 	defer s.Close()
 	return rd.withChain(ctx, s.Run.RetryOf(), func(log *earlierLog, chain []*earlier.Run) error {
@@ -230,7 +232,7 @@ func (rd *RetryReader) withRetry(ctx context.Context, id event.RunID, use func(*
 	})
 }
 
-// withChain calls use with a failed run and the runs that it has retried, the first one first.
+// withChain calls use with a failed run and the runs that it has retried, the oldest first.
 func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*earlierLog, []*earlier.Run) error) error {
 	log := &earlierLog{ctx: ctx, reads: map[*earlier.Run]*state.RunRead{}}
 	var chain []*earlier.Run
@@ -240,7 +242,7 @@ func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*
 			return &event.NotRetryable{Reason: event.RetryIncomplete}
 		}
 		if err != nil {
-			return rd.state.NoteDamage(err)
+			return rd.state.StopIfDamaged(err)
 		}
 		defer s.Close()
 		if !s.Run.Failed() {
@@ -254,5 +256,5 @@ func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*
 	if _, refused := errors.AsType[event.Refusal](err); refused {
 		return err
 	}
-	return rd.state.NoteDamage(err)
+	return rd.state.StopIfDamaged(err)
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
+// The retry of a run also retries its failed children. This file finds those children, and the steps that stay failed
+// in them.
+
 // failedCall is a step whose child has failed.
 type failedCall struct {
 	step  string
@@ -20,7 +23,7 @@ type failedCall struct {
 func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []string) (failed []failedCall, err error) {
 	calls, err := rd.callsOf(log, first, steps)
 	for i := 0; i < len(calls) && err == nil; i++ {
-		err = rd.state.Look(func() error {
+		err = rd.state.Lookup(func() error {
 			child, ended, err := state.FindCall(rd.state, calls[i].Thread(log.reads[first].Run.Thread))
 			if ended && child != nil && child.Failed() {
 				failed = append(failed, failedCall{steps[i], child.ID})
@@ -39,40 +42,41 @@ type childPlans struct {
 }
 
 type childPlan struct {
-	kept []string
-	err  error
+	failedSteps []string
+	err         error
 }
 
-// of returns the failures that the retry of a child keeps.
-func (p *childPlans) of(ctx context.Context, child event.RunID) (kept []string, err error) {
-	known, ok := p.byChild[child]
+// of returns the steps that stay failed when a child is retried.
+func (p *childPlans) of(ctx context.Context, child event.RunID) (failedSteps []string, err error) {
+	cached, ok := p.byChild[child]
 	if !ok {
 		note := p.note
 		note.MayPass = false
 		plan, err := p.reader.PlanRetry(ctx, child, child, note)
-		known = childPlan{plan.Doubts.Failed, err}
-		p.byChild[child] = known
+		cached = childPlan{plan.Doubts.Failed, err}
+		p.byChild[child] = cached
 	}
-	return known.kept, known.err
+	return cached.failedSteps, cached.err
 }
 
-// keptFailures returns the calls whose failed children the retry does not continue, and the failures that it keeps in the others.
-func (p *childPlans) keptFailures(ctx context.Context, calls []failedCall, doubts event.RetryDoubts) (kept []string, err error) {
+// remainingFailures returns the steps that stay failed in a retry. These are the calls whose failed children the retry does not
+// continue, and the steps that stay failed inside the other children, as "call/step".
+func (p *childPlans) remainingFailures(ctx context.Context, calls []failedCall, doubts event.RetryDoubts) (failedSteps []string, err error) {
 	for _, call := range calls {
 		if slices.Contains(doubts.Open, call.step) {
-			kept = append(kept, call.step)
+			failedSteps = append(failedSteps, call.step)
 			continue
 		}
 		inner, err := p.of(ctx, call.child)
 		if _, refused := errors.AsType[event.Refusal](err); refused { // for example, the child needs force
-			kept = append(kept, call.step)
+			failedSteps = append(failedSteps, call.step)
 			continue
 		} else if err != nil {
 			return nil, err
 		}
 		for _, step := range inner {
-			kept = append(kept, call.step+"/"+step)
+			failedSteps = append(failedSteps, call.step+"/"+step)
 		}
 	}
-	return kept, nil
+	return failedSteps, nil
 }

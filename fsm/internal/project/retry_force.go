@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
-// Apply reads no events of ended runs. So the node that proposes a forced retry checks the later runs, and names them in the command.
-// They have ended, so the result stays true.
+// A failed run can usually be retried only until its thread goes on. A forced retry may pass (bypass) later runs that have
+// done nothing. Apply cannot check this, because it reads no events of ended runs. So the node that proposes the retry checks
+// the later runs, and names them in the command. They have ended, so the result stays true.
 
 // checkPassing refuses a retry of the chain that cannot pass the later runs.
 func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
@@ -66,7 +67,7 @@ func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, n
 	calls, err := rd.callsOf(log, chain[0], steps)
 	for i, call := range calls {
 		var gone bool
-		if err := rd.state.Look(func() (err error) {
+		if err := rd.state.Lookup(func() (err error) {
 			gone, err = isChildGone(rd.state, call.Thread(first.Thread), chain)
 			return err
 		}); gone || err != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The status of a run at an earlier offset, which is computed from its events like a projection.
+
 // kindRun is the fold for [ProjectionReader.RunAt]. Its checkpoints are local. The number must stay stable.
 const kindRun projection.Kind = 100
 
@@ -35,10 +37,10 @@ func (rd *ProjectionReader) RunAt(ctx context.Context, id event.RunID, at event.
 	}
 	fold, err := rd.foldRun(ctx, s, kindRun, at)
 	if err != nil {
-		return event.Run{}, rd.state.NoteDamage(err)
+		return event.Run{}, rd.state.StopIfDamaged(err)
 	}
 	v := fold.(*runFold).view()
-	return *v, rd.state.NoteDamage(read.AddTerminal(ctx, s, v))
+	return *v, rd.state.StopIfDamaged(read.AddTerminal(ctx, s, v))
 }
 
 // runFold computes the state of a run's grammar at an offset: its status and what was open.

@@ -12,9 +12,11 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The projections of a whole thread, and how all runs of a thread are opened at one moment.
+
 // FoldThread computes projections of a thread. It processes the thread's runs in order of creation, including the
 // current events of open runs. With head, it processes only the chain of parents that ends there, beginning with the
-// root. The chain stops at a parent that is deleted, unknown or in another thread, and the answer names this parent.
+// root. The chain stops at a parent that is deleted, unknown or in another thread, and the result names this parent.
 // All data is from one moment. A thread without runs gives empty folds. If head is not a run of the thread, the error
 // is [event.ErrRunNotFound] or [event.ErrRunDeleted].
 //
@@ -24,7 +26,7 @@ func (rd *ProjectionReader) FoldThread(ctx context.Context, thread event.ThreadI
 	for tries := 0; ; tries++ {
 		out, err := rd.foldThreadOnce(ctx, thread, head, kinds)
 		if err == nil || !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return out, rd.state.NoteDamage(err)
+			return out, rd.state.StopIfDamaged(err)
 		}
 	}
 }
@@ -40,7 +42,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 			return projection.ThreadFold{}, rd.headError(head)
 		}
 	}
-	runs = heard(runs, head)
+	runs = runsInHistory(runs, head)
 	for _, kind := range kinds {
 		fold := projection.New(kind)
 		if len(runs) > 0 {
@@ -92,8 +94,8 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 			case r == nil:
 				delete(listed, s)
 			case r.Thread == thread:
-				own := *r // the active overlay's copy can change later
-				listed[s] = &own
+				copied := *r // the active overlay's copy can change later
+				listed[s] = &copied
 			}
 		}
 	}
@@ -120,9 +122,9 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) 
 	return runs[:n:n], nil
 }
 
-// heard returns the runs whose messages belong to a history: all but those that are queued or were skipped. The run that
-// a reader has named stays. The caller still releases all runs.
-func heard(runs []*state.RunRead, named event.RunID) []*state.RunRead {
+// runsInHistory returns the runs whose messages belong to a history: all but those that are queued or were skipped. The run with
+// the id named always stays. The caller must still close all runs.
+func runsInHistory(runs []*state.RunRead, named event.RunID) []*state.RunRead {
 	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.ID != named })
 }
 

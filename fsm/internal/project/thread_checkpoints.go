@@ -19,9 +19,9 @@ import (
 // the projection. So a thread's checkpoints take about twice as much space as its records. Each run counts as
 // runFoldCost more than its records, because opening a run costs about as much.
 //
-// Before the flusher writes a checkpoint, it looks up each run of its lineage. So on its way through a long thread, a
-// read also waits for lookupCost bytes for each of these runs. Otherwise its cost would be quadratic. The ends of
-// its last two runs are an exception, because the next read continues there.
+// Before the flusher writes a checkpoint, it looks up each run of its lineage. So the records between two checkpoints must
+// also have lookupCost bytes for each of these runs. Otherwise the cost of reading a long thread would be quadratic. The
+// ends of the last two runs are an exception, because the next read continues there.
 const (
 	threadCheckpointBytes = 64 << 10
 	runFoldCost           = 2 << 10
@@ -30,11 +30,11 @@ const (
 
 // threadFolder processes a list of runs.
 type threadFolder struct {
-	checkpoints *checkpoints
-	runs        []*state.RunRead
-	prefixes    [][]byte // of the runs' checkpoints; only for runs before which all others have ended
-	fold        projection.Fold
-	far         int // the size of what was processed since the last checkpoint
+	checkpoints     *checkpoints
+	runs            []*state.RunRead
+	prefixes        [][]byte // of the runs' checkpoints; only for runs before which all others have ended
+	fold            projection.Fold
+	sinceCheckpoint int // the size of what was processed since the last checkpoint
 }
 
 // foldRuns processes runs one after the other, the last one up to offset to. It starts from the nearest checkpoint.
@@ -69,6 +69,7 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead,
 	return f.fold, nil
 }
 
+// addPrefixes computes the key prefix of each run's checkpoints: thread, kind, run and the hash of the lineage.
 func (f *threadFolder) addPrefixes(kind projection.Kind) {
 	thread := stored.FingerprintOf(f.runs[0].Run.Thread)
 	head := append(append([]byte{stored.KeyThreadFold}, thread[:]...), byte(kind))
@@ -102,7 +103,7 @@ func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, 
 		if err == nil {
 			return i, at
 		}
-		f.checkpoints.passOver(s.Run.ID, at, err)
+		f.checkpoints.logUnusable(s.Run.ID, at, err)
 	}
 	f.fold = projection.New(kind)
 	return 0, 0
@@ -110,14 +111,14 @@ func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, 
 
 // run processes the records [from, to) of run i.
 func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) error {
-	f.far += runFoldCost
+	f.sinceCheckpoint += runFoldCost
 	lookups := i * lookupCost
 	if from < to {
 		err := f.runs[i].Each(ctx, from, func(r event.Record) bool {
 			f.fold.Apply(r)
-			f.far += len(r.Raw)
+			f.sinceCheckpoint += len(r.Raw)
 			if r.Offset+1 < to {
-				if f.far >= lookups {
+				if f.sinceCheckpoint >= lookups {
 					f.checkpoint(i, r.Offset+1)
 				}
 				return true
@@ -128,7 +129,7 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 			return err
 		}
 	}
-	if f.far >= lookups || i >= len(f.prefixes)-2 {
+	if f.sinceCheckpoint >= lookups || i >= len(f.prefixes)-2 {
 		f.checkpoint(i, to)
 	}
 	return ctx.Err()
@@ -136,10 +137,10 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 
 // checkpoint writes a checkpoint at that offset of run i, if it is worth it.
 func (f *threadFolder) checkpoint(i int, at event.Offset) {
-	if i >= len(f.prefixes) || at == 0 || f.runs[i].Pointer != nil || f.far < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
+	if i >= len(f.prefixes) || at == 0 || f.runs[i].Pointer != nil || f.sinceCheckpoint < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
 		return
 	}
-	f.far = 0
+	f.sinceCheckpoint = 0
 	state, err := f.fold.MarshalBinary()
 	if err != nil {
 		f.checkpoints.log.Warn("cannot write a thread checkpoint", "run", f.runs[i].Run.ID, "offset", at, "error", err)
@@ -157,7 +158,7 @@ func (f *threadFolder) checkpoint(i int, at event.Offset) {
 		if dropped, err := st.Dropped(lineage[i]); dropped || err != nil {
 			return err
 		}
-		f.checkpoints.left.Inc()
+		f.checkpoints.written.Inc()
 		return st.WriteCheckpoint(prefix, at, state)
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The transcript of a thread up to a cursor. It is cached, so that the next read processes only the new events.
+
 // ThreadTranscript returns the transcript of a thread's events before a cursor, which must come from a view of the
 // thread. The caller must not change the transcript. It calls release when it has read the transcript, because other
 // readers of the thread wait for it. If the thread was read before, the cost depends only on the events since then.
@@ -18,50 +20,50 @@ import (
 // If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
 func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
 	before.Ordinal = before.Ordinal.Place()
-	var kept *threadTranscripts
+	var cache *transcriptCache
 	var archived bool
-	if err := rd.state.Look(func() error { kept, archived = rd.cache.transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
+	if err := rd.state.Lookup(func() error { cache, archived = rd.cache.transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
 		return nil, nil, err
 	}
-	separate := func() (projection.Fold, func(), error) {
+	computeUncached := func() (projection.Fold, func(), error) {
 		transcript, _, err := rd.foldThreadTo(ctx, id, before)
-		return transcript, func() {}, rd.state.NoteDamage(err)
+		return transcript, func() {}, rd.state.StopIfDamaged(err)
 	}
 	key := transcriptKey{thread: id}
-	t := kept.take(key)
+	t := cache.acquire(key)
 	if t == nil {
-		return separate()
+		return computeUncached()
 	}
-	inTurn := memory.OnWait(ctx, t.turn.stall)
-	if err := t.reserve(inTurn); err != nil {
-		kept.giveBack(key, t)
+	lockedCtx := memory.OnWait(ctx, t.lock.stall)
+	if err := t.reserve(lockedCtx); err != nil {
+		cache.release(key, t)
 		return nil, nil, err
 	}
 	deleted, err := rd.deletedRuns(id)
 	if err == nil && t.fold != nil && t.deleted == deleted {
 		if read.CompareCursors(before, t.at) < 0 { // a newer view was read in between
-			kept.giveBack(key, t)
-			return separate()
+			cache.release(key, t)
+			return computeUncached()
 		}
-		err = rd.advance(inTurn, id, t, before)
+		err = rd.advance(lockedCtx, id, t, before)
 	} else if err == nil {
 		if archived {
-			t.turn.stall()
+			t.lock.stall()
 		}
-		err = rd.startTranscript(inTurn, id, t, before, deleted)
+		err = rd.startTranscript(lockedCtx, id, t, before, deleted)
 	}
 	if err != nil {
 		t.fold = nil // it can be incomplete
-		kept.giveBack(key, t)
-		return nil, nil, rd.state.NoteDamage(err)
+		cache.release(key, t)
+		return nil, nil, rd.state.StopIfDamaged(err)
 	}
-	return t.fold, func() { kept.giveBack(key, t) }, nil
+	return t.fold, func() { cache.release(key, t) }, nil
 }
 
 // deletedRuns returns the thread's stored.ThreadHead.Losses. While this number is the same, the thread's ended runs
 // are the same, too.
 func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error) {
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		t, err := rd.state.FindThread(id)
 		n = t.Losses()
 		return err
@@ -83,7 +85,7 @@ func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.Thread
 }
 
 // foldThreadTo processes the runs of a thread up to a cursor. begun reports whether there is a run at the cursor's
-// place.
+// position.
 func (rd *ProjectionReader) foldThreadTo(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (fold projection.Fold, begun bool, err error) {
 	for tries := 0; ; tries++ {
 		fold, begun, err = rd.foldThreadToOnce(ctx, id, before)
@@ -120,7 +122,7 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 	case to > last.Tail:
 		return nil, false, &event.OffsetOutOfRange{Offset: to, Tail: last.Tail}
 	}
-	if runs = heard(runs, ""); len(runs) == 0 {
+	if runs = runsInHistory(runs, ""); len(runs) == 0 {
 		return projection.New(projection.KindTranscript), begun, nil
 	}
 	if last.Dispatch.Unheard() {
@@ -135,7 +137,7 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 	var ahead read.ThreadPrefetch
 	for {
 		last := t.at.Ordinal == before.Ordinal
-		s, _, err := rd.state.ReadPlace(id, t.at.Ordinal)
+		s, _, err := rd.state.ReadPosition(id, t.at.Ordinal)
 		if err != nil {
 			return err
 		}
@@ -147,7 +149,7 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 			if last {
 				to = before.Offset
 			}
-			t.noteArchived(s)
+			t.stallIfArchived(s)
 			if err = ahead.Before(ctx, s, t.at.Offset); err == nil {
 				err = t.extend(ctx, s, to)
 			}
@@ -160,16 +162,17 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 	}
 }
 
-// noteArchived stalls the turn if the rest of the run at the transcript's place is only in the archive. It leaves errors to the read.
-func (t *threadTranscript) noteArchived(s *state.RunRead) {
+// stallIfArchived stalls the lock if the rest of the run at the transcript's cursor is only in the archive. It ignores
+// errors, because the read finds them again.
+func (t *threadTranscript) stallIfArchived(s *state.RunRead) {
 	if t.at.Offset < s.Run.Tail {
 		if archived, _ := s.Locate(); archived {
-			t.turn.stall()
+			t.lock.stall()
 		}
 	}
 }
 
-// extend processes the events of the run at the transcript's place, up to an offset.
+// extend processes the events of the run at the transcript's position, up to an offset.
 func (t *threadTranscript) extend(ctx context.Context, s *state.RunRead, to event.Offset) error {
 	if to > s.Run.Tail {
 		return &event.OffsetOutOfRange{Offset: to, Tail: s.Run.Tail}

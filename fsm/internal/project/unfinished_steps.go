@@ -13,6 +13,10 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
+// A run that resumes an interrupt can fail in the middle of the approved tool. The next run with that decision must
+// continue the tool's steps instead of repeating them. Package earlier finds such steps. This file selects the runs for
+// it, and reads their events.
+
 // EarlierSteps returns the steps that a run continues from earlier runs of its thread; see [earlier.Find]. They have
 // the content of step records, so only writers of all those runs may get them. Usually there are none, and no event is
 // read.
@@ -20,7 +24,7 @@ func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (e
 	for tries := 0; ; tries++ {
 		out, err := rd.earlierStepsOnce(ctx, id)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return out, rd.state.NoteDamage(err)
+			return out, rd.state.StopIfDamaged(err)
 		}
 	}
 }
@@ -30,19 +34,19 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 	if err != nil {
 		return out, err
 	}
-	present := s.Run
+	current := s.Run
 	s.Close()
-	first, needed, err := earlierRunsBegin(ctx, rd.state, present)
+	first, needed, err := earlierRunsBegin(ctx, rd.state, current)
 	if err != nil || !needed {
 		return out, err
 	}
-	all, err := rd.readThread(ctx, present.Thread)
+	all, err := rd.readThread(ctx, current.Thread)
 	if err != nil {
 		return out, err
 	}
 	defer closeAll(all)
-	all = heard(all, id)
-	at := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.SID == present.SID })
+	all = runsInHistory(all, id)
+	at := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.SID == current.SID })
 	if at < 0 {
 		return out, state.ErrThreadChanged // the run was deleted a moment ago
 	}
@@ -51,13 +55,13 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 	return earlier.Find(log, runs[from:], runs[at])
 }
 
-// earlierRunsBegin returns the place of the first run that [earlier.Find] needs. needed is false if no run can have
-// acted on a question that was open when the present run started. It reads only interrupts and the heads of runs.
-func earlierRunsBegin(ctx context.Context, s *state.State, present *stored.Run) (first event.Ordinal, needed bool, err error) {
-	if present.Ordinal == 0 {
+// earlierRunsBegin returns the position of the first run that [earlier.Find] needs. needed is false if no run can have
+// acted on an interrupt that was open when the present run started. It reads only interrupts and the heads of runs.
+func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) (first event.Ordinal, needed bool, err error) {
+	if current.Ordinal == 0 {
 		return 0, false, nil
 	}
-	t, err := read.NewThreadMoment(s, present.Thread)
+	t, err := read.NewThreadSnapshot(s, current.Thread)
 	if err != nil {
 		return 0, false, err
 	}
@@ -67,29 +71,29 @@ func earlierRunsBegin(ctx context.Context, s *state.State, present *stored.Run) 
 		return 0, false, err
 	}
 	older := func(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
-	oldestOpen, oldestAnswered := present.SID, present.SID // the runs that asked
-	for _, i := range interrupts {                         // in any order
+	oldestOpen, oldestResumed := current.SID, current.SID // the oldest interrupted runs
+	for _, i := range interrupts {                        // in any order
 		switch {
-		case !older(i.AskedBy, present.SID):
-			oldestOpen, oldestAnswered = stored.StreamID{}, stored.StreamID{} // it may have replaced any question
-		case i.Status != event.InterruptPending && older(i.Answered, present.SID) && !i.Stays: // its tool can be unfinished
+		case !older(i.AskedBy, current.SID):
+			oldestOpen, oldestResumed = stored.StreamID{}, stored.StreamID{} // it may have replaced any interrupt
+		case i.Status != event.InterruptPending && older(i.Answered, current.SID) && !i.Stays: // its tool can be unfinished
 			continue
-		case i.Answered == present.SID && older(i.AskedBy, oldestAnswered):
-			oldestAnswered = i.AskedBy
+		case i.Answered == current.SID && older(i.AskedBy, oldestResumed):
+			oldestResumed = i.AskedBy
 		}
 		if older(i.AskedBy, oldestOpen) {
 			oldestOpen = i.AskedBy
 		}
 	}
-	if oldestOpen == present.SID {
+	if oldestOpen == current.SID {
 		return 0, false, nil
 	}
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		if older(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
-			return false // until here, an open question can be the repetition of an older one
+			return false // until here, an open interrupt can repeat an older one
 		}
 		first = r.Ordinal
-		needed = needed || r.SID != present.SID && (state.GivesBackAnswers(r) || present.Answers > 0 && older(oldestAnswered, r.SID))
+		needed = needed || r.SID != current.SID && (state.ReopensInterrupts(r) || current.Answers > 0 && older(oldestResumed, r.SID))
 		return true
 	})
 	return first, needed, err
@@ -113,7 +117,7 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRe
 	}
 	turns := inTurnOrder(all)
 	for i, s := range turns {
-		byID[s.Run.ID].Follows = byID[followed(turns, i)]
+		byID[s.Run.ID].Follows = byID[predecessor(turns, i)]
 	}
 	return log, runs
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// ArchiveReader answers what the code that writes the archive must know. Each answer includes at least the entries
+// ArchiveReader gives the code that writes the archive what it must know. Each result includes at least the entries
 // that were applied before the call. It can be called from any goroutine.
 type ArchiveReader struct {
 	state *state.State
@@ -127,7 +127,7 @@ func (rd *ArchiveReader) Pack(id event.PackID) (*stored.Pack, error) {
 		return nil, err
 	}
 	p, err := stored.DecodePack(id, value)
-	return p, rd.state.NoteDamage(err)
+	return p, rd.state.StopIfDamaged(err)
 }
 
 // PackRuns returns the runs that point to a pack, in the pack's order.

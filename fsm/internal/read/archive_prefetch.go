@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
+// A read of a thread can need many runs that are only in the archive. This file fetches their blocks in parallel.
+
 // One prefetch reads at most this many blocks, and about this many bytes.
 const (
 	prefetchBlocks = 128
@@ -66,7 +68,7 @@ func PrefetchRuns(ctx context.Context, runs []*state.RunRead, from event.Offset)
 
 // ThreadPrefetch prefetches for a reader that opens the runs of a thread one after the other.
 type ThreadPrefetch struct {
-	next event.Ordinal // the first place for which nothing was prefetched
+	next event.Ordinal // the first position for which nothing was prefetched
 }
 
 // Before is called before s is read from an offset. If s is only in the archive, it prefetches for s and the runs after
@@ -80,7 +82,7 @@ func (t *ThreadPrefetch) Before(ctx context.Context, s *state.RunRead, from even
 		return err
 	}
 	for t.next = s.Run.Ordinal + 1; t.next%prefetchBlocks != 0 && !p.full(); t.next++ {
-		later, left, err := s.State.ReadPlace(s.Run.Thread, t.next)
+		later, left, err := s.State.ReadPosition(s.Run.Thread, t.next)
 		if later != nil {
 			err = p.add(later, 0)
 			later.Close()

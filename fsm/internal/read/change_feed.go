@@ -22,13 +22,13 @@ func NewChangeReader(s *state.State, w *state.Watches) ChangeReader { return Cha
 // WatchChanges returns a watch that wakes when the stream of changes has new messages.
 func (rd *ChangeReader) WatchChanges() *state.Watch { return rd.watches.Watch(state.WatchedChanges) }
 
-// Changes reads at most most messages of the stream of changes, beginning at offset from. If from is before the oldest
+// Changes reads up to most messages of the stream of changes, beginning at offset from. If from is before the oldest
 // kept message, or at or after the tail, the page is empty. It always contains the first offset and the tail of the
 // stream.
 func (rd *ChangeReader) Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error) {
 	var c stored.ChangeLog
 	var s state.LogRead
-	err := rd.state.Look(func() error {
+	err := rd.state.Lookup(func() error {
 		c = rd.state.Active.Meta.Changes
 		s = rd.state.OpenLog(&stored.LogHead{SID: stored.ChangesID, Tail: c.Tail}, rd.state.View())
 		return nil
@@ -54,5 +54,5 @@ func (rd *ChangeReader) Changes(ctx context.Context, from event.Offset, most int
 	if damage != nil {
 		err = damage
 	}
-	return page, rd.state.NoteDamage(err)
+	return page, rd.state.StopIfDamaged(err)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Deadlines finds what is over according to the log's clocks: timeouts, streams, runs whose retention time is over, and
-// wakes of subscriptions. The leader asks regularly and proposes the returned commands. Apply then checks them with its own
+// wakes of subscriptions. The leader polls it regularly and proposes the returned commands. Apply then checks them with its own
 // clocks.
 type Deadlines struct {
 	state  *state.State
@@ -27,10 +27,10 @@ func NewDeadlines(s *state.State, ended *upkeep.EndedIndex) Deadlines {
 }
 
 // Overdue returns commands that time out runs, that delete streams whose TTL or end time is over, that purge runs whose
-// retention time is over, and that forget ids and places: at most limit of each.
+// retention time is over, and that forget the ids and positions of deleted runs: at most limit of each.
 //
-// If a stream's command had no effect, the stream is returned again a
-// second later. A run that cannot be read is reported in unreadable and does not affect the others.
+// If a stream's command had no effect, the stream is returned again a second later. A run that cannot be read is reported
+// in unreadable and does not affect the others.
 func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error) {
 	timeouts, unreadable := d.overdueTimeouts(limit)
 	purges, more := d.search.overdueRuns(limit)
@@ -38,7 +38,7 @@ func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error)
 	return slices.Concat(timeouts, d.overdueStreams(limit), purges, ids), slices.Concat(unreadable, more, others)
 }
 
-// HasOverdueTimeout reports whether a run must be stopped now, or its questions must be closed.
+// HasOverdueTimeout reports whether a run must be stopped now, or its interrupts must be closed.
 func (d *Deadlines) HasOverdueTimeout() bool {
 	s := d.state
 	s.Mu.RLock()
@@ -53,7 +53,7 @@ func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable 
 	runs := s.OpenRuns.Timeouts.Due(s.ClocksNow().Now, limit)
 	s.Mu.RUnlock()
 	for _, sid := range runs {
-		err := s.Look(func() error {
+		err := s.Lookup(func() error {
 			r, err := s.RunOf(sid)
 			if err == nil {
 				due = append(due, event.TimeOut{Run: r.ID})
@@ -85,11 +85,11 @@ func (d *Deadlines) OverdueWakes() (due []event.LapseWake) {
 func (d *Deadlines) overdueStreams(limit int) (due []event.Command) {
 	for _, byTime := range []bool{false, true} {
 		for left := limit; left > 0; {
-			batch := d.takeExpiries(byTime, min(left, mostSeen))
+			batch := d.takeExpiries(byTime, min(left, maxChecked))
 			if len(batch.taken) == 0 {
 				break
 			}
-			ended := d.judge(batch)
+			ended := d.checkExpiries(batch)
 			due, left = append(due, ended...), left-len(ended)
 		}
 	}
@@ -120,13 +120,13 @@ func (d *Deadlines) takeExpiries(byTime bool, most int) expiryBatch {
 	return batch
 }
 
-// judge returns the commands for streams whose time is over. It puts all existing streams back into the heap with their
+// checkExpiries returns the commands for streams whose time is over. It puts all existing streams back into the heap with their
 // next deadline.
-func (d *Deadlines) judge(batch expiryBatch) (due []event.Command) {
+func (d *Deadlines) checkExpiries(batch expiryBatch) (due []event.Command) {
 	s := d.state
 	var back []stored.Expiry
 	for _, x := range batch.taken {
-		err := s.Look(func() error {
+		err := s.Lookup(func() error {
 			st, err := s.FindStream(x.Name)
 			c := s.ClocksNow()
 			switch {

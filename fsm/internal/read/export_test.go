@@ -18,7 +18,7 @@ const (
 	MaxSkipped        = maxSkipped
 	MaxSkippedHeads   = maxSkippedHeads
 	MaxSkippedThreads = maxSkippedThreads
-	MostSeen          = mostSeen
+	MostSeen          = maxChecked
 )
 
 // ThreadsPage is [ThreadReader.Threads]. With byID, it looks up the threads by their ids from the start.
@@ -34,4 +34,4 @@ func ThreadsPage(ctx context.Context, s *state.State, prefix string, limit int, 
 	return l.read(ctx, s)
 }
 
-var ViewInterrupts = (*ThreadMoment).viewInterrupts
+var ViewInterrupts = (*ThreadSnapshot).viewInterrupts

@@ -12,7 +12,8 @@ import (
 // forgetRestMs is the shortest time between two passes. In this time, a flush writes what the first one has forgotten.
 const forgetRestMs = 1000
 
-// forgetSearch is the leader's search for tombstones that can go. It passes through all names and all threads in steps, and
+// forgetSearch is the leader's search for tombstones that can be removed. A tombstone is what remains of a deleted run: its
+// id, and its position in its thread. A pass of the search goes through all run ids and all threads, in steps. The search
 // then rests until the first remaining tombstone is due. So it needs no index, and also finds what earlier versions have left.
 type forgetSearch struct {
 	state *state.State
@@ -53,7 +54,7 @@ func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []
 	}
 	s.wake = max(step.wake, mt.Now+forgetRestMs)
 	if err := errors.Join(errs[:]...); err != nil && !errors.Is(err, state.ErrClosed) {
-		unreadable = append(unreadable, s.state.NoteDamage(err))
+		unreadable = append(unreadable, s.state.StopIfDamaged(err))
 	}
 	return step.due, unreadable
 }
@@ -85,13 +86,15 @@ type forgetStep struct {
 	wake event.Time
 }
 
-// propose also asks for another pass, because the verdict can be lost, and because other ids can have waited for this one.
+// propose adds a verdict. It also requests another pass, because the verdict can be lost, and because other ids can have
+// waited for this one.
 func (p *forgetStep) propose(c event.Command) { p.due, p.wake = append(p.due, c), p.meta.Now }
 
+// names checks the ids of runs from a key on. It returns the key at which the next step continues.
 func (p *forgetStep) names(from []byte) (next []byte, err error) {
 	seen, checked := 0, 0
 	return p.tombstones.EachName(from, func(id event.RunID, n stored.NameEntry) (bool, error) {
-		if seen++; seen > mostSeen || checked == p.limit {
+		if seen++; seen > maxChecked || checked == p.limit {
 			return false, nil
 		}
 		if !n.Deleted {
@@ -116,7 +119,7 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 	if p.tombstones.HasDescendant(id) {
 		return false, nil
 	}
-	err = p.state.Look(func() error {
+	err = p.state.Lookup(func() error {
 		n, due, err := state.Forgettable(p.state, id, p.meta.Now)
 		if !due {
 			return err
@@ -128,11 +131,12 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 	return free, err
 }
 
+// threads checks the positions of deleted runs in threads, from a key on. It returns the key at which the next step continues.
 func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 	const perVerdict = event.MaxForgottenPlaces - 1
 	seen, left := 0, p.limit
 	return p.tombstones.EachThread(from, func(thread stored.Fingerprint, head *stored.ThreadHead) (bool, error) {
-		if seen++; seen > mostSeen || left == 0 {
+		if seen++; seen > maxChecked || left == 0 {
 			return false, nil
 		}
 		if head.Deleted() == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// AddToIndex adds an ended run whose records whole has seen.
+// AddToIndex adds an ended run to a catalog of the search index. whole must have processed all records of the run.
 func AddToIndex(b *index.Builder, r *stored.Run, whole *projection.WholeRun) error {
 	tally := whole.Tally()
 	texts, withdraws := whole.Texts()

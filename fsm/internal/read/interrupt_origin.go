@@ -8,10 +8,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Asker returns the run that has asked a question in a thread, or nil if there is none. It reads no events.
+// Asker returns the run that has raised an interrupt in a thread, or nil if there is none. It reads no events.
 func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interruptID string) (run *event.Run, err error) {
 	s := rd.state
-	err = s.Look(func() error {
+	err = s.Lookup(func() error {
 		head, err := s.FindThread(thread)
 		if err != nil {
 			return err
@@ -30,5 +30,5 @@ func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interrup
 	if errors.Is(err, event.ErrRunDeleted) {
 		return nil, nil
 	}
-	return run, s.NoteDamage(err)
+	return run, s.StopIfDamaged(err)
 }

@@ -13,47 +13,50 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// viewInterrupt reads the question and the answer from their events.
-func (t *ThreadMoment) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
+// The state has only the id and the status of an interrupt. Its JSON and the payload of its decision are in events.
+// This file reads them from there, and caches them.
+
+// viewInterrupt fills v with an interrupt and its decision, which it reads from their events.
+func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
 	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
-	if err := viewQuestion(ctx, t, i, v); err != nil || i.Status == event.InterruptPending {
+	if err := readInterruptText(ctx, t, i, v); err != nil || i.Status == event.InterruptPending {
 		return err
 	}
 	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
 		return nil // the cluster has cancelled it
 	}
-	return viewAnswer(ctx, t, i, v)
+	return readDecision(ctx, t, i, v)
 }
 
-func viewQuestion(ctx context.Context, t *ThreadMoment, i *stored.Interrupt, v *event.Interrupt) error {
-	show := func(question []byte) {
-		v.Interrupt = question
-		if i.Status == event.InterruptPending && event.TermsOf(question).Expired(t.timeOfDay) {
+func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
+	show := func(text []byte) {
+		v.Interrupt = text
+		if i.Status == event.InterruptPending && event.TermsOf(text).Expired(t.timeOfDay) {
 			v.Status = event.InterruptExpired
 		}
 	}
-	place := state.InterruptPlace{Run: i.AskedBy, Offset: i.AskedAt, ID: i.ID, Losses: t.head.Losses()}
-	if kept, ok := t.cache.InterruptTexts.Get(place); ok {
-		show(kept.Raw)
-		return memory.Keep(ctx, len(kept.Raw))
+	key := state.InterruptTextKey{Run: i.AskedBy, Offset: i.AskedAt, ID: i.ID, Losses: t.head.Losses()}
+	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
+		show(cached.Raw)
+		return memory.Keep(ctx, len(cached.Raw))
 	}
 	return t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
 		show(element(raw, "outcome.interrupts", "id", i.ID))
-		keepText(t.cache, place, state.InterruptText{Raw: v.Interrupt})
+		cacheText(t.cache, key, state.InterruptText{Raw: v.Interrupt})
 	})
 }
 
-func viewAnswer(ctx context.Context, t *ThreadMoment, i *stored.Interrupt, v *event.Interrupt) error {
-	place := state.InterruptPlace{Run: i.Answered, Offset: i.AnswerAt, ID: i.ID, Losses: t.head.Losses()}
-	if kept, ok := t.cache.InterruptTexts.Get(place); ok {
-		v.Response, v.AnsweredBy = kept.Raw, kept.By
-		return memory.Keep(ctx, len(kept.Raw))
+func readDecision(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
+	key := state.InterruptTextKey{Run: i.Answered, Offset: i.AnswerAt, ID: i.ID, Losses: t.head.Losses()}
+	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
+		v.Response, v.AnsweredBy = cached.Raw, cached.By
+		return memory.Keep(ctx, len(cached.Raw))
 	}
-	switch answerer, err := t.named(i.Answerer); {
-	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && answerer.SID != i.Answered:
-		return nil // the answer was deleted with its run, whose id can be forgotten
+	switch resuming, err := t.runByID(i.Answerer); {
+	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && resuming.SID != i.Answered:
+		return nil // the decision was deleted with its run, whose id can be forgotten
 	case err == nil:
-		v.AnsweredBy = answerer.Author()
+		v.AnsweredBy = resuming.Author()
 	default:
 		return err
 	}
@@ -61,16 +64,16 @@ func viewAnswer(ctx context.Context, t *ThreadMoment, i *stored.Interrupt, v *ev
 		if payload := gjson.GetBytes(element(raw, "input.resume", "interruptId", i.ID), "payload"); payload.Exists() {
 			v.Response = []byte(payload.Raw)
 		}
-		keepText(t.cache, place, state.InterruptText{Raw: v.Response, By: v.AnsweredBy})
+		cacheText(t.cache, key, state.InterruptText{Raw: v.Response, By: v.AnsweredBy})
 	})
 }
 
-func keepText(c *state.Cache, place state.InterruptPlace, text state.InterruptText) {
-	place.ID = strings.Clone(place.ID) // otherwise it can keep its event in memory
-	c.InterruptTexts.Put(place, text, len(place.ID)+cap(text.Raw))
+func cacheText(c *state.Cache, key state.InterruptTextKey, text state.InterruptText) {
+	key.ID = strings.Clone(key.ID) // otherwise it can keep its event in memory
+	c.InterruptTexts.Put(key, text, len(key.ID)+cap(text.Raw))
 }
 
-// element returns the element of a list in which the member field has the value id.
+// element returns the element of the JSON array at the path list whose field has the value id.
 func element(raw []byte, list, field, id string) []byte {
 	for _, e := range gjson.GetBytes(raw, list).Array() {
 		if e.Get(field).Str == id {

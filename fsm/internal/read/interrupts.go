@@ -16,38 +16,40 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Interrupts returns a page of the interrupts of those threads that shown accepts. It does not set their ToolCall. cursors has
+// The lists of interrupts: across threads, in the view of one thread, and as a count for each run.
+
+// Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. cursors has
 // the cursor after each interrupt. If q.Cursor is not one of these, the error is [event.ErrBadCursor].
-func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, shown func(event.ThreadID) bool) (page []event.ListedInterrupt, cursors []string, err error) {
+func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) (page []event.ListedInterrupt, cursors []string, err error) {
 	after, err := parseInterruptCursor(q.Cursor)
 	if err != nil {
 		return nil, nil, err
 	}
 	status := cmp.Or(q.Status, event.InterruptPending)
 	now := rd.state.Clock().TimeOfDay()
-	unanswered := status == event.InterruptPending || status == event.InterruptExpired
-	candidates, err := storedInterrupts(rd.state, q.ThreadID, unanswered, func(i *stored.Interrupt) bool {
+	onlyPending := status == event.InterruptPending || status == event.InterruptExpired
+	candidates, err := storedInterrupts(rd.state, q.ThreadID, onlyPending, func(i *stored.Interrupt) bool {
 		return state.StatusAt(i, now) == status && (after == nil || state.CompareInterrupts(after, i) < 0)
 	})
 	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
-	var asker *stored.Run // of the last candidate; nil if it was deleted a moment ago
+	var interrupted *stored.Run // of the last candidate; nil if it was deleted a moment ago
 	for n, i := range candidates {
 		if err == nil && (n == 0 || candidates[n-1].AskedBy != i.AskedBy) {
-			asker, err = headUnlessDeleted(rd.state, i.Asked)
+			interrupted, err = headUnlessDeleted(rd.state, i.Asked)
 		}
 		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) > limit {
 			break
 		}
-		if asker == nil || !strings.HasPrefix(string(asker.Thread), q.Prefix) || q.Agent != "" && q.Agent != asker.Agent() || !shown(asker.Thread) {
+		if interrupted == nil || !strings.HasPrefix(string(interrupted.Thread), q.Prefix) || q.Agent != "" && q.Agent != interrupted.Agent() || !visible(interrupted.Thread) {
 			continue
 		}
 		var v *event.ListedInterrupt
-		// Only the event says when a question from before LevelRetries expires.
-		if v, err = listedInterrupt(ctx, rd.state, asker, i); v != nil && v.Status == status {
+		// Only the event says when an interrupt from before LevelRetries expires.
+		if v, err = listedInterrupt(ctx, rd.state, interrupted, i); v != nil && v.Status == status {
 			page, cursors = append(page, *v), append(cursors, fmt.Sprintf("%s.%d", i.AskedBy, i.Index))
 		}
 	}
-	return page, cursors, rd.state.NoteDamage(err)
+	return page, cursors, rd.state.StopIfDamaged(err)
 }
 
 func headUnlessDeleted(s *state.State, id event.RunID) (*stored.Run, error) {
@@ -75,7 +77,7 @@ func parseInterruptCursor(cursor string) (*stored.Interrupt, error) {
 // threadInterrupts returns the wanted interrupts of one thread, sorted.
 func threadInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
 	var all map[stored.Fingerprint]*stored.Interrupt
-	err := s.Look(func() error {
+	err := s.Lookup(func() error {
 		head, err := s.FindThread(thread)
 		if err == nil {
 			all, err = s.LoadInterrupts(&head, thread)
@@ -86,15 +88,15 @@ func threadInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored
 }
 
 // storedInterrupts returns the wanted interrupts of a thread at one moment, sorted. Without a thread, it returns those of all.
-// It reads no runs. unanswered says that no answered interrupt is wanted.
-func storedInterrupts(s *state.State, thread event.ThreadID, unanswered bool, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+// It reads no runs. onlyPending says that no interrupt with a decision is wanted.
+func storedInterrupts(s *state.State, thread event.ThreadID, onlyPending bool, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
 	if thread != "" {
 		return threadInterrupts(s, thread, wanted)
 	}
 	changed := make(map[stored.InterruptKey]*stored.Interrupt)
 	var view *stored.View
 	scan := stored.ScanAllInterrupts
-	err := s.Look(func() error {
+	err := s.Lookup(func() error {
 		for _, o := range slices.Backward(s.Overlays()) {
 			for thread, of := range o.Interrupts {
 				for id, i := range of {
@@ -102,7 +104,7 @@ func storedInterrupts(s *state.State, thread event.ThreadID, unanswered bool, wa
 				}
 			}
 		}
-		if view = s.View(); unanswered {
+		if view = s.View(); onlyPending {
 			scan = pendingScan(&s.Cache.Pending)
 		}
 		return nil
@@ -144,12 +146,12 @@ func pendingScan(cache *state.PendingInterrupts) func(*badger.Txn, func(stored.I
 	}
 }
 
-// listedInterrupt returns nil if the run that asked was deleted a moment ago.
-func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *stored.Interrupt) (*event.ListedInterrupt, error) {
-	v := &event.ListedInterrupt{ThreadID: asker.Thread, Agent: asker.Agent(), AskedAt: asker.EndedAt}
+// listedInterrupt returns nil if the interrupted run was deleted a moment ago.
+func listedInterrupt(ctx context.Context, s *state.State, interrupted *stored.Run, i *stored.Interrupt) (*event.ListedInterrupt, error) {
+	v := &event.ListedInterrupt{ThreadID: interrupted.Thread, Agent: interrupted.Agent(), AskedAt: interrupted.EndedAt}
 	var events wantedEvents
 	defer events.release()
-	t, err := NewThreadMoment(s, asker.Thread)
+	t, err := NewThreadSnapshot(s, interrupted.Thread)
 	if err != nil {
 		return nil, err
 	}
@@ -164,9 +166,9 @@ func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *
 	return v, nil
 }
 
-// viewInterrupts adds the interrupts that the runs of the chain asked, in the order in which they were asked. If
+// viewInterrupts adds the interrupts that the runs of the chain raised, in the order in which they were raised. If
 // chain is nil, it adds all.
-func (t *ThreadMoment) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *event.ThreadView) error {
+func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *event.ThreadView) error {
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
 		if chain == nil || chain[i.AskedBy] {
@@ -188,14 +190,15 @@ func (t *ThreadMoment) viewInterrupts(ctx context.Context, all map[stored.Finger
 	return nil
 }
 
-// isResumed reports whether one of the runs has resolved an interrupt. A retry can repeat an answer that has stayed.
+// isResumed reports whether one of the open runs has resolved an interrupt. A retry counts if the decision of its failed
+// run has stayed in force, because the retry can repeat it.
 func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
 	return i.Status == event.InterruptResolved &&
 		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
 }
 
 // namedAt returns [event.ThreadView.NamedAt] for interrupts in the order of their runs. A transcript ends in the first open run,
-// and remembers only the last call for the id of an interrupt.
+// and keeps only the last call for the id of an interrupt.
 func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.RunID {
 	at := make(map[string]event.RunID)
 	for _, i := range list {
@@ -209,7 +212,7 @@ func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.
 	return at
 }
 
-// pendingCounts has the number of pending questions of each run of a thread.
+// pendingCounts has the number of pending interrupts of each run of a thread.
 type pendingCounts map[event.RunID]int
 
 func countPending(all map[stored.Fingerprint]*stored.Interrupt, now event.Time) pendingCounts {
@@ -228,13 +231,13 @@ func (c pendingCounts) show(v *event.Run) {
 	}
 }
 
-// showPending sets PendingInterrupts of the runs that have asked. The caller must not hold the lock.
+// showPending sets PendingInterrupts of the runs that have ended with interrupts. The caller must not hold the lock.
 func showPending(s *state.State, runs []event.Run) error {
 	threads := make(map[event.ThreadID]pendingCounts)
 	for i := range runs {
 		v := &runs[i]
 		if v.Status == event.StatusWaiting && threads[v.ThreadID] == nil {
-			err := s.Look(func() error {
+			err := s.Lookup(func() error {
 				head, err := s.FindThread(v.ThreadID)
 				if err != nil {
 					return err

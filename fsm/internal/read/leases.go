@@ -52,7 +52,7 @@ func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
 
 // leaseOf returns the lease of an open run. If the run has ended, it returns the zero view.
 func (rd *LeaseReader) leaseOf(o *stored.OpenRun) (v event.LeaseView, err error) {
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		if o.Gone {
 			return nil
 		}
@@ -109,14 +109,14 @@ func (rd *LeaseReader) WatchCancels(holder event.HolderID) *state.Watch {
 
 func (rd *LeaseReader) holderRuns(holder event.HolderID, find func(*stored.OpenRuns) []*stored.OpenRun) (runs []event.LeaseView, err error) {
 	var open []*stored.OpenRun
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		open = find(&rd.state.OpenRuns)
 		return nil
 	})
 	for _, o := range open {
 		v, err := rd.leaseOf(o)
 		if err != nil {
-			return runs, rd.state.NoteDamage(fmt.Errorf("run %s: %w", o.ID, err))
+			return runs, rd.state.StopIfDamaged(fmt.Errorf("run %s: %w", o.ID, err))
 		}
 		if v.Holder == holder && v.State.Placed() {
 			runs = append(runs, v)

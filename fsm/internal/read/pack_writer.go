@@ -17,7 +17,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// PackWriter writes the content of a pack, and makes the command that announces it. One goroutine can use it.
+// PackWriter writes the content of a pack, which is an object in the archive with many ended runs. It also makes the
+// command that adds the pack to the state. Only one goroutine can use it.
 type PackWriter struct {
 	state *state.State
 	level event.Level
@@ -83,7 +84,7 @@ func (p *PackWriter) Add(ctx context.Context, sid event.SID) error {
 	} else if p.pack.Size > packed.Offset {
 		p.err = err // the pack would have content that no deletion finds
 	}
-	return p.state.NoteDamage(err)
+	return p.state.StopIfDamaged(err)
 }
 
 // Finish returns the command for the pack, after its content was stored under this id.

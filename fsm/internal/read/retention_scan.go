@@ -19,15 +19,20 @@ import (
 	"github.com/runlog/runlog/fsm/upkeep"
 )
 
+// The leader's search for ended runs whose retention time is over. It scans the index of ended runs, which has two
+// parts. One has the runs under the cluster's retention, sorted by their end. The other has the runs with their own
+// retention time.
+
 const (
-	// searchAgain is the time after which skipped runs are checked again, because their questions may have been
-	// answered, or their callers may have ended.
+	// searchAgain is the time after which skipped runs are checked again, because their interrupts may have been
+	// resumed, or their callers may have ended.
 	searchAgain = 10 * time.Minute
-	// They are checked again after searchSoon, if the searches since the last time have taken less than 1/searchShare of it.
+	// Skipped runs are checked again sooner, but not before searchSoon, if that is cheap: the searches may take
+	// 1/searchShare of the time.
 	searchSoon  = 5 * time.Second
 	searchShare = 50
-	// mostSeen is the maximum number of runs or streams that one search checks.
-	mostSeen = 1000
+	// maxChecked is the maximum number of runs or streams that one search checks.
+	maxChecked = 1000
 )
 
 // retentionSearch stores how far the leader's search for runs to purge has come. Between two searches, the oldest
@@ -37,23 +42,23 @@ type retentionSearch struct {
 
 	ended *upkeep.EndedIndex
 
-	mu      sync.Mutex
-	store   *stored.Store // the store that was searched
-	by      event.Retention
-	began   time.Time
-	worked  time.Duration // by the searches since then
-	skipped bool          // they have passed a run that stays
-	from    [2][]byte     // for each part of the index, the first entry to check
-	passed  uint64        // the number of entries before that in the first part whose runs stay
+	mu        sync.Mutex
+	store     *stored.Store   // the store that was searched
+	retention event.Retention // the setting for which it was searched
+	began     time.Time       // when the search last started from the beginning
+	worked    time.Duration   // the time that the searches have taken since then
+	skipped   bool            // these searches have skipped a run that must stay
+	from      [2][]byte       // for each part of the index, the first entry to check
+	passed    uint64          // the number of entries before that in the first part whose runs stay
 
 	flushed uint64 // the last log entry that the previous search could see
 	since   []byte // the first key by term that later flushes can add
 }
 
 // begin starts the search from the beginning if its data is outdated.
-func (s *retentionSearch) begin(st *stored.Store, by event.Retention) {
+func (s *retentionSearch) begin(st *stored.Store, retention event.Retention) {
 	moved := s.ended.Moved.Swap(false)
-	same := s.store == st && reflect.DeepEqual(s.by.MaxAgeMs, by.MaxAgeMs) && reflect.DeepEqual(s.by.MaxRuns, by.MaxRuns)
+	same := s.store == st && reflect.DeepEqual(s.retention.MaxAgeMs, retention.MaxAgeMs) && reflect.DeepEqual(s.retention.MaxRuns, retention.MaxRuns)
 	again := searchAgain
 	if s.skipped {
 		again = min(again, max(searchSoon, searchShare*s.worked))
@@ -61,12 +66,12 @@ func (s *retentionSearch) begin(st *stored.Store, by event.Retention) {
 	if same && !moved && time.Since(s.began) < again {
 		return
 	}
-	s.store, s.by, s.began, s.worked, s.skipped, s.passed = st, by, time.Now(), 0, false, 0
+	s.store, s.retention, s.began, s.worked, s.skipped, s.passed = st, retention, time.Now(), 0, false, 0
 	s.from = [2][]byte{{stored.KeyEnded, stored.EndedByEnd}, {stored.KeyEnded, stored.EndedByTerm}}
 }
 
-// stepBack lets the search see the runs that were flushed since the previous one. If such a run has a short term, its entry is
-// before those of older runs with long terms, where the search may be waiting.
+// stepBack lets the search see the runs that were flushed since the previous one. If such a run has a short retention time
+// (its term), its entry is before those of older runs with long terms, where the search may be waiting.
 func (s *retentionSearch) stepBack(txn *badger.Txn) error {
 	since, flushed, err := stored.EndedSince(txn)
 	if err != nil || flushed == s.flushed {
@@ -84,18 +89,18 @@ func (s *retentionSearch) stepBack(txn *badger.Txn) error {
 func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadable []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p, st := s.newPurge(limit)
+	p, st := s.newPurgeScan(limit)
 	if st == nil {
 		return nil, nil
 	}
 	defer st.Release()
-	s.begin(st, p.by)
+	s.begin(st, p.retention)
 	defer func(began time.Time) { s.worked += time.Since(began) }(time.Now())
 	err := st.ViewWhole(func(txn *badger.Txn) error {
 		return errors.Join(s.stepBack(txn), p.part(txn, s, stored.EndedByTerm), p.part(txn, s, stored.EndedByEnd))
 	})
 	if err != nil {
-		p.unreadable = append(p.unreadable, s.state.NoteDamage(err))
+		p.unreadable = append(p.unreadable, s.state.StopIfDamaged(err))
 	}
 	if len(p.stale) > 0 {
 		s.state.Tasks.Offer(st, func() error { return st.Remove(p.stale) })
@@ -103,9 +108,9 @@ func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadabl
 	return p.due, p.unreadable
 }
 
-// newPurge collects the data by which runs are judged, and returns the store to search. The caller releases the store.
+// newPurgeScan collects the data by which runs are checked, and returns the store to search. The caller releases the store.
 // If nothing can be purged now, the store is nil.
-func (s *retentionSearch) newPurge(limit int) (*purge, *stored.Store) {
+func (s *retentionSearch) newPurgeScan(limit int) (*purgeScan, *stored.Store) {
 	s.state.Mu.RLock()
 	defer s.state.Mu.RUnlock()
 	if s.state.Store == nil || !s.ended.Whole.Load() || s.state.Active.Meta.Retention.Suspended {
@@ -113,19 +118,19 @@ func (s *retentionSearch) newPurge(limit int) (*purge, *stored.Store) {
 	}
 	s.state.Store.Hold()
 	interrupts, _ := simplelru.NewLRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt](searchedInterrupts, nil) // the size is valid
-	return &purge{
-		state: s.state, limit: limit, now: s.state.ClocksNow().Now, by: s.state.Active.Meta.Retention.Retention, retained: s.state.Retained(),
+	return &purgeScan{
+		state: s.state, limit: limit, now: s.state.ClocksNow().Now, retention: s.state.Active.Meta.Retention.Retention, retained: s.state.Retained(),
 		interrupts: interrupts,
 	}, s.state.Store
 }
 
-// purge is one search.
-type purge struct {
-	state    *state.State
-	limit    int
-	now      event.Time
-	by       event.Retention
-	retained uint64
+// purgeScan is one search.
+type purgeScan struct {
+	state     *state.State
+	limit     int
+	now       event.Time
+	retention event.Retention
+	retained  uint64
 
 	seen       int
 	due        []event.Command
@@ -135,21 +140,21 @@ type purge struct {
 	interrupts simplelru.LRUCache[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt] // the interrupts that were read
 }
 
-// searchedInterrupts is the number of threads whose interrupts one search remembers.
+// searchedInterrupts is the number of threads whose interrupts one search caches.
 const searchedInterrupts = 64
 
-// interruptsOf returns a thread's interrupts. They are read only once, because a thread can have many runs. If a
-// question is answered in the meantime, Apply notices it.
-func (p *purge) interruptsOf(id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+// interruptsOf returns a thread's interrupts. They are read only once, because a thread can have many runs. If an
+// interrupt is resumed in the meantime, Apply notices it.
+func (p *purgeScan) interruptsOf(id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
 	if all, ok := p.interrupts.Get(id); ok {
 		return all, nil
 	}
 	var head stored.ThreadHead
-	err := p.state.Look(func() (err error) { head, err = p.state.FindThread(id); return err })
+	err := p.state.Lookup(func() (err error) { head, err = p.state.FindThread(id); return err })
 	if err != nil || head.Interrupts == 0 {
 		return nil, err
 	}
-	t, err := NewThreadMoment(p.state, id)
+	t, err := NewThreadSnapshot(p.state, id)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +167,7 @@ func (p *purge) interruptsOf(id event.ThreadID) (map[stored.Fingerprint]*stored.
 }
 
 // part searches one part of the index, from where the previous search ended.
-func (p *purge) part(txn *badger.Txn, s *retentionSearch, part byte) error {
+func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 	older := uint64(0) // runs in the index before the current one
 	if part == stored.EndedByEnd {
 		older = s.passed
@@ -173,19 +178,19 @@ func (p *purge) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 			s.from[part], first = key, false // removed entries before it are not read again
 		}
 		newer := p.retained - min(p.retained, older+1)
-		if len(p.due) == p.limit || p.seen == mostSeen || !p.mayBeDue(part, stored.EndedTime(key), newer) {
+		if len(p.due) == p.limit || p.seen == maxChecked || !p.mayBeDue(part, stored.EndedTime(key), newer) {
 			return false, nil
 		}
 		p.seen++
-		what, err := p.look(key, event.RunID(id), newer)
+		outcome, err := p.checkEntry(key, event.RunID(id), newer)
 		if err != nil {
-			p.unreadable = append(p.unreadable, fmt.Errorf("run %s: %w", id, p.state.NoteDamage(err)))
+			p.unreadable = append(p.unreadable, fmt.Errorf("run %s: %w", id, p.state.StopIfDamaged(err)))
 		}
-		s.skipped = s.skipped || what == entryStays && err == nil
-		if what == entryStays || what == entryDue {
+		s.skipped = s.skipped || outcome == entryStays && err == nil
+		if outcome == entryStays || outcome == entryDue {
 			older++
 		}
-		if leading = leading && what != entryDue; leading {
+		if leading = leading && outcome != entryDue; leading {
 			s.from[part] = append(slices.Clone(key), 0)
 			if part == stored.EndedByEnd {
 				s.passed = older
@@ -196,28 +201,28 @@ func (p *purge) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 }
 
 // mayBeDue decides from the index alone whether an entry's run can be purged. If not, no later entry can.
-func (p *purge) mayBeDue(part byte, at event.Time, newer uint64) bool {
+func (p *purgeScan) mayBeDue(part byte, at event.Time, newer uint64) bool {
 	if part == stored.EndedByTerm {
 		return at <= p.now
 	}
-	return p.by.MaxAgeMs != nil && at+event.Time(*p.by.MaxAgeMs) <= p.now || p.by.MaxRuns != nil && newer >= uint64(*p.by.MaxRuns)
+	return p.retention.MaxAgeMs != nil && at+event.Time(*p.retention.MaxAgeMs) <= p.now || p.retention.MaxRuns != nil && newer >= uint64(*p.retention.MaxRuns)
 }
 
-// entryIs is the result for one entry of the index.
-type entryIs int
+// entryOutcome is the result for one entry of the index.
+type entryOutcome int
 
 const (
-	entryGone  entryIs = iota // its run was deleted, or has another place
-	entryStays                // its run is kept for now, or cannot be read
+	entryGone  entryOutcome = iota // its run was deleted, or has another key in the index
+	entryStays                     // its run is kept for now, or cannot be read
 	entryDue
 )
 
-// look checks an entry's run as Apply will do, and reads the same data. So unreadable data is found before the verdict
+// checkEntry checks an entry's run as Apply will do, and reads the same data. So unreadable data is found before the verdict
 // is in the log, where it would stop every node.
-func (p *purge) look(key []byte, id event.RunID, newer uint64) (entryIs, error) {
+func (p *purgeScan) checkEntry(key []byte, id event.RunID, newer uint64) (entryOutcome, error) {
 	s := p.state
 	var r stored.Run
-	err := s.Look(func() error {
+	err := s.Lookup(func() error {
 		found, err := s.FindRun(id)
 		if err == nil {
 			r = *found
@@ -243,8 +248,8 @@ func (p *purge) look(key []byte, id event.RunID, newer uint64) (entryIs, error) 
 		}
 	}
 	over := false
-	err = s.Look(func() (err error) {
-		over, err = s.Outlived(&r, p.now, newer, func(_ *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+	err = s.Lookup(func() (err error) {
+		over, err = s.RetentionExpired(&r, p.now, newer, func(_ *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
 			return interrupts[id], nil
 		})
 		return err

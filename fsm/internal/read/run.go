@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// RunReader returns the status and the events of runs, and lists runs. Each answer shows this node's state at one
+// RunReader returns the status and the events of runs, and lists runs. Each result shows this node's state at one
 // moment, which can be behind the committed state. It can be called from any goroutine.
 type RunReader struct {
 	state   *state.State
@@ -32,7 +32,7 @@ func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error)
 	if err = AddTerminal(ctx, s, &v[0]); err == nil {
 		err = showPending(rd.state, v)
 	}
-	return v[0], rd.state.NoteDamage(err)
+	return v[0], rd.state.StopIfDamaged(err)
 }
 
 // Watch returns a watch for the run with that id. The run does not have to exist yet.
@@ -43,29 +43,29 @@ func (rd *RunReader) Watch(id event.RunID) *state.Watch { return rd.watches.Watc
 // tail the error is an *event.OffsetOutOfRange. The records are from one moment. Their bytes must not be changed. Step
 // records come without their content.
 func (rd *RunReader) Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
-	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) eacher { return s.Each })
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) recordIterator { return s.Each })
 }
 
 // WholeRecords is [RunReader.Records] with the content of step records. It is for comparing the log with what a writer
 // has sent. The result must not reach a reader.
 func (rd *RunReader) WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
-	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) eacher { return s.EachWhole })
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) recordIterator { return s.EachWhole })
 }
 
 // RunMessages reads a run as the Durable Streams protocol shows it: records as they were sent. Otherwise it is the same
 // as [RunReader.Records].
 func (rd *RunReader) RunMessages(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
-	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) eacher { return s.LogRead.Each })
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) recordIterator { return s.LogRead.Each })
 }
 
-func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, of func(*state.RunRead) eacher) (event.Page, error) {
+func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, of func(*state.RunRead) recordIterator) (event.Page, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
 		return event.Page{}, err
 	}
 	defer s.Close()
 	page, err := pageOf(ctx, s, from, maxRecords, maxBytes, of(s))
-	return page, rd.state.NoteDamage(err)
+	return page, rd.state.StopIfDamaged(err)
 }
 
 // AddTerminal adds the values from the terminal event. If the run did not finish, its step records can have the usage.
@@ -95,7 +95,7 @@ func fillTerminal(v *event.Run, raw []byte) {
 // A page with more than fewRecords gets room for up to manyRecords at once. Otherwise a page of tokens would be copied many times.
 const fewRecords, manyRecords = 16, 4096
 
-func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords, maxBytes int, each eacher) (event.Page, error) {
+func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords, maxBytes int, each recordIterator) (event.Page, error) {
 	tail := s.Run.Tail
 	if from > tail {
 		return event.Page{}, &event.OffsetOutOfRange{Offset: from, Tail: tail}
@@ -114,8 +114,8 @@ func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords
 	return page, err
 }
 
-// eacher iterates over a log's records, beginning at an offset, until f returns false or the tail is reached.
-type eacher func(ctx context.Context, from event.Offset, f func(event.Record) bool) error
+// recordIterator iterates over a log's records, beginning at an offset, until f returns false or the tail is reached.
+type recordIterator func(ctx context.Context, from event.Offset, f func(event.Record) bool) error
 
 // viewOf is [stored.Run.View] with the pause and the concurrency of the run's agent, and the state of its limit. The
 // caller must not hold the lock.

@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Reads that need only the stored heads of runs, and no events.
+
 // RunHead is [RunReader.Run] without the values from the terminal event. It reads no event, so it never waits for the
 // archive.
 func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, error) {
@@ -19,11 +21,11 @@ func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, erro
 
 // ThreadEnd returns the cursor of [ThreadReader.Thread]. It reads no event, so it never waits for the archive.
 func (rd *ThreadReader) ThreadEnd(_ context.Context, id event.ThreadID) (event.ThreadCursor, error) {
-	t, err := NewThreadMoment(rd.state, id)
+	t, err := NewThreadSnapshot(rd.state, id)
 	if err != nil {
-		return event.ThreadCursor{}, rd.state.NoteDamage(err)
+		return event.ThreadCursor{}, rd.state.StopIfDamaged(err)
 	}
 	defer t.Close()
 	end, err := t.cursor()
-	return end, rd.state.NoteDamage(err)
+	return end, rd.state.StopIfDamaged(err)
 }

@@ -17,11 +17,14 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
+// The list of runs with filters. It merges the runs that have changed in memory with the index in Badger that fits the
+// query best.
+
 // Runs lists runs in order of creation, the newest first if q does not say otherwise. A page shows one moment. If a run
 // is created between two pages, it may be missing, but no run is listed twice.
 //
 // Filters for a holder or a lease apply only to open runs, unless q.Status is an end status, because the lease of an
-// ended run has no meaning. Only the leader can answer q.ExpiresWithinMs: see [RunReader.RunsAmong].
+// ended run has no meaning. Only the leader can evaluate q.ExpiresWithinMs: see [RunReader.RunsAmong].
 //
 // next is the cursor of the next page. It is empty on the last page. If a cursor does not come from a list, the error
 // is [event.ErrBadCursor].
@@ -53,7 +56,7 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 	}
 	l, err := newLister(rd.state, &q, after, among)
 	if err != nil {
-		return nil, "", rd.state.NoteDamage(err)
+		return nil, "", rd.state.StopIfDamaged(err)
 	}
 	defer l.Close()
 	var last stored.StreamID
@@ -78,7 +81,7 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 	if err = cmp.Or(err, noMemory); err == nil {
 		err = showPending(rd.state, runs)
 	}
-	return runs, next, rd.state.NoteDamage(err)
+	return runs, next, rd.state.StopIfDamaged(err)
 }
 
 func matches(r *stored.Run, q *event.RunQuery) bool {
@@ -96,7 +99,7 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 		q.Since != nil && r.StartedAt < *q.Since,
 		q.Until != nil && r.StartedAt >= *q.Until,
 		q.MinDurationMs > 0 && int64(cmp.Or(r.EndedAt, r.UpdatedAt)-r.StartedAt) < q.MinDurationMs,
-		q.OnlyFailedChildren && isSoundChild(r),
+		q.OnlyFailedChildren && isUnfailedChild(r),
 		!q.Metadata.Match(r.Metadata),
 		q.ExpiresWithinMs != nil:
 		return false
@@ -104,7 +107,8 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 	return true
 }
 
-func isSoundChild(r *stored.Run) bool { return r.Dispatch.OrZero().Caller != "" && !r.Failed() }
+// isUnfailedChild reports whether a run is a child that has not failed.
+func isUnfailedChild(r *stored.Run) bool { return r.Dispatch.OrZero().Caller != "" && !r.Failed() }
 
 // openOnly reports whether a query can match only open runs.
 func openOnly(q *event.RunQuery) bool {
@@ -114,34 +118,34 @@ func openOnly(q *event.RunQuery) bool {
 // lister iterates over the runs that can match a query, in the query's order. It shows one moment: copies from the
 // overlays, and a view of Badger that was opened under the same lock.
 type lister struct {
-	after     stored.StreamID
-	ascending bool
-	query     *event.RunQuery
-	lookup    prefixLookup
-	over      map[stored.StreamID]*stored.Run // changed since the last flush: copies; nil if deleted or no match
-	fresh     []stored.StreamID               // keys of over, in the order of the iteration
-	index     []byte                          // the prefix of Badger's index; each key ends with the stream id
-	labels    [][]byte                        // further indexes, which must have the run, too
-	end       *event.Time                     // the time of creation at which the iteration ends
-	sids      []stored.StreamID               // or all runs, in order of creation
-	listed    bool                            // use sids instead of the index
+	after       stored.StreamID
+	ascending   bool
+	query       *event.RunQuery
+	lookup      prefixLookup
+	changed     map[stored.StreamID]*stored.Run // changed since the last flush: copies; nil if deleted or no match
+	changedSIDs []stored.StreamID               // keys of over, in the order of the iteration
+	index       []byte                          // the prefix of Badger's index; each key ends with the stream id
+	labels      [][]byte                        // further indexes, which must have the run, too
+	end         *event.Time                     // the time of creation at which the iteration ends
+	sids        []stored.StreamID               // or all runs, in order of creation
+	listed      bool                            // use sids instead of the index
 	*stored.View
 }
 
 func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) (*lister, error) {
-	l := &lister{after: after, ascending: q.Ascending, query: q, lookup: lookupOf(q), over: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
+	l := &lister{after: after, ascending: q.Ascending, query: q, lookup: lookupOf(q), changed: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
 	var few fewRuns
 	var err error
 	switch {
 	case among != nil:
-		err = l.name(s, among)
+		err = l.listByIDs(s, among)
 	case l.lookup.prefix != "" && q.ThreadID == "":
 		few, err = findFew(s, l.lookup)
 	}
 	if err != nil {
 		return nil, err
 	}
-	err = l.pick(s, q, few)
+	err = l.takeSnapshot(s, q, few)
 	if few.view != nil {
 		few.view.Close()
 	}
@@ -149,7 +153,7 @@ func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among m
 		return nil, err
 	}
 	if q.Caller != "" && !l.listed {
-		err = l.children(s, q.Caller)
+		err = l.listChildren(s, q.Caller)
 	}
 	if err == nil {
 		err = l.narrow(s, q)
@@ -187,22 +191,22 @@ func (l *lister) narrow(s *state.State, q *event.RunQuery) error {
 		find = stored.StartedBefore
 	}
 	border, err := find(l.Txn, *begin, s.FlushedIndex())
-	if border != (stored.StreamID{}) && past(border, l.after, l.ascending) {
+	if border != (stored.StreamID{}) && isAfterCursor(border, l.after, l.ascending) {
 		l.after = border
 	}
 	return err
 }
 
-// beyond reports whether the period of the query has ended before a run.
-func (l *lister) beyond(r *stored.Run) bool {
+// isBeyondPeriod reports whether the period of the query has ended before a run.
+func (l *lister) isBeyondPeriod(r *stored.Run) bool {
 	return l.end != nil && (r.StartedAt >= *l.end) == l.ascending
 }
 
-// children lists the runs in Badger whose threads were called from the thread of a run. If that run is deleted, its thread is
-// not known, and the list stays as it is.
-func (l *lister) children(s *state.State, caller event.RunID) error {
+// listChildren narrows the list to the runs in Badger whose threads were called from the thread of the run caller. If that run
+// is deleted, its thread is not known, and the list stays as it is.
+func (l *lister) listChildren(s *state.State, caller event.RunID) error {
 	var thread event.ThreadID
-	err := s.Look(func() error {
+	err := s.Lookup(func() error {
 		r, err := s.FindRun(caller)
 		if err == nil {
 			thread = r.Thread
@@ -238,7 +242,7 @@ type fewRuns struct {
 
 // findFew looks up the runs with a prefix, if they are few. The caller closes the view.
 func findFew(s *state.State, lookup prefixLookup) (few fewRuns, err error) {
-	if err = s.Look(func() error { few.view = s.View(); return nil }); err != nil {
+	if err = s.Lookup(func() error { few.view = s.View(); return nil }); err != nil {
 		return few, err
 	}
 	var whole bool
@@ -249,15 +253,15 @@ func findFew(s *state.State, lookup prefixLookup) (few fewRuns, err error) {
 	return few, err
 }
 
-// pick takes the references for one moment, and chooses the list.
-func (l *lister) pick(s *state.State, q *event.RunQuery, few fewRuns) error {
-	return s.Look(func() error {
+// takeSnapshot copies the changed runs and opens a view of Badger under one lock. It also chooses the list to iterate over.
+func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) error {
+	return s.Lookup(func() error {
 		overlays := s.Overlays()
 		for i := len(overlays) - 1; i >= 0; i-- {
 			for sid, r := range overlays[i].Runs {
-				if l.over[sid] = nil; r != nil && matches(r, q) {
-					own := *r
-					l.over[sid] = &own
+				if l.changed[sid] = nil; r != nil && matches(r, q) {
+					copied := *r
+					l.changed[sid] = &copied
 				}
 			}
 		}
@@ -273,14 +277,14 @@ func (l *lister) pick(s *state.State, q *event.RunQuery, few fewRuns) error {
 	})
 }
 
-// name lists the runs with the given ids, if they exist.
-func (l *lister) name(s *state.State, among map[event.RunID]event.Epoch) error {
+// listByIDs lists the runs with the given ids, if they exist.
+func (l *lister) listByIDs(s *state.State, among map[event.RunID]event.Epoch) error {
 	l.listed = true
 	for id := range among {
 		if !strings.HasPrefix(string(id), l.query.Prefix) {
 			continue
 		}
-		err := s.Look(func() error {
+		err := s.Lookup(func() error {
 			n, err := s.FindName(id)
 			if err == nil && !n.Deleted {
 				l.sids = append(l.sids, n.SID)
@@ -317,12 +321,12 @@ func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.Ru
 
 // order sorts the runs in memory, and removes those that the cursor has passed.
 func (l *lister) order() {
-	for s := range l.over {
-		l.fresh = append(l.fresh, s)
+	for s := range l.changed {
+		l.changedSIDs = append(l.changedSIDs, s)
 	}
-	sortSIDs(l.fresh)
+	sortSIDs(l.changedSIDs)
 	if !l.ascending {
-		slices.Reverse(l.fresh)
+		slices.Reverse(l.changedSIDs)
 		slices.Reverse(l.sids)
 	}
 }
@@ -347,10 +351,10 @@ func (l *lister) before(a, b stored.StreamID) bool {
 // would not list, so f must check each run.
 func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 	memory := func(until *stored.StreamID) bool {
-		for len(l.fresh) > 0 && (until == nil || !l.before(*until, l.fresh[0])) {
-			s := l.fresh[0]
-			l.fresh = l.fresh[1:]
-			if r := l.over[s]; r != nil && past(s, l.after, l.ascending) && !f(r) {
+		for len(l.changedSIDs) > 0 && (until == nil || !l.before(*until, l.changedSIDs[0])) {
+			s := l.changedSIDs[0]
+			l.changedSIDs = l.changedSIDs[1:]
+			if r := l.changed[s]; r != nil && isAfterCursor(s, l.after, l.ascending) && !f(r) {
 				return false
 			}
 		}
@@ -362,14 +366,14 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 		skips = maxSkippedHeads
 	}
 	visit := func(s stored.StreamID, head *badger.Item) bool { // head is nil if the index has no heads
-		if !past(s, l.after, l.ascending) {
+		if !isAfterCursor(s, l.after, l.ascending) {
 			return true
 		}
 		if more = memory(&s); !more {
 			return false
 		}
 		l.after = s
-		if _, known := l.over[s]; known {
+		if _, known := l.changed[s]; known {
 			return true
 		}
 		var r *stored.Run
@@ -387,7 +391,7 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 			if l.lookup.prefix != "" {
 				skips--
 			}
-		case l.beyond(r):
+		case l.isBeyondPeriod(r):
 			more = false
 		case !l.query.HasPrefixes(r.ID, r.Thread):
 			skips--
@@ -416,6 +420,7 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 	return err
 }
 
+// walk calls visit with the runs of the chosen indexes, beginning at the cursor, until visit returns false.
 func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
 	from := l.after
 	if from == (stored.StreamID{}) && !l.ascending {
@@ -429,8 +434,8 @@ func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
 	})
 }
 
-// past reports whether s comes after the cursor. The zero cursor is before all runs.
-func past(s, after stored.StreamID, ascending bool) bool {
+// isAfterCursor reports whether s comes after the cursor. The zero cursor is before all runs.
+func isAfterCursor(s, after stored.StreamID, ascending bool) bool {
 	if after == (stored.StreamID{}) {
 		return true
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Ids are sorted by name, but lists are in order of creation. If few ids have the prefix of a list, it looks them up and sorts
-// them. Otherwise it iterates over an index and skips the runs of others. Whenever it has skipped many, it tries a lookup that
-// may cost about as much as these did. So the cost has a limit that does not depend on how many other runs there are.
+// How a list finds the runs whose ids have a prefix. Ids are sorted by name, but lists are in order of creation. If few ids
+// have the prefix, the list looks them up and sorts them. Otherwise it iterates over an index and skips the other runs.
+// Whenever it has skipped many, it tries a lookup that may cost about as much as the skipped runs did. So the cost has a
+// limit that does not depend on how many other runs there are.
 const (
 	fewPrefixed = 200
 	// To skip a run costs less in the index of all runs, because that index contains the heads.

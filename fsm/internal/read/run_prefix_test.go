@@ -31,11 +31,11 @@ func BenchmarkRunsOfAUser(b *testing.B) {
 		}
 		m.Close(b) // so both states are in tables
 		m = machinetest.Open(b, dir)
-		for _, own := range []int{50, 500} {
-			b.Run(fmt.Sprintf("own=%d/all=%d", own, runs), func(b *testing.B) {
+		for _, copied := range []int{50, 500} {
+			b.Run(fmt.Sprintf("own=%d/all=%d", copied, runs), func(b *testing.B) {
 				for b.Loop() {
-					page, _, err := m.Runs(b.Context(), event.RunQuery{GrantedPrefix: fmt.Sprintf("acme:%d/", own)})
-					if err != nil || len(page) != min(own, event.DefaultRunLimit) {
+					page, _, err := m.Runs(b.Context(), event.RunQuery{GrantedPrefix: fmt.Sprintf("acme:%d/", copied)})
+					if err != nil || len(page) != min(copied, event.DefaultRunLimit) {
 						b.Fatal(len(page), err)
 					}
 				}

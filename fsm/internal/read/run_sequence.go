@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// Iterators over the runs that match a query, for searches and statistics.
+
 // ListedRun is a run that a lister has found. It can be opened while the lister is open.
 type ListedRun struct {
 	*stored.Run
@@ -23,7 +25,7 @@ func (r ListedRun) Read(s *state.State) (*state.RunRead, error) {
 	if r.lister == nil {
 		return readBySID(s, r.SID)
 	}
-	if _, changed := r.lister.over[r.SID]; !changed {
+	if _, changed := r.lister.changed[r.SID]; !changed {
 		return &state.RunRead{Run: r.Run, LogRead: state.LogRead{LogHead: r.LogHead, View: r.lister.Hold(), ArchiveAccess: r.archive}}, nil
 	}
 	return UnlessDeleted(s, r.ID)

@@ -18,11 +18,11 @@ type ScheduleReader struct{ state *state.State }
 func NewScheduleReader(s *state.State) ScheduleReader { return ScheduleReader{s} }
 
 const (
-	// pageOfSchedules and roundOfSchedules limit the sum of [event.SchedulePlan.Size] in one result.
-	pageOfSchedules  = 16 << 20
-	roundOfSchedules = 2 << 20
+	// maxPageBytes and maxRoundBytes limit the sum of [event.SchedulePlan.Size] in one result.
+	maxPageBytes  = 16 << 20
+	maxRoundBytes = 2 << 20
 
-	shownTimes = 3
+	listedNextTimes = 3
 	// unusablePauseMs is how long the leader leaves out a schedule whose times it cannot compute.
 	unusablePauseMs = 60_000
 )
@@ -38,8 +38,8 @@ func (rd ScheduleReader) Schedule(id event.ScheduleID) (event.Schedule, error) {
 	return rd.showSchedule(s, now), nil
 }
 
-// Schedules returns at most limit schedules whose ids begin with prefix, come after cursor, and are accepted by shown.
-func (rd ScheduleReader) Schedules(prefix, cursor string, limit int, shown func(id string) bool) event.SchedulePage {
+// Schedules returns at most limit schedules whose ids begin with prefix, come after cursor, and are accepted by visible.
+func (rd ScheduleReader) Schedules(prefix, cursor string, limit int, visible func(id string) bool) event.SchedulePage {
 	var page event.SchedulePage
 	var found []*stored.Schedule
 	size := 0
@@ -49,10 +49,10 @@ func (rd ScheduleReader) Schedules(prefix, cursor string, limit int, shown func(
 		if !strings.HasPrefix(string(s.ID), prefix) {
 			break
 		}
-		if string(s.ID) == cursor || !shown(string(s.ID)) {
+		if string(s.ID) == cursor || !visible(string(s.ID)) {
 			continue
 		}
-		if len(found) == limit || size >= pageOfSchedules {
+		if len(found) == limit || size >= maxPageBytes {
 			page.NextCursor = string(found[len(found)-1].ID)
 			break
 		}
@@ -66,7 +66,7 @@ func (rd ScheduleReader) Schedules(prefix, cursor string, limit int, shown func(
 	return page
 }
 
-// showSchedule shows no times if this node cannot compute them.
+// showSchedule returns the view of a schedule. The view has no next times if this node cannot compute them.
 func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.Schedule {
 	v := event.Schedule{
 		ID: s.ID, SchedulePlan: s.SchedulePlan, Paused: s.Paused, Next: []event.Time{}, LastRunID: s.LastRun,
@@ -82,7 +82,7 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 	if !next.After(momentOf(now)) {
 		next = table.After(momentOf(now))
 	}
-	for ; len(v.Next) < shownTimes; next = table.After(next) {
+	for ; len(v.Next) < listedNextTimes; next = table.After(next) {
 		v.Next = append(v.Next, timeOf(next))
 	}
 	return v
@@ -94,7 +94,7 @@ func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable 
 	rd.checkNextTimes(limit)
 	found, now := rd.findDue(limit)
 	for _, s := range found {
-		c, err := firing(s, momentOf(now))
+		c, err := fireCommand(s, momentOf(now))
 		if err == nil {
 			due = append(due, c)
 			continue
@@ -105,7 +105,8 @@ func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable 
 	return due, unusable
 }
 
-// checkNextTimes makes schedules due by the time zones of this node. Another version can have stored their next times.
+// checkNextTimes computes the next times of schedules with this node's time zones, and corrects when they are due. A version
+// with other zone data can have stored these times.
 func (rd ScheduleReader) checkNextTimes(limit int) {
 	rd.state.Mu.Lock()
 	unchecked := rd.state.Schedules.TakeUnchecked(limit)
@@ -134,15 +135,15 @@ func (rd ScheduleReader) findDue(limit int) (found []*stored.Schedule, now event
 	}
 	now, size := rd.state.ClockLocked().TimeOfDay(), 0
 	for s := range rd.state.Schedules.Due(now) {
-		if found, size = append(found, s), size+s.Size(); len(found) == limit || size >= roundOfSchedules {
+		if found, size = append(found, s), size+s.Size(); len(found) == limit || size >= maxRoundBytes {
 			break
 		}
 	}
 	return found, now
 }
 
-// firing returns the command that brings a schedule up to now. All times that have come get one run, for the latest of them.
-func firing(s *stored.Schedule, now time.Time) (*event.FireSchedule, error) {
+// fireCommand returns the command that brings a schedule up to now. All times that have come get one run, for the latest of them.
+func fireCommand(s *stored.Schedule, now time.Time) (*event.FireSchedule, error) {
 	table, next, err := timesOf(s)
 	if err != nil {
 		return nil, err

@@ -10,14 +10,16 @@ import (
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
+// Reads of the step records of a run or thread, with their content. A new host needs them to skip the finished steps.
+
 // maxSearchBytes is how many bytes of events one search for step records reads, unless a single event is larger. So a
 // request ends soon, also in a run with gigabytes of text.
 const maxSearchBytes = 64 << 20
 
-// placeSearchBytes is what it costs to open a run of a thread, counted as bytes of events.
-const placeSearchBytes = 16 << 10
+// openRunCost is what it costs to open a run of a thread, counted as bytes of events.
+const openRunCost = 16 << 10
 
-// stepSearch is what one search for step records may still take.
+// stepSearch is the remaining budget of one search for step records.
 type stepSearch struct {
 	records, bytes int // of the step records
 	searchBytes    int // of all events
@@ -57,7 +59,7 @@ func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event
 	}
 	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
 	page.Next, err = q.run(ctx, s, from, func(r event.Record) { page.Records = append(page.Records, r) })
-	return page, rd.state.NoteDamage(err)
+	return page, rd.state.StopIfDamaged(err)
 }
 
 // ThreadStepRecords is [RunReader.StepRecords] for the runs of a thread, in order of creation. It skips deleted runs, and
@@ -68,15 +70,15 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 	var ahead ThreadPrefetch
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
 		at := page.Next
-		s, left, readErr := rd.state.ReadPlace(id, at.Ordinal.Place())
+		s, deleted, readErr := rd.state.ReadPosition(id, at.Ordinal.Place())
 		switch {
 		case readErr != nil:
 			err = readErr
-		case left != nil && at.Offset > 0:
+		case deleted != nil && at.Offset > 0:
 			err = event.ErrRunDeleted
-		case left != nil:
+		case deleted != nil:
 			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
-			if left.Purged { // retention may have purged very many
+			if deleted.Purged { // retention may have purged very many
 				page.Next.Ordinal, err = rd.nextRun(ctx, id, page.Next.Ordinal)
 			}
 		case s == nil:
@@ -92,7 +94,7 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 				s.Close()
 				break
 			}
-			q.searchBytes -= placeSearchBytes
+			q.searchBytes -= openRunCost
 			page.Next.Offset, err = q.run(ctx, s, at.Offset, func(r event.Record) {
 				cursor := event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
 				page.Records = append(page.Records, event.ThreadRecord{Run: s.Run.ID, Cursor: cursor, Record: r})
@@ -106,5 +108,5 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 			}
 		}
 	}
-	return page, false, rd.state.NoteDamage(err)
+	return page, false, rd.state.StopIfDamaged(err)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// StreamReader returns the state and the messages of plain streams. Each answer shows this node's state at one moment,
+// StreamReader returns the state and the messages of plain streams. Each result shows this node's state at one moment,
 // which can be behind the committed state. It can be called from any goroutine.
 type StreamReader struct {
 	state   *state.State
@@ -22,14 +22,14 @@ func NewStreamReader(s *state.State, w *state.Watches) StreamReader { return Str
 // Stream returns the current state of the plain stream with that name. The error is event.ErrStreamNotFound if there is
 // none or its time is over, and event.ErrStreamGone if it was deleted while forks read it.
 func (rd *StreamReader) Stream(_ context.Context, name event.StreamName) (v event.Stream, err error) {
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		s, err := readableStream(rd.state, name)
 		if err == nil {
 			v = s.View(rd.state.ClocksNow())
 		}
 		return err
 	})
-	return v, rd.state.NoteDamage(err)
+	return v, rd.state.StopIfDamaged(err)
 }
 
 // WatchStream returns a watch for the stream with that name, which does not have to exist yet. It wakes after an
@@ -54,7 +54,7 @@ func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, fro
 func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
 	s, parts, err := rd.state.ReadStream(func() (*stored.Stream, error) { return readableStream(rd.state, name) })
 	if err != nil {
-		return event.StreamPage{}, rd.state.NoteDamage(err)
+		return event.StreamPage{}, rd.state.StopIfDamaged(err)
 	}
 	defer parts.Close()
 	if from > s.Tail {
@@ -67,7 +67,7 @@ func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, fro
 		maxBytes -= len(r.Raw)
 		return maxMessages > 0 && maxBytes > 0
 	})
-	return page, rd.state.NoteDamage(err)
+	return page, rd.state.StopIfDamaged(err)
 }
 
 // readableStream finds a stream, unless it is deleted or its time is over. The caller must hold the state's lock.

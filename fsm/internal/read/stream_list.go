@@ -12,15 +12,15 @@ import (
 )
 
 // Streams returns at most limit plain streams, sorted by name. Their names begin with prefix, come after the name after, and are
-// accepted by shown. The list includes deleted streams that forks still read.
-func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.StreamName, limit int, shown func(name string) bool) (page []event.Stream, err error) {
+// accepted by visible. The list includes deleted streams that forks still read.
+func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(name string) bool) (page []event.Stream, err error) {
 	for len(page) < limit {
-		names, err := rd.names(ctx, prefix, after, limit-len(page), shown)
+		names, err := rd.names(ctx, prefix, after, limit-len(page), visible)
 		if len(names) == 0 || err != nil {
-			return page, rd.state.NoteDamage(err)
+			return page, rd.state.StopIfDamaged(err)
 		}
 		for _, name := range names {
-			err := rd.state.Look(func() error {
+			err := rd.state.Lookup(func() error {
 				s, err := rd.state.FindStream(name)
 				if now := rd.state.ClocksNow(); err == nil && (s.Gone || !s.Overdue(now)) {
 					page = append(page, s.View(now))
@@ -28,7 +28,7 @@ func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.
 				return err
 			})
 			if err != nil && !errors.Is(err, event.ErrStreamNotFound) {
-				return nil, rd.state.NoteDamage(err)
+				return nil, rd.state.StopIfDamaged(err)
 			}
 		}
 		after = names[len(names)-1]
@@ -37,9 +37,9 @@ func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.
 }
 
 // names returns the next names for [StreamReader.Streams], from memory and from Badger. Their streams can be deleted.
-func (rd *StreamReader) names(ctx context.Context, prefix string, after event.StreamName, limit int, shown func(string) bool) (names []event.StreamName, err error) {
+func (rd *StreamReader) names(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(string) bool) (names []event.StreamName, err error) {
 	add := func(name event.StreamName) {
-		if name > after && strings.HasPrefix(string(name), prefix) && shown(string(name)) {
+		if name > after && strings.HasPrefix(string(name), prefix) && visible(string(name)) {
 			names = append(names, name)
 		}
 	}

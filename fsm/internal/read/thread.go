@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// ThreadReader returns the state of threads, lists them, and reads their events run by run. Each answer shows this
+// ThreadReader returns the state of threads, lists them, and reads their events run by run. Each result shows this
 // node's state at one moment, which can be behind the committed state. An unknown thread is returned as an empty one.
 // ThreadReader can be called from any goroutine.
 type ThreadReader struct {
@@ -46,7 +46,7 @@ func (rd *ThreadReader) ThreadRuns(ctx context.Context, thread event.ThreadID) (
 		}
 		return true
 	})
-	return ids, rd.state.NoteDamage(err)
+	return ids, rd.state.StopIfDamaged(err)
 }
 
 // Thread returns a thread at one moment; see [event.ThreadView]. It is no error if the thread has no runs. If q.Head is
@@ -56,7 +56,7 @@ func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q event.T
 	for tries := 0; ; tries++ {
 		v, err := rd.threadOnce(ctx, id, q)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return v, rd.state.NoteDamage(err)
+			return v, rd.state.StopIfDamaged(err)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 			return v, event.ErrBadCursor
 		}
 	}
-	t, err := NewThreadMoment(rd.state, id)
+	t, err := NewThreadSnapshot(rd.state, id)
 	if err != nil {
 		return v, err
 	}
@@ -125,9 +125,9 @@ type threadPage struct {
 	next string // where the next page begins; empty on the last page
 }
 
-// page collects the runs that come after the one at place before. With q.Head it also returns all runs of that chain.
+// page collects the runs that come after the one at position before. With q.Head it also returns all runs of that chain.
 // Only their interrupts count. Without q.Head it returns nil: all interrupts count.
-func (t *ThreadMoment) page(ctx context.Context, q *event.ThreadQuery, before uint64) (p threadPage, chain map[stored.StreamID]bool, err error) {
+func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before uint64) (p threadPage, chain map[stored.StreamID]bool, err error) {
 	limit := min(q.Limit, event.MaxRunLimit)
 	if limit <= 0 {
 		limit = event.DefaultRunLimit
@@ -159,7 +159,7 @@ func (t *ThreadMoment) page(ctx context.Context, q *event.ThreadQuery, before ui
 
 // viewRuns returns runs as a page lists them: with the values from their terminal events, but without their open
 // messages and calls.
-func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run, pending pendingCounts) (views []event.Run, err error) {
+func (t *ThreadSnapshot) viewRuns(ctx context.Context, runs []*stored.Run, pending pendingCounts) (views []event.Run, err error) {
 	views = slices.Grow(views, len(runs))[:len(runs)]
 	for i, r := range runs {
 		v := &views[i]
@@ -181,7 +181,7 @@ func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run, pending
 const cachedTerminal = 16 << 10
 
 // wantTerminal adds the values of a run's last event to v. Without the cache, each run of a page would cost a whole segment.
-func (t *ThreadMoment) wantTerminal(ctx context.Context, r *stored.Run, v *event.Run) error {
+func (t *ThreadSnapshot) wantTerminal(ctx context.Context, r *stored.Run, v *event.Run) error {
 	if raw, ok := t.cache.Terminals.Get(r.SID); ok {
 		fillTerminal(v, raw)
 		return memory.Keep(ctx, len(raw))
@@ -196,7 +196,7 @@ func (t *ThreadMoment) wantTerminal(ctx context.Context, r *stored.Run, v *event
 }
 
 // viewQueue returns the runs that wait for the thread.
-func (t *ThreadMoment) viewQueue(ctx context.Context) (views []event.QueuedRun, err error) {
+func (t *ThreadSnapshot) viewQueue(ctx context.Context) (views []event.QueuedRun, err error) {
 	views = slices.Grow(views, len(t.queued))[:len(t.queued)]
 	for i, sid := range t.queued {
 		r, err := t.run(sid)

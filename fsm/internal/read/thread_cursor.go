@@ -10,14 +10,17 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// After a restore, a new run can get the ordinal of a run that the restore has lost. So the cursors of a thread also
+// contain the era, which changes with each restore. This file makes and checks such cursors.
+
 // ordinalOf returns the ordinal that cursors in a run have: see [event.Era].
 func ordinalOf(s *state.State, r *stored.Run) event.Ordinal {
 	return r.Ordinal.In(s.Roster.Load().EraAt(r.SID.Index()))
 }
 
-// futureOrdinal is ordinalOf for a place that has no run yet.
-func futureOrdinal(s *state.State, place event.Ordinal) event.Ordinal {
-	return place.In(s.Roster.Load().EraAt(math.MaxUint64))
+// futureOrdinal is ordinalOf for a position that has no run yet.
+func futureOrdinal(s *state.State, position event.Ordinal) event.Ordinal {
+	return position.In(s.Roster.Load().EraAt(math.MaxUint64))
 }
 
 // ThreadHas reports whether a reader can continue at a cursor without missing a run. It cannot if the cursor is beyond the
@@ -37,5 +40,5 @@ func (rd *ThreadReader) ThreadHas(ctx context.Context, id event.ThreadID, at, en
 		has = ordinalOf(rd.state, r).Era() <= era && (r.Ordinal < at.Ordinal || at.Offset <= r.Tail)
 		return false
 	})
-	return has, rd.state.NoteDamage(err)
+	return has, rd.state.StopIfDamaged(err)
 }

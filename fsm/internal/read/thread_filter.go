@@ -13,8 +13,10 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// maxCandidates is how many threads or runs a filter takes from an index. If it has more, a page is sooner full by reading the
-// threads in their order.
+// The filters of the list of threads. thread_list.go has the list itself.
+
+// maxCandidates is how many threads or runs a filter takes from an index. If the index has more, it is faster to fill the
+// page by reading the threads in their order.
 const maxCandidates = 5000
 
 // FilterThreads is [ThreadReader.Threads] for the threads that a filter selects.
@@ -34,7 +36,7 @@ func (rd *ThreadReader) FilterThreads(ctx context.Context, f event.ThreadFilter,
 		after = &stored.ActiveAt{Time: *f.Until, Thread: stored.Fingerprint(bytes.Repeat([]byte{0xff}, 16))}
 	}
 	page, next, err = filterThreads(ctx, rd.state, &f, min(limit, event.MaxRunLimit), after)
-	return page, next, rd.state.NoteDamage(err)
+	return page, next, rd.state.StopIfDamaged(err)
 }
 
 func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, limit int, after *stored.ActiveAt) (page []event.ThreadSummary, next string, err error) {
@@ -75,7 +77,7 @@ func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, l
 // completeThread adds the metadata and the agent to a listed thread, and reports whether the filter selects the thread.
 func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummary) (wanted bool, err error) {
 	var head stored.ThreadHead
-	if err := s.Look(func() (err error) { head, err = s.FindThread(t.ThreadID); return err }); err != nil {
+	if err := s.Lookup(func() (err error) { head, err = s.FindThread(t.ThreadID); return err }); err != nil {
 		return false, err
 	}
 	if head.Metadata != "" {
@@ -86,7 +88,7 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 	}
 	for n := head.Next; n > 0 && head.Live > 0 && err == nil; n-- {
 		var newest *state.RunRead
-		if newest, _, err = s.ReadPlace(t.ThreadID, n-1); newest != nil {
+		if newest, _, err = s.ReadPosition(t.ThreadID, n-1); newest != nil {
 			defer newest.Close()
 			t.Agent = newest.Run.Agent()
 			if f.NoChildren {
@@ -94,7 +96,7 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 					return false, err
 				}
 			}
-			return (f.Agent == "" || t.Agent == f.Agent) && !(f.OnlyFailedChildren && isSoundChild(newest.Run)), err
+			return (f.Agent == "" || t.Agent == f.Agent) && !(f.OnlyFailedChildren && isUnfailedChild(newest.Run)), err
 		}
 	}
 	return false, err
@@ -106,7 +108,7 @@ func inChildThread(s *state.State, r *stored.Run) (isChild bool, err error) {
 	if r.Caller() != "" || !event.IsCallThread(r.Thread) {
 		return r.Caller() != "", nil
 	}
-	err = s.Look(func() error {
+	err = s.Lookup(func() error {
 		child, _, err := state.FindCall(s, r.Thread)
 		isChild = child != nil
 		return err
@@ -138,7 +140,7 @@ func candidateThreads(ctx context.Context, s *state.State, f *event.ThreadFilter
 func labelledThreads(s *state.State, labels event.Labels) (among map[event.ThreadID]bool, err error) {
 	among = make(map[event.ThreadID]bool)
 	var view *stored.View
-	err = s.Look(func() error {
+	err = s.Lookup(func() error {
 		for _, o := range s.Overlays() {
 			for id, t := range o.Threads {
 				if t.Metadata != t.WasMetadata {

@@ -45,7 +45,7 @@ func (l *threadLister) read(ctx context.Context, s *state.State) (page []event.T
 }
 
 // threadLister collects one page of threads. Badger's index is sorted by the latest creation or end of a run. The index
-// is outdated for threads with open runs and for threads that have changed since the last flush. Their places are known
+// is outdated for threads with open runs and for threads that have changed since the last flush. Their positions are known
 // in memory.
 type threadLister struct {
 	prefix string
@@ -54,12 +54,12 @@ type threadLister struct {
 	among  map[event.ThreadID]bool // only these threads; nil: all
 	roots  bool                    // the threads of children are not wanted. The page can still have some
 
-	// A list with a prefix first reads the threads in its order, because its own are often among the newest. When it has
-	// skipped too many, it looks up all threads with the prefix by their ids, and sorts them. So the cost does not depend
-	// on how many other threads there are: see maxNamedThreads for the exception.
-	byID  bool
-	known bool             // ids is complete
-	ids   []event.ThreadID // that threads in Badger with the prefix can have
+	// A list with a prefix first reads all threads in order of activity, because the wanted ones are often among the newest.
+	// When it has skipped too many, it looks up all threads with the prefix by their ids, and sorts them. So the cost does not
+	// depend on how many other threads there are: see maxNamedThreads for the exception.
+	byID      bool             // look the threads up by their ids
+	hasAllIDs bool             // ids is complete
+	ids       []event.ThreadID // the possible ids of the threads in Badger with the prefix
 
 	page []event.ThreadSummary
 	next string
@@ -74,19 +74,19 @@ type listedThread struct {
 }
 
 func (l *threadLister) wants(at stored.ActiveAt, id event.ThreadID) bool {
-	return (l.after == nil || at.Compare(*l.after) > 0) && l.named(id)
+	return (l.after == nil || at.Compare(*l.after) > 0) && l.matchesID(id)
 }
 
-// named reports whether the list wants a thread with that id.
-func (l *threadLister) named(id event.ThreadID) bool {
+// matchesID reports whether the list wants a thread with that id.
+func (l *threadLister) matchesID(id event.ThreadID) bool {
 	return strings.HasPrefix(string(id), l.prefix) && (l.among == nil || l.among[id])
 }
 
 // maxSkippedThreads is how many threads without the prefix a list skips.
 const maxSkippedThreads = 1000
 
-// maxNamedThreads is how many ids a list looks up. If more ids have the prefix, the list reads the threads in its order,
-// because a page is then sooner full than all of these threads are read.
+// maxNamedThreads is how many ids a list looks up. If more ids have the prefix, the list reads the threads in order of
+// activity, because that fills a page faster than reading all of these threads.
 const maxNamedThreads = 20_000
 
 var (
@@ -96,11 +96,11 @@ var (
 	errManySkipped = errors.New("fsm: many threads lack the prefix")
 )
 
-// gather collects the page. It reads at most most threads from Badger, without the state's lock, and reports whether
+// gather collects the page. It reads up to most threads from Badger, without the state's lock, and reports whether
 // they were enough. If no flush ends before it reads from memory, both parts are from the same moment.
 func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (enough bool, err error) {
 	var view *stored.View
-	if err := s.Look(func() error { view = s.View(); return nil }); err != nil {
+	if err := s.Lookup(func() error { view = s.View(); return nil }); err != nil {
 		return false, err
 	}
 	defer view.Close()
@@ -109,7 +109,7 @@ func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (en
 		return false, err
 	}
 	var threads []listedThread
-	err = s.Look(func() error {
+	err = s.Lookup(func() error {
 		if s.Latest != view {
 			return errFlushed
 		}
@@ -143,7 +143,7 @@ func inOrder(threads []listedThread) []listedThread {
 	return slices.CompactFunc(threads, func(a, b listedThread) bool { return a.at == b.at })
 }
 
-// stored returns the next threads in Badger, at most most.
+// stored returns the next threads in Badger, up to most.
 func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.View, most int) (threads []listedThread, err error) {
 	onlyRoots := false
 	if l.roots {
@@ -156,7 +156,7 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 		if err := l.findIDs(view, onlyRoots); err != nil {
 			return nil, err
 		}
-		if l.known {
+		if l.hasAllIDs {
 			threads, err = l.lookUp(ctx, s, view)
 			return threads[:min(len(threads), most)], err
 		}
@@ -174,7 +174,7 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 		at := stored.ActiveAt{Time: event.Time(^binary.BigEndian.Uint64(key[1:])), Thread: stored.Fingerprint(key[9:])}
 		if l.wants(at, event.ThreadID(id)) {
 			threads = append(threads, listedThread{at: at, id: event.ThreadID(id)})
-		} else if !l.named(event.ThreadID(id)) {
+		} else if !l.matchesID(event.ThreadID(id)) {
 			skips--
 		}
 		if skips < 0 {
@@ -189,11 +189,11 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 func (l *threadLister) findIDs(view *stored.View, onlyRoots bool) (err error) {
 	switch {
 	case l.among != nil:
-		l.ids, l.known = slices.Collect(maps.Keys(l.among)), true
+		l.ids, l.hasAllIDs = slices.Collect(maps.Keys(l.among)), true
 	case onlyRoots:
-		l.ids, l.known = stored.RootThreadIDs(view.Txn, l.prefix, maxNamedThreads)
+		l.ids, l.hasAllIDs = stored.RootThreadIDs(view.Txn, l.prefix, maxNamedThreads)
 	default:
-		l.ids, l.known, err = view.Store.ThreadIDs(view.Txn, l.prefix, maxNamedThreads)
+		l.ids, l.hasAllIDs, err = view.Store.ThreadIDs(view.Txn, l.prefix, maxNamedThreads)
 	}
 	return err
 }
@@ -203,7 +203,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 	heads := make(map[event.ThreadID]stored.ThreadHead, len(l.ids))
 	keep := len(l.ids) <= state.CachedThreads/4 // then the next page finds them in memory
 	if keep {
-		err = s.Look(func() error {
+		err = s.Lookup(func() error {
 			for _, id := range l.ids {
 				if head, ok := s.Cache.Threads.Get(stored.FingerprintOf(id)); ok {
 					heads[id] = head
@@ -232,7 +232,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 		}
 	}
 	if err == nil && keep {
-		err = s.Look(func() error {
+		err = s.Lookup(func() error {
 			for id, head := range read {
 				if s.Latest == view { // otherwise it can be older than what a flush has put into the cache
 					s.Cache.Threads.Add(stored.FingerprintOf(id), head)
@@ -244,10 +244,10 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 	return inOrder(threads), err
 }
 
-// resident returns the first threads whose places are known in memory. The caller must hold the state's lock.
+// resident returns the first threads whose positions are known in memory. The caller must hold the state's lock.
 func (l *threadLister) resident(s *state.State) (threads []listedThread, err error) {
-	if l.known && len(l.ids) < len(s.OpenRuns.ByThread) {
-		threads = l.openNamed(s)
+	if l.hasAllIDs && len(l.ids) < len(s.OpenRuns.ByThread) {
+		threads = l.openByIDs(s)
 	} else if threads, err = l.open(s); err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func (l *threadLister) resident(s *state.State) (threads []listedThread, err err
 			children = stored.ChildThreads(o)
 		}
 		for id, t := range o.Threads {
-			if !l.named(id) {
+			if !l.matchesID(id) {
 				continue
 			}
 			if !changed[id] && !children[id] && t.Live > 0 && s.OpenRuns.ByThread[id] == nil {
@@ -285,7 +285,7 @@ func (l *threadLister) open(s *state.State) (threads []listedThread, err error) 
 		}
 		if l.wants(t.At, t.ID) {
 			threads = append(threads, openThread(s, t))
-		} else if !l.named(t.ID) {
+		} else if !l.matchesID(t.ID) {
 			skipped++
 		}
 		if skipped > maxSkippedThreads && !l.byID {
@@ -295,8 +295,8 @@ func (l *threadLister) open(s *state.State) (threads []listedThread, err error) 
 	return threads, nil
 }
 
-// openNamed returns the threads with open runs: those in Badger by their ids, and those that have changed since.
-func (l *threadLister) openNamed(s *state.State) (threads []listedThread) {
+// openByIDs returns the threads with open runs: those in Badger by their ids, and those that have changed since.
+func (l *threadLister) openByIDs(s *state.State) (threads []listedThread) {
 	add := func(id event.ThreadID) {
 		if t := s.OpenRuns.ByThread[id]; t != nil && !(l.roots && t.IsChild()) && l.wants(t.At, id) {
 			threads = append(threads, openThread(s, t))
@@ -315,7 +315,7 @@ func (l *threadLister) openNamed(s *state.State) (threads []listedThread) {
 
 func openThread(s *state.State, t *stored.OpenThread) listedThread {
 	listed := listedThread{at: t.At, id: t.ID}
-	if head, known := s.MemoryThread(t.ID); known {
+	if head, hasAllIDs := s.MemoryThread(t.ID); hasAllIDs {
 		listed.runs = head.Live
 	}
 	for _, r := range t.Runs {
@@ -324,7 +324,7 @@ func openThread(s *state.State, t *stored.OpenThread) listedThread {
 	return listed
 }
 
-// threadMoved reports whether a thread's place differs from that in Badger. The caller must hold the lock.
+// threadMoved reports whether a thread's position differs from that in Badger. The caller must hold the lock.
 func threadMoved(s *state.State, id event.ThreadID) bool {
 	if s.OpenRuns.ByThread[id] != nil {
 		return true

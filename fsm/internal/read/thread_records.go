@@ -22,7 +22,7 @@ import (
 // The cursor's run is looked up directly. So following a long thread costs no more than following a short one.
 func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page, err := rd.threadRecords(ctx, id, after, maxRecords, maxBytes)
-	headErr := rd.state.Look(func() error { // after the read, so that no event is from a later cycle
+	headErr := rd.state.Lookup(func() error { // after the read, so that no event is from a later cycle
 		if rd.state.Active.Meta.Forgetting.Cycle == 0 {
 			return nil
 		}
@@ -30,7 +30,7 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 		page.Cycle = t.Cycle
 		return err
 	})
-	return page, cmp.Or(err, rd.state.NoteDamage(headErr))
+	return page, cmp.Or(err, rd.state.StopIfDamaged(headErr))
 }
 
 func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
@@ -38,21 +38,21 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 	at := after
 	var ahead ThreadPrefetch
 	for maxRecords > 0 && maxBytes > 0 {
-		s, left, err := rd.state.ReadPlace(id, at.Ordinal.Place())
-		if err != nil || s == nil && left == nil {
-			return page, rd.state.NoteDamage(err)
+		s, deleted, err := rd.state.ReadPosition(id, at.Ordinal.Place())
+		if err != nil || s == nil && deleted == nil {
+			return page, rd.state.StopIfDamaged(err)
 		}
 		if s == nil { // deleted
 			fromStart := after == (event.ThreadCursor{})
-			if at.Offset < left.Tail && !fromStart {
-				return rd.atGap(ctx, id, page, at)
+			if at.Offset < deleted.Tail && !fromStart {
+				return rd.endBeforePurged(ctx, id, page, at)
 			}
 			at = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 			if err = ctx.Err(); err == nil && fromStart {
 				at.Ordinal, err = rd.nextRun(ctx, id, at.Ordinal)
 			}
 			if err != nil {
-				return page, rd.state.NoteDamage(err)
+				return page, rd.state.StopIfDamaged(err)
 			}
 			page.Next = at
 			continue
@@ -80,7 +80,7 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 			continue
 		}
 		if err != nil {
-			return page, rd.state.NoteDamage(err)
+			return page, rd.state.StopIfDamaged(err)
 		}
 		if reached := page.Next; !ended || at.Offset > tail || reached.Ordinal == at.Ordinal && reached.Offset < tail {
 			return page, nil
@@ -90,24 +90,24 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 	return page, nil
 }
 
-// atGap ends a page before a purged run. If nothing was read before the gap, it returns the error that says where the
+// endBeforePurged ends a page before a purged run. If nothing was read before the gap, it returns the error that says where the
 // thread continues.
-func (rd *ThreadReader) atGap(ctx context.Context, id event.ThreadID, page event.ThreadRecordPage, at event.ThreadCursor) (event.ThreadRecordPage, error) {
+func (rd *ThreadReader) endBeforePurged(ctx context.Context, id event.ThreadID, page event.ThreadRecordPage, at event.ThreadCursor) (event.ThreadRecordPage, error) {
 	if len(page.Records) > 0 {
 		return page, nil
 	}
 	next, err := rd.nextRun(ctx, id, at.Ordinal+1)
 	if err != nil {
-		return page, rd.state.NoteDamage(err)
+		return page, rd.state.StopIfDamaged(err)
 	}
 	return page, &event.ThreadPurged{After: at, Next: event.ThreadCursor{Ordinal: next}}
 }
 
-// nextRun returns the place of the thread's first run at or after from. If there is none, it returns the place that the
+// nextRun returns the position of the thread's first run at or after from. If there is none, it returns the position that the
 // next run will get. It uses the list of existing runs, because retention may have purged very many.
 func (rd *ThreadReader) nextRun(ctx context.Context, id event.ThreadID, from event.Ordinal) (event.Ordinal, error) {
 	next := from
-	err := rd.state.Look(func() error {
+	err := rd.state.Lookup(func() error {
 		t, err := rd.state.FindThread(id)
 		next = futureOrdinal(rd.state, max(from.Place(), t.Next))
 		return err

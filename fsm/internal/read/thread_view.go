@@ -12,9 +12,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// ThreadMoment gives access to a thread at one moment: copies from the overlays, and a view of Badger that was opened
-// under the same lock. The caller closes it.
-type ThreadMoment struct {
+// ThreadSnapshot is a snapshot of a thread: copies from the overlays, and a view of Badger that was opened under the same
+// lock. The caller closes it.
+type ThreadSnapshot struct {
 	state      *state.State // the current state, which can be newer
 	cache      *state.Cache // of the view's store
 	id         event.ThreadID
@@ -22,7 +22,7 @@ type ThreadMoment struct {
 	head       stored.ThreadHead
 	runs       map[stored.StreamID]*stored.Run        // copies; nil if deleted
 	chunks     map[stored.StreamID]state.MemoryChunks // of those runs
-	places     map[event.Ordinal]stored.Placed
+	positions  map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	open       []*stored.OpenRun // in order of creation
 	queued     []stored.StreamID // those of them that wait for the thread
@@ -33,17 +33,17 @@ type ThreadMoment struct {
 	*stored.View
 }
 
-// NewThreadMoment opens a thread as it is now. The caller must not hold the state's lock.
-func NewThreadMoment(s *state.State, id event.ThreadID) (*ThreadMoment, error) {
-	t := &ThreadMoment{state: s, id: id, fp: stored.FingerprintOf(id), runs: make(map[stored.StreamID]*stored.Run), chunks: make(map[stored.StreamID]state.MemoryChunks),
-		places: make(map[event.Ordinal]stored.Placed), interrupts: make(map[stored.Fingerprint]*stored.Interrupt)}
-	err := s.Look(func() (err error) {
+// NewThreadSnapshot opens a thread as it is now. The caller must not hold the state's lock.
+func NewThreadSnapshot(s *state.State, id event.ThreadID) (*ThreadSnapshot, error) {
+	t := &ThreadSnapshot{state: s, id: id, fp: stored.FingerprintOf(id), runs: make(map[stored.StreamID]*stored.Run), chunks: make(map[stored.StreamID]state.MemoryChunks),
+		positions: make(map[event.Ordinal]stored.Placed), interrupts: make(map[stored.Fingerprint]*stored.Interrupt)}
+	err := s.Lookup(func() (err error) {
 		if t.head, err = s.FindThread(id); err != nil {
 			return err
 		}
 		overlays := s.Overlays()
 		for i := len(overlays) - 1; i >= 0; i-- {
-			t.lay(overlays[i])
+			t.applyOverlay(overlays[i])
 		}
 		for sid, r := range t.runs {
 			if r != nil {
@@ -66,19 +66,20 @@ func NewThreadMoment(s *state.State, id event.ThreadID) (*ThreadMoment, error) {
 	return t, nil
 }
 
-func (t *ThreadMoment) lay(o *stored.Overlay) {
+// applyOverlay copies the thread's changes from an overlay. They replace those of older overlays.
+func (t *ThreadSnapshot) applyOverlay(o *stored.Overlay) {
 	for s, r := range o.Runs {
 		switch {
 		case r == nil:
 			t.runs[s] = nil
 		case r.Thread == t.id:
-			own := *r
-			t.runs[s] = &own
+			copied := *r
+			t.runs[s] = &copied
 		}
 	}
 	for at, p := range o.Places {
 		if at.Thread == t.fp {
-			t.places[at.Ordinal] = p
+			t.positions[at.Ordinal] = p
 		}
 	}
 	for id, i := range o.Interrupts[t.fp] {
@@ -86,12 +87,12 @@ func (t *ThreadMoment) lay(o *stored.Overlay) {
 	}
 }
 
-// at returns the run at a place, nil if it was deleted.
-func (t *ThreadMoment) at(n event.Ordinal) (*stored.Run, error) {
+// at returns the run at a position, nil if it was deleted.
+func (t *ThreadSnapshot) at(n event.Ordinal) (*stored.Run, error) {
 	if n < t.head.First {
 		return nil, nil
 	}
-	p, ok := t.places[n]
+	p, ok := t.positions[n]
 	if !ok {
 		var err error
 		if p, err = stored.GetPlace(t.Txn, stored.Place{Thread: t.fp, Ordinal: n}); err != nil {
@@ -104,7 +105,7 @@ func (t *ThreadMoment) at(n event.Ordinal) (*stored.Run, error) {
 	return t.run(p.SID)
 }
 
-func (t *ThreadMoment) run(s stored.StreamID) (*stored.Run, error) {
+func (t *ThreadSnapshot) run(s stored.StreamID) (*stored.Run, error) {
 	if r, ok := t.runs[s]; ok {
 		return r, nil
 	}
@@ -114,7 +115,7 @@ func (t *ThreadMoment) run(s stored.StreamID) (*stored.Run, error) {
 // cursor returns the thread's current position. This is the tail of the first open run, because all later events come
 // after the end of this run. If no run is open, it is the end of the last run that was not skipped. So a
 // reader of the thread's events reaches the cursor.
-func (t *ThreadMoment) cursor() (event.ThreadCursor, error) {
+func (t *ThreadSnapshot) cursor() (event.ThreadCursor, error) {
 	if len(t.open) > 0 {
 		r, err := t.run(t.open[0].SID)
 		if err != nil || r == nil {
@@ -141,11 +142,11 @@ func (t *ThreadMoment) cursor() (event.ThreadCursor, error) {
 
 // Each calls f with the thread's runs, the newest first, until f returns false. With head, it uses only the chain of
 // parents that ends there. If head is not a run of the thread, the error is RunNotFound or RunDeleted.
-func (t *ThreadMoment) Each(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
+func (t *ThreadSnapshot) Each(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
 	if head != "" {
 		return t.chain(ctx, head, f)
 	}
-	// There can be many places of purged runs before the oldest run.
+	// There can be many positions of purged runs before the oldest run.
 	for n, left := t.head.Next, t.head.Live; n > 0 && left > 0; n-- {
 		r, err := t.at(n - 1)
 		if err == nil {
@@ -164,11 +165,11 @@ func (t *ThreadMoment) Each(ctx context.Context, head event.RunID, f func(*store
 	return nil
 }
 
-func (t *ThreadMoment) chain(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
+func (t *ThreadSnapshot) chain(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
 	seen := make(map[event.RunID]bool)
 	for id := head; id != "" && !seen[id]; {
 		seen[id] = true
-		r, err := t.named(id)
+		r, err := t.runByID(id)
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -185,10 +186,10 @@ func (t *ThreadMoment) chain(ctx context.Context, head event.RunID, f func(*stor
 	return nil
 }
 
-// named returns the thread's run with that id.
-func (t *ThreadMoment) named(id event.RunID) (*stored.Run, error) {
+// runByID returns the thread's run with that id.
+func (t *ThreadSnapshot) runByID(id event.RunID) (*stored.Run, error) {
 	var n stored.NameEntry
-	err := t.state.Look(func() (err error) { n, err = t.state.FindName(id); return err })
+	err := t.state.Lookup(func() (err error) { n, err = t.state.FindName(id); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -218,14 +219,14 @@ func (t *ThreadMoment) named(id event.RunID) (*stored.Run, error) {
 }
 
 // active returns an open run with its open messages and calls.
-func (t *ThreadMoment) active(s stored.StreamID) (*event.Run, error) {
+func (t *ThreadSnapshot) active(s stored.StreamID) (*event.Run, error) {
 	r, err := t.run(s)
 	if err != nil || r == nil {
 		return nil, err
 	}
 	if len(r.OpenSeqs) > 0 {
-		own := *r
-		r = &own
+		copied := *r
+		r = &copied
 		if err := stored.GetSpans(t.Txn, r); err != nil {
 			return nil, err
 		}
@@ -235,7 +236,7 @@ func (t *ThreadMoment) active(s stored.StreamID) (*event.Run, error) {
 
 // want passes one event of a run of the thread to use, unless the run was deleted. If the run is only in the archive,
 // this happens later: see [wantedEvents].
-func (t *ThreadMoment) want(ctx context.Context, sid stored.StreamID, offset event.Offset, use func(raw []byte)) error {
+func (t *ThreadSnapshot) want(ctx context.Context, sid stored.StreamID, offset event.Offset, use func(raw []byte)) error {
 	r, err := t.run(sid)
 	if err != nil || r == nil {
 		return err
@@ -243,8 +244,8 @@ func (t *ThreadMoment) want(ctx context.Context, sid stored.StreamID, offset eve
 	return t.wanted.add(ctx, r, state.LogRead{LogHead: r.LogHead, Chunks: t.chunks[sid], View: t.View, ArchiveAccess: t.archive}, offset, use)
 }
 
-// AllInterrupts returns all interrupts that the thread remembers, by the hash of their ids.
-func (t *ThreadMoment) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt, error) {
+// AllInterrupts returns all interrupts that the thread stores, by the hash of their ids.
+func (t *ThreadSnapshot) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt, error) {
 	all := make(map[stored.Fingerprint]*stored.Interrupt)
 	if t.head.Interrupts > 0 {
 		if err := stored.ScanInterrupts(t.Txn, t.fp, all); err != nil {
@@ -259,14 +260,14 @@ func (t *ThreadMoment) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt
 	return all, stored.ProveInterrupts(&t.head, all)
 }
 
-// CallsReview returns what a review of listed calls notes at this moment.
-func (t *ThreadMoment) CallsReview() event.Review { return t.head.CallsReview() }
+// CallsReview returns the stamp for a review of listed calls that is made at this moment. See [event.Review].
+func (t *ThreadSnapshot) CallsReview() event.Review { return t.head.CallsReview() }
 
-// Review returns what a review of answers notes at this moment.
-func (t *ThreadMoment) Review() event.Review { return t.head.Review(len(t.open)) }
+// Review returns the stamp for a review of decisions that is made at this moment. See [event.Review].
+func (t *ThreadSnapshot) Review() event.Review { return t.head.Review(len(t.open)) }
 
 // OpenAfter returns the open runs that were created after a run. It returns none if that run is not open.
-func (t *ThreadMoment) OpenAfter(run event.RunID) []*stored.OpenRun {
+func (t *ThreadSnapshot) OpenAfter(run event.RunID) []*stored.OpenRun {
 	if at := slices.IndexFunc(t.open, func(o *stored.OpenRun) bool { return o.ID == run }); at >= 0 {
 		return t.open[at+1:]
 	}

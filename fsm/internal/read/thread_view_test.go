@@ -23,7 +23,7 @@ func TestThreadDeletedWhileRead(t *testing.T) {
 	m = machinetest.Open(t, dir) // with empty caches
 	defer m.Close(t)
 	s := m.State
-	thread, err := read.NewThreadMoment(s, "t")
+	thread, err := read.NewThreadSnapshot(s, "t")
 	if err != nil {
 		t.Fatal(err)
 	}

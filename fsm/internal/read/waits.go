@@ -20,7 +20,7 @@ func NewWaitReader(s *state.State, w *state.Watches) WaitReader { return WaitRea
 
 // Inbox returns the queued runs whose messages a run can take, the oldest first.
 func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.InboxRun, err error) {
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		r, err := rd.state.FindRun(id)
 		if err != nil {
 			return err
@@ -30,26 +30,26 @@ func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.Inb
 		}
 		return nil
 	})
-	return runs, rd.state.NoteDamage(err)
+	return runs, rd.state.StopIfDamaged(err)
 }
 
-// Called returns the run that decides the call with that thread: the child, or the run that answers its question. id is empty
+// Called returns the run that decides the call with that thread: the child, or the run that resumes it. id is empty
 // if that run is deleted or was never created. The call counts as ended then.
 func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error) {
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		r, over, err := state.FindCall(rd.state, thread)
 		if ended = over; r != nil && err == nil {
 			id = r.ID
 		}
 		return err
 	})
-	return id, ended, rd.state.NoteDamage(err)
+	return id, ended, rd.state.StopIfDamaged(err)
 }
 
-// FirstOfWork returns the run with which a run's chain of answers and retries began. first is empty if that run is deleted, or
-// if the chain began before [event.LevelEndings].
+// FirstOfWork returns the first run of a run's work. A work is a run with the runs that resume or retry it. first is empty
+// if that run is deleted, or if the work began before [event.LevelEndings].
 func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first event.RunID, err error) {
-	err = rd.state.Look(func() error {
+	err = rd.state.Lookup(func() error {
 		r, err := rd.state.FindRun(id)
 		if err != nil {
 			return err
@@ -63,7 +63,7 @@ func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first even
 		}
 		return err
 	})
-	return first, rd.state.NoteDamage(err)
+	return first, rd.state.StopIfDamaged(err)
 }
 
 // WatchWaits returns a watch that wakes when the thread's queue changes, or when a call from it ends.

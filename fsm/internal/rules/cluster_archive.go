@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for the archive, which keeps ended runs in packs in a bucket. These commands change its setting, add a
+// pack, and forget packs that no run uses. An archived run has a pointer, which is its position in its pack.
+
 // setArchive changes the setting of the archive.
 func setArchive(tx *transaction, c *event.SetArchive) event.Result {
 	a := writableArchive(tx)
@@ -31,13 +34,13 @@ func claimArchive(tx *transaction, c *event.ClaimArchive) event.Result {
 // deletes the unknown objects of earlier terms.
 func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 	mt := &tx.changes.Meta
-	known, err := findPack(tx, c.Pack)
+	existing, err := findPack(tx, c.Pack)
 	switch {
 	case err != nil:
 		return event.Result{}, err
-	case known != nil && known.SHA256 == c.SHA256:
-		return event.Result{}, nil // a repetition
-	case known != nil, !tx.state.Archive.Used, c.Pack.Cluster != mt.ClusterID, c.Pack.Term != mt.LeaderTerm:
+	case existing != nil && existing.SHA256 == c.SHA256:
+		return event.Result{}, nil // a retry of the command
+	case existing != nil, !tx.state.Archive.Used, c.Pack.Cluster != mt.ClusterID, c.Pack.Term != mt.LeaderTerm:
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	before, err := readPackedRuns(tx, c.Runs)
@@ -45,28 +48,28 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 		return event.Result{}, err
 	}
 	pack := &stored.Pack{ID: c.Pack, Size: c.Size, SHA256: c.SHA256, LastEnd: c.LastEnd}
-	var members []stored.StreamID
+	var movedRuns []stored.StreamID
 	for i := range c.Runs {
 		moved, err := moveRun(tx, c.Pack, &c.Runs[i], before)
 		if err != nil {
 			return event.Result{}, err
 		}
 		if moved {
-			members = append(members, stored.StreamID(c.Runs[i].SID))
+			movedRuns = append(movedRuns, stored.StreamID(c.Runs[i].SID))
 		} else {
 			pack.StaleSince = tx.now
-			noteErasure(tx) // the archive has got the content after its deletion
+			recordErasure(tx) // the pack can have content of a run that was deleted meanwhile
 		}
 	}
 	a := writableArchive(tx)
-	if pack.Runs = uint64(len(members)); pack.Runs > 0 {
+	if pack.Runs = uint64(len(movedRuns)); pack.Runs > 0 {
 		a.Packs++
 		a.Bytes += pack.Size
 	} else {
 		pack.RetiredAt = tx.index
 		a.RetiredPacks++
 	}
-	tx.changes.AddPack(pack, members)
+	tx.changes.AddPack(pack, movedRuns)
 	tx.effects.Write(pack.Encode())
 	return archiveChanged(tx), nil
 }

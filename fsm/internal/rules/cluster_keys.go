@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Apply stores access keys and removes what is revoked with a key. It never checks a caller.
+// The rules for access keys. Apply stores the keys, and removes what is revoked with a key. It never checks a caller's
+// credential: the gateway does that.
 
 // createKey adds a key. A key that was revoked cannot create another one, also if the request was already on its way.
 func createKey(tx *transaction, c *event.CreateKey) event.Result {
@@ -20,8 +21,8 @@ func createKey(tx *transaction, c *event.CreateKey) event.Result {
 	case countKeys(tx, c.Creator) >= event.MaxKeys:
 		return refuse(&event.TooLarge{What: "keys", Limit: event.MaxKeys})
 	}
-	keepKey(tx, &event.Key{
-		ID: c.ID, Name: c.Name, Grants: c.Grants, Creator: c.Creator, CreatedAt: tx.now, ExpiresAt: own(c.ExpiresAt),
+	storeKey(tx, &event.Key{
+		ID: c.ID, Name: c.Name, Grants: c.Grants, Creator: c.Creator, CreatedAt: tx.now, ExpiresAt: clonePointer(c.ExpiresAt),
 		Halves: []event.KeyHalf{{Public: c.Public}},
 	})
 	return event.Result{Created: true}
@@ -32,7 +33,7 @@ func countKeys(tx *transaction, creator event.KeyID) int {
 	return tx.state.AccessKeys.Count(func(k *event.Key) bool { return tx.level < event.LevelEndings || k.Creator == creator })
 }
 
-// rotateKey replaces the current half of a key.
+// rotateKey replaces the current public half of a key. The old half stays valid until c.OldUntil, if that is set.
 func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
 	old := tx.state.AccessKeys.Find(c.ID)
 	if old == nil {
@@ -50,7 +51,7 @@ func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
 			}
 		}
 	}
-	keepKey(tx, &k)
+	storeKey(tx, &k)
 	return event.Result{}
 }
 
@@ -86,7 +87,7 @@ func revokeSubscriptions(tx *transaction, revoked func(owner event.KeyID) bool) 
 	}
 }
 
-func keepKey(tx *transaction, k *event.Key) {
+func storeKey(tx *transaction, k *event.Key) {
 	tx.state.AccessKeys.Set(k, tx.index)
 	value := stored.EncodeAccessKey(k)
 	tx.changes.SetPair(stored.AccessKeyKey(k.ID), value)

@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for named locks. A lock has a holder, an epoch and a lease time, like the lease of a run.
+
 // acquireLock gives a lock to a holder with a new epoch, unless another holder has it.
 func acquireLock(tx *transaction, c *event.AcquireLock) event.Result {
 	if l := tx.state.Locks[c.Name]; l != nil {

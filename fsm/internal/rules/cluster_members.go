@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for the cluster's own data: the leader's term, the clock, and the roster, which has the members and the
+// level.
+
 // leaderStart applies the first command of a new leader. A leader proposes it before all other commands.
 func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
 	mt := &tx.changes.Meta
@@ -30,13 +33,13 @@ func setMember(tx *transaction, c *event.SetMember) event.Result {
 	r := *tx.state.Roster.Load()
 	r.Members = append(without(r.Members, c.ID), c.ClusterMember)
 	slices.SortFunc(r.Members, func(x, y event.ClusterMember) int { return strings.Compare(x.ID, y.ID) })
-	return keepRoster(tx, &r)
+	return storeRoster(tx, &r)
 }
 
 func dropMember(tx *transaction, c *event.DropMember) event.Result {
 	r := *tx.state.Roster.Load()
 	r.Members = without(r.Members, c.ID)
-	return keepRoster(tx, &r)
+	return storeRoster(tx, &r)
 }
 
 // raiseLevel stops a build that does not know the level, because it could misread the entries that follow.
@@ -53,7 +56,7 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 	}
 	if r.Level < event.LevelEndings && c.Level >= event.LevelEndings {
 		tx.level = c.Level
-		if err := markOlderAskers(tx); err != nil {
+		if err := markOlderInterrupted(tx); err != nil {
 			return event.Result{}, err
 		}
 	}
@@ -67,8 +70,8 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 		r.SnapshotOrderAt = tx.now
 	}
 	r.Level = max(r.Level, c.Level)
-	result := keepRoster(tx, &r)
-	tellLessorOfAgents(tx)
+	result := storeRoster(tx, &r)
+	notifyLessorOfAgents(tx)
 	return result, nil
 }
 
@@ -95,14 +98,14 @@ func markOlderHosted(tx *transaction) error {
 		if first.Epoch > 0 {
 			r = writableRun(tx, r)
 			markHosted(tx, r)
-			tx.noteLease(r, false)
+			tx.reportLease(r, false)
 		}
 	}
 	return nil
 }
 
-// keepRoster stores a changed copy of the roster.
-func keepRoster(tx *transaction, r *event.Roster) event.Result {
+// storeRoster stores a changed copy of the roster.
+func storeRoster(tx *transaction, r *event.Roster) event.Result {
 	tx.state.SetRoster(r)
 	encoded := stored.EncodeRoster(r)
 	tx.changes.SetRoster(r, len(encoded))

@@ -17,7 +17,7 @@ import (
 // writableArchive returns the active overlay's copy of the archive's state, which can be changed.
 func writableArchive(tx *transaction) *stored.Archive {
 	if tx.changes.Archive == nil {
-		tx.changes.Archive = own(tx.state.Archive)
+		tx.changes.Archive = clonePointer(tx.state.Archive)
 		tx.changes.Grow(2 << 10)
 		tx.state.Archive = tx.changes.Archive
 	}
@@ -112,17 +112,17 @@ func leavePack(tx *transaction, id event.PackID) error {
 	})
 }
 
-// noteErasure records that this node's files have content of something that is deleted. So has the archive, at least in its
+// recordErasure records that this node's files have content of something that is deleted. So has the archive, at least in its
 // log and its bases.
-func noteErasure(tx *transaction) {
+func recordErasure(tx *transaction) {
 	tx.state.Deletions.Add(1)
 	if tx.state.Archive.Used {
 		writableArchive(tx).NoteErasure(tx.now, tx.index)
 	}
 }
 
-// noteWaiting records that a run has ended and is in no pack.
-func noteWaiting(tx *transaction, r *stored.Run) {
+// markUnarchived records that a run has ended and is in no pack.
+func markUnarchived(tx *transaction, r *stored.Run) {
 	if tx.state.Archive.Used {
 		tx.changes.SetWaiting(r, true)
 	}
@@ -142,7 +142,7 @@ func archivedRunPatched(tx *transaction, r *stored.Run) error {
 
 // eraseRun removes a deleted run from the archive's state. If forks read the run, it keeps its pointer.
 func eraseRun(tx *transaction, r *stored.Run, forked bool) error {
-	noteErasure(tx)
+	recordErasure(tx)
 	if !tx.state.Archive.Used {
 		return nil
 	}

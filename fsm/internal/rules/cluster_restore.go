@@ -9,8 +9,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// refound gives a new cluster id to a state that came from a backup.
-func refound(tx *transaction, c *event.Refound) event.Result {
+// The rules for a cluster that is created from a backup. Clients can still have offsets and epochs from after the
+// backup, which the new cluster must not use again. So each restore begins a new era.
+
+// adoptRestoredState gives a new cluster id to a state that came from a backup.
+func adoptRestoredState(tx *transaction, c *event.Refound) event.Result {
 	r := *tx.state.Roster.Load()
 	r.Members = nil
 	r.Refounded = r.Level >= event.LevelChanges
@@ -18,14 +21,15 @@ func refound(tx *transaction, c *event.Refound) event.Result {
 	tx.effects.WriteString(c.ClusterID)
 	suspendRetention(tx)
 	inheritArchive(tx)
-	return keepRoster(tx, &r)
+	return storeRoster(tx, &r)
 }
 
 const (
-	// maxEraStep limits by how much the number of the era grows. So offsets are exact in JavaScript for 512 restores.
+	// maxEraStep limits by how much the number of the era grows at one restore. So offsets stay exact as JavaScript numbers for
+	// 512 restores.
 	maxEraStep = 4096
-	// changesOfEra is by how much the offsets of changes jump for each of these steps.
-	changesOfEra = 1 << 32
+	// changesPerEra is by how much the offsets of changes jump when the number of the era grows by 1.
+	changesPerEra = 1 << 32
 )
 
 // beginEra is called for the first leader after a restore. It moves the changes beyond all offsets that readers can have, and
@@ -41,7 +45,7 @@ func beginEra(tx *transaction) {
 	}
 	r.Eras = append(slices.Clip(r.Eras), era)
 	tx.changes.Meta.LockEpoch = max(tx.changes.Meta.LockEpoch, event.Epoch(era.LostCount()))
-	keepRoster(tx, &r)
-	tx.changes.SkipChanges(event.Offset(step * changesOfEra))
+	storeRoster(tx, &r)
+	tx.changes.SkipChanges(event.Offset(step * changesPerEra))
 	tx.wake.Changes = true
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// applyCommand applies a command. position is its place in the entry. An error means damage. A refusal is part of the
+// applyCommand applies a command. position is its index in the entry. An error means damage. A refusal is part of the
 // result.
 func applyCommand(tx *transaction, position int, c event.Command) (event.Result, error) {
 	switch c := c.(type) {
@@ -114,7 +114,7 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 	case event.LapseWake:
 		return lapseWake(tx, &c)
 	case event.NoteWebhook:
-		return noteWebhook(tx, &c), nil
+		return recordWebhookStatus(tx, &c), nil
 
 	case *event.CreateKey:
 		return createKey(tx, c), nil
@@ -154,12 +154,12 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 	case event.RaiseLevel:
 		return raiseLevel(tx, &c)
 	case event.Refound:
-		return refound(tx, &c), nil
+		return adoptRestoredState(tx, &c), nil
 	}
 	return event.Result{}, fmt.Errorf("no rule for command %s", c.Kind())
 }
 
-// refuse answers a command with a refusal.
+// refuse returns the result of a refused command. err must be an [event.Refusal].
 func refuse(err error) event.Result {
 	return event.Result{Refusal: err.(event.Refusal)}
 }

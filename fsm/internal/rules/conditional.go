@@ -7,6 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for conditional commands, which are applied only if a run, a stream or a schedule is in an expected state.
+
 // applyConditional applies a command unless its condition is false.
 func applyConditional(tx *transaction, position int, c *event.Conditional) (event.Result, error) {
 	if refusal, err := checkCondition(tx, c); refusal != nil || err != nil {

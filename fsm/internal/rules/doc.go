@@ -24,11 +24,11 @@
 //
 //   - Creation: createNewRun checks the thread's queue and the caller (checkQueue, checkCall). In startNewRun, planRun
 //     decides what the run waits for.
-//   - Lease: grantLease asks whether the run may have a host (checkReady, checkPause, checkConcurrency). holdRun starts
-//     its timeout, and leaveHost passes its place on.
+//   - Lease: grantLease checks whether the run may have a host (checkReady, checkPause, checkConcurrency). holdRun starts
+//     its timeout, and leaveHost passes its slot on.
 //   - Append: applyAppend refuses a run that waits (checkWaiting), and takes messages from its inbox (takeInbox).
 //   - Cancel: requestStop passes a cancel or a timeout on to the children (cancelChildren).
-//   - End: noteEnd starts deferred children, passes on the run's place and its thread's turn, and wakes its callers.
+//   - End: handleRunEnd starts deferred children, passes on the run's slot and its thread's turn, and wakes its callers.
 //
-// Each command ends with settleCalls, which looks at the calls that it has changed.
+// Each command ends with reconcileCalls, which checks the calls that it has changed.
 package rules

@@ -12,8 +12,8 @@ import (
 type Entry struct {
 	Index, Term uint64
 	event.Entry
-	// Frames has the compressed form of those events of appends that the log had compressed. No decision may depend on it. The
-	// Raw of these events is valid only during Apply.
+	// Frames has the compressed form of each appended event that the log has in compressed form. No decision may depend on
+	// it. The Raw of these events is valid only during Apply.
 	Frames map[*event.Event][]byte
 }
 
@@ -50,7 +50,7 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 	for i, c := range e.Commands {
 		r, err := applyCommand(tx, i, c)
 		if err == nil {
-			err = settleCalls(tx)
+			err = reconcileCalls(tx)
 		}
 		if err != nil {
 			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, e.Index, e.Term, err))

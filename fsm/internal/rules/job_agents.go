@@ -8,8 +8,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The leader follows the settings of agents when it deals runs and counts windows. Its commands can be under way while a setting
-// changes, and a host can acquire a run without a claim. So Apply checks pauses and keepWaiting, too.
+// The rules for the settings of agents, such as pauses.
+//
+// The leader follows these settings when it assigns runs and counts takeover windows. But its commands can be under way while
+// a setting changes, and a host can acquire a run without a claim. So Apply checks pauses and keepWaiting, too.
 
 // setAgent changes the settings of one agent.
 func setAgent(tx *transaction, c *event.SetAgent) (event.Result, error) {
@@ -24,7 +26,7 @@ func setAgent(tx *transaction, c *event.SetAgent) (event.Result, error) {
 	if len(next.Named) > event.MaxAgents {
 		return refuse(&event.TooLarge{What: "agents with settings", Limit: event.MaxAgents}), nil
 	}
-	keepAgents(tx, next)
+	storeAgents(tx, next)
 	if !was.Of(c.Agent).Paused || next.Of(c.Agent).Paused {
 		return event.Result{}, nil
 	}
@@ -34,7 +36,7 @@ func setAgent(tx *transaction, c *event.SetAgent) (event.Result, error) {
 // pauseAgents begins or ends the pause of all agents.
 func pauseAgents(tx *transaction, c *event.PauseAgents) (event.Result, error) {
 	was := tx.state.Agents.Load()
-	keepAgents(tx, &event.Agents{Paused: c.Paused, Named: was.Named})
+	storeAgents(tx, &event.Agents{Paused: c.Paused, Named: was.Named})
 	if !was.Paused || c.Paused {
 		return event.Result{}, nil
 	}
@@ -42,16 +44,16 @@ func pauseAgents(tx *transaction, c *event.PauseAgents) (event.Result, error) {
 	return event.Result{}, announceResumed(tx, was)
 }
 
-// keepAgents stores new settings, and tells the lessor.
-func keepAgents(tx *transaction, a *event.Agents) {
+// storeAgents stores new settings, and tells the lessor.
+func storeAgents(tx *transaction, a *event.Agents) {
 	tx.state.Agents.Store(a)
 	encoded := stored.EncodeAgents(a)
 	tx.changes.SetAgents(a, len(encoded))
 	tx.effects.Write(encoded)
-	tellLessorOfAgents(tx)
+	notifyLessorOfAgents(tx)
 }
 
-func tellLessorOfAgents(tx *transaction) {
+func notifyLessorOfAgents(tx *transaction) {
 	if tx.lessor {
 		tx.leaseViews = append(tx.leaseViews, state.AgentsView(tx.state))
 	}

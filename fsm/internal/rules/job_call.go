@@ -8,8 +8,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A call is a thread whose id follows from the caller's thread and from the key of a step. So a run that continues a step of
-// an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
+// The rules for calls, with which a run creates a child run and waits for it.
+//
+// Each call has its own thread, whose id follows from the caller's thread and from the key of a step. So a run that continues
+// a step of an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
 
 // checkCall returns the run that creates a child, or nil if the new run is no child.
 func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
@@ -26,15 +28,15 @@ func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal,
 	return caller, refusal, err
 }
 
-// noteCall is called after a child was created. Both runs have been added to the state.
-func noteCall(tx *transaction, caller, child *stored.Run) error {
+// recordCall records a new child in its caller. Both runs have been added to the state.
+func recordCall(tx *transaction, caller, child *stored.Run) error {
 	if child.Dispatch.DeferOn != 0 {
 		return nil
 	}
 	caller = writableRun(tx, caller)
 	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
-	tx.noteLease(caller, false)
+	tx.reportLease(caller, false)
 	if callChanged(tx, child.Thread); !caller.CancelRequested || tx.level >= event.LevelEndings {
 		return nil
 	}
@@ -42,19 +44,20 @@ func noteCall(tx *transaction, caller, child *stored.Run) error {
 	return err
 }
 
-// continueCall gives a run the caller and the work of the run whose question it answers. [planRun] has given the caller to a run
-// that waits for a host, but a host can also write the answer in a run of its own. r must be the active overlay's copy.
-func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
-	asker, err := tx.state.RunOf(asked)
+// continueCall gives a resuming run the caller and the work of the interrupted run. [planRun] has already given the caller
+// to a run that waits for a host. But a host can also write the decision in a run of its own. r must be the active
+// overlay's copy.
+func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID) error {
+	interrupted, err := tx.state.RunOf(interruptedSID)
 	if err != nil {
 		return err
 	}
 	d := r.Dispatch.OrZero()
 	if d.Caller == "" {
-		joinCall(&d, asker.Dispatch.OrZero())
+		joinCall(&d, interrupted.Dispatch.OrZero())
 	}
 	if d.Work == "" && tx.level >= event.LevelEndings {
-		d.Work = asker.Work()
+		d.Work = interrupted.Work()
 	}
 	if d != r.Dispatch.OrZero() {
 		r.SetDispatch(d)
@@ -63,22 +66,23 @@ func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
 	return nil
 }
 
-// repeatQuestion lets a run continue a call if it replaces a pending question of the child. For example, a user writes into the child's
-// thread, and the agent replies and asks again. Another agent must not decide the call. replaced can be nil.
-func repeatQuestion(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
+// continueCallAfterReplace lets a run continue a call if it replaces a pending interrupt of the child. For example, a user
+// writes into the child's thread, and the agent replies and raises the interrupt again. Another agent must not decide the
+// call. replaced can be nil.
+func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
 	if tx.level < event.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
 		return nil
 	}
-	asker, err := tx.state.RunOf(replaced.AskedBy)
-	if err != nil || !asker.Asks() || asker.Agent() != r.Agent() || asker.Ordinal > r.Ordinal {
+	interrupted, err := tx.state.RunOf(replaced.AskedBy)
+	if err != nil || !interrupted.Asks() || interrupted.Agent() != r.Agent() || interrupted.Ordinal > r.Ordinal {
 		return err
 	}
-	r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, *asker.Dispatch) }) // r ends now, and its answer inherits from it
+	r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, *interrupted.Dispatch) }) // r ends now, and the run that resumes it inherits from it
 	runChanged(tx, r)
-	return continueCall(tx, r, asker.SID)
+	return continueCall(tx, r, interrupted.SID)
 }
 
-// endAbandoned cancels an open call that has neither an open run nor a pending question, because nothing could end it later.
+// endAbandoned cancels an open call that has neither an open run nor a pending interrupt, because nothing could end it later.
 func endAbandoned(tx *transaction, call event.ThreadID) error {
 	if tx.level < event.LevelLifetimes || len(liveRuns(tx, call)) > 0 {
 		return nil
@@ -101,7 +105,7 @@ func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	switch {
 	case tx.level < event.LevelEndings:
 		return cancelOpenChildren(tx, r, withinMs)
-	case r.Dispatch.Unheard(): // it has continued nothing
+	case r.Dispatch.Unheard(): // it is queued or skipped, so it has continued no call
 		return nil
 	case r.Dispatch.TimedOut():
 		return stopCalls(tx, r.Thread, r.Work(), event.StopTimeout, withinMs)
@@ -135,14 +139,14 @@ func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 
 // wakeCallers is called after a run has ended or was deleted. If that ends a call, it wakes the runs that wait for calls.
 func wakeCallers(tx *transaction, r *stored.Run) error {
-	// Another run in a child's thread can replace the child's question. That can end the call without a run.
+	// Another run in a child's thread can replace the child's interrupt. That can end the call without a run.
 	other := r.Caller() == ""
 	if other && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
 		return nil
 	}
 	by, ended, err := state.FindCall(tx.state, r.Thread)
 	if !ended {
-		tx.shrunk = append(tx.shrunk, r.Thread)
+		tx.shrunkCalls = append(tx.shrunkCalls, r.Thread)
 	}
 	if !ended || err != nil || other && by != nil {
 		return err

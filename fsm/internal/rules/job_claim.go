@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for claims, with which hosts get ready runs. The leader picks the runs. Apply checks again that each run is
+// ready and has a concurrency slot, and then gives its lease to the host.
+
 // claimRuns gives the runs that the leader has picked to a holder.
 func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
 	var runs []event.Claimed
@@ -86,13 +89,13 @@ func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Ref
 	switch d := r.Dispatch; {
 	case agent != r.Agent():
 		return &event.NotReady{Agent: r.Agent()}
-	case d.Limited() && !hasRoom(tx, r):
+	case d.Limited() && !hasFreeSlot(tx, r):
 		return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: d.Agent}
 	}
 	return nil
 }
 
-// checkConcurrency refuses to give a host to an open run if its agent has no place for it. The leader has checked this, but the
+// checkConcurrency refuses to give a host to an open run if its agent has no slot for it. The leader has checked this, but the
 // command of a claim can arrive after an election, and a host can acquire a run without a claim.
 func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
 	if tx.state.OpenRuns.Admits(r, tx.state.Agents.Load()) {
@@ -101,8 +104,8 @@ func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
 	return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: r.Agent()}
 }
 
-// hasRoom reports whether the limit of a run allows it a new host. That host begins with a place.
-func hasRoom(tx *transaction, r *stored.Run) bool {
+// hasFreeSlot reports whether the limit of a run allows it a new host. That host begins with a slot.
+func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	switch d, open := r.Dispatch, &tx.state.OpenRuns; {
 	case !d.PlacedWith(r.Lease):
 		return !open.Reached(r.Thread, d.Limit)
@@ -112,9 +115,9 @@ func hasRoom(tx *transaction, r *stored.Run) bool {
 	return true
 }
 
-// leavePlace is called when a lease has expired. If the run had given up its place, it does not get one back by the death of
-// its host. r must be the active overlay's copy.
-func leavePlace(tx *transaction, r *stored.Run) error {
+// leaveSlot is called when a lease has expired. If the run had given up its concurrency slot, it does not get one back
+// because its host died. r must be the active overlay's copy.
+func leaveSlot(tx *transaction, r *stored.Run) error {
 	was := r.Dispatch.OrZero().Place
 	if was == event.PlaceTaken || tx.level < event.LevelEndings {
 		return nil
@@ -123,7 +126,7 @@ func leavePlace(tx *transaction, r *stored.Run) error {
 	if tx.state.OpenRuns.Change(r); was != event.PlaceWanted {
 		return nil
 	}
-	return passPlaceOn(tx, r)
+	return passSlotOn(tx, r)
 }
 
 // checkWaiting refuses to work on a run that waits for its thread, a time, a message or a call.
@@ -144,8 +147,8 @@ func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 	return event.Result{}, nil
 }
 
-// moveOn stores that one reason of a run to wait is gone. r must be the active overlay's copy.
-func moveOn(tx *transaction, r *stored.Run, d event.Dispatch) {
+// advanceDispatch stores that one reason of a run to wait is gone. r must be the active overlay's copy.
+func advanceDispatch(tx *transaction, r *stored.Run, d event.Dispatch) {
 	r.SetDispatch(d)
 	r.UpdatedAt = tx.now
 	leaseChanged(tx, r, false)
@@ -154,8 +157,8 @@ func moveOn(tx *transaction, r *stored.Run, d event.Dispatch) {
 	}
 }
 
-// announceReady tells the readers of changes that a run has become ready. Hosts from before claims follow only the change
-// released, and they know no names.
+// announceReady tells the readers of changes that a run has become ready. Hosts of versions without claims follow only the
+// change "released", and know no names of agents. So a run without an agent gets that change, too.
 func announceReady(tx *transaction, r *stored.Run) {
 	tx.announce(event.ChangeReady, r)
 	if r.Agent() == "" {
@@ -163,9 +166,9 @@ func announceReady(tx *transaction, r *stored.Run) {
 	}
 }
 
-// passPlaceOn is called after a run has ended, was released, or has yielded its place. If it had a limit, one more run can fit. All runs that wait
-// for this limit are ready now, but only that one is announced, because there can be very many.
-func passPlaceOn(tx *transaction, r *stored.Run) error {
+// passSlotOn is called after a run has ended, was released, or has yielded its slot. If it had a limit, one more run can
+// fit. All runs that wait for this limit are ready now, but only that one is announced, because there can be very many.
+func passSlotOn(tx *transaction, r *stored.Run) error {
 	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
 		return nil
 	}
@@ -180,14 +183,14 @@ func passPlaceOn(tx *transaction, r *stored.Run) error {
 	return err
 }
 
-// noteWriter updates a run's dispatch after events were added, beginning at offset first. r must be the active overlay's
-// copy.
-func noteWriter(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) {
+// updateDispatchAfterEvents updates a run's dispatch after events were added, beginning at offset first. r must be the
+// active overlay's copy.
+func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) {
 	switch d := r.Dispatch; {
 	case first == 0 && r.Epoch > 0 && r.CreateEpoch == 0 && tx.level >= event.LevelClaims:
 		markHosted(tx, r)
 	case first == 1 && !concernsLessor(r):
-		tx.tellLessor(r, false) // the run was offered until now
+		tx.notifyLessor(r, false) // the run was offered until now
 	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
 		if after := afterEvents(tx, d, events); after != *d {
 			r.SetDispatch(after)

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A deferred child is an open run that waits for its caller. The command that ends the caller also makes the child ready, or
-// skips it. So it needs no code of the caller, and no end can miss it.
+// A deferred child is an open run that waits for the end of its caller, for example to clean up. The command that ends the
+// caller also makes the child ready, or skips it. So the child needs no code of the caller, and no kind of end can miss it.
 
 // checkDefer refuses a deferred child that a retry of its caller could not copy.
 func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
@@ -40,7 +40,7 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 		d := *child.Dispatch
 		if d.CallerStatus = r.Status; d.DeferOn.Has(r.Status) {
 			d.Await, d.CallTimeout = event.Await{}, d.CallTimeout.Begun(tx.now)
-			moveOn(tx, child, d)
+			advanceDispatch(tx, child, d)
 			started++
 		} else if err := skipDeferred(tx, child, d); err != nil {
 			return err

@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// A host whose code does not fit the step records of a run gives the run back, so that a host with other code can
+// continue it. If no host can, the run fails as diverged.
+
 // giveBack leaves a run to other hosts, because its host cannot follow the step records.
 func giveBack(tx *transaction, c *event.GiveBack) (event.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
@@ -31,7 +34,7 @@ func giveBack(tx *transaction, c *event.GiveBack) (event.Result, error) {
 
 // failGivenBack ends a run that no live host can follow.
 func failGivenBack(tx *transaction, c *event.FailGivenBack) (event.Result, error) {
-	r, stale, err := findJudged(tx, c.Run, c.Epoch, c.Tail)
+	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A run takes the messages of a queued run with an ordinary append. That append has the messages, and an [event.TakeRecord].
-// The same command ends the queued run. So a message is either taken or becomes the next turn, and never both.
+// The inbox of an open run consists of the runs that are queued behind it. The run takes the messages of a queued run with an
+// ordinary append. That append has the messages, and an [event.TakeRecord]. The same command ends the queued run. So a
+// message is either taken or becomes the next turn, and never both.
 
 // takeInbox ends the queued runs that events take. It must be the last check of an append, because it changes the state.
 func takeInbox(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {

@@ -48,24 +48,24 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 	return nil
 }
 
-// resumes reports whether an event answers an interrupt.
+// resumes reports whether an event resumes an interrupt.
 func resumes(e *event.Event, interrupt string) bool {
 	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
 }
 
-// inheritDispatch gives a run that answers a question the agent, the limit, the job and the caller of the run that asked.
-func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, said *event.Dialogue) error {
-	if said == nil || len(said.Answers) == 0 {
+// inheritDispatch gives a resuming run the agent, the limit, the job and the caller of the interrupted run.
+func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, refs *event.Dialogue) error {
+	if refs == nil || len(refs.Answers) == 0 {
 		return nil
 	}
 	pending, err := pendingInterrupts(tx, thread)
-	question := pending[stored.FingerprintOf(said.Answers[0].InterruptID)]
-	if question == nil || err != nil { // see repeatsAnswer: a retry inherits from the failed run
+	interrupt := pending[stored.FingerprintOf(refs.Answers[0].InterruptID)]
+	if interrupt == nil || err != nil { // see repeatsDecision: a retry inherits from the failed run
 		return err
 	}
-	asker, err := tx.state.RunOf(question.AskedBy)
+	interrupted, err := tx.state.RunOf(interrupt.AskedBy)
 	if err == nil {
-		inheritFrom(d, asker.Dispatch.OrZero())
+		inheritFrom(d, interrupted.Dispatch.OrZero())
 	}
 	return err
 }
@@ -77,7 +77,7 @@ func inheritFrom(d *event.Dispatch, from event.Dispatch) {
 	joinCall(d, from)
 }
 
-// pendingInterrupts returns the open questions of a thread by the hash of their ids.
+// pendingInterrupts returns the open interrupts of a thread by the hash of their ids.
 func pendingInterrupts(tx *transaction, thread event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
 	t, err := tx.state.FindThread(thread)
 	if err != nil || t.Interrupts == 0 {
@@ -119,23 +119,23 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	if err != nil {
 		return err
 	}
-	tx.changes.Relabel(r) // it can get the agent of a question
+	tx.changes.Relabel(r) // it can get the agent of an interrupt
 	d := *r.Dispatch
-	if err := dismissQuestions(tx, r, &d); err != nil {
+	if err := dismissInterrupts(tx, r, &d); err != nil {
 		return err
 	}
 	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
 	if passedByRetry(tx, open) {
 		d.Await = event.Await{Retry: true}
 	}
-	moveOn(tx, writableRun(tx, r), d)
+	advanceDispatch(tx, writableRun(tx, r), d)
 	return nil
 }
 
-// dismissQuestions cancels the questions that were asked, or have opened again, since a queued run was created. The user has
-// said something else instead. No event has these answers, so they stay if the run fails. If a child has asked, its
-// call goes on in this run: d gets the caller.
-func dismissQuestions(tx *transaction, r *stored.Run, d *event.Dispatch) error {
+// dismissInterrupts cancels the interrupts that were raised, or have opened again, since a queued run was created. The user
+// has sent a message instead of a decision. No event has these cancellations, so they stay if the run fails. If a child has
+// raised the interrupt, its call goes on in this run: d gets the caller.
+func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error {
 	pending, err := pendingInterrupts(tx, r.Thread)
 	if err != nil || len(pending) == 0 {
 		return err
@@ -148,20 +148,20 @@ func dismissQuestions(tx *transaction, r *stored.Run, d *event.Dispatch) error {
 	if err != nil {
 		return err
 	}
-	known := r.Dispatch.NewestAsker
-	if r.Dispatch.Await.Retry { // it has dismissed the older questions at its first turn
-		known = r.SID
+	newestSeen := r.Dispatch.NewestAsker
+	if r.Dispatch.Await.Retry { // it has dismissed the older interrupts at its first turn
+		newestSeen = r.SID
 	}
 	for _, id := range stored.SortedKeys(pending) {
 		i := *pending[id]
-		asker, err := tx.state.RunOf(i.AskedBy)
+		interrupted, err := tx.state.RunOf(i.AskedBy)
 		if err != nil {
 			return err
 		}
-		if bytes.Compare(i.AskedBy[:], known[:]) > 0 || asker.EndedAt > r.StartedAt {
+		if bytes.Compare(i.AskedBy[:], newestSeen[:]) > 0 || interrupted.EndedAt > r.StartedAt {
 			i.Status, i.Answerer = event.InterruptCancelled, r.ID
 			setInterrupt(tx, t, r.Thread, all, i)
-			if from := asker.Dispatch.OrZero(); from.Caller != "" {
+			if from := interrupted.Dispatch.OrZero(); from.Caller != "" {
 				inheritFrom(d, from)
 			}
 		}

@@ -23,7 +23,7 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	case !failed.Failed() || failed.Thread != c.Thread:
 		return refuse(&event.NotRetryable{Reason: event.RetryStatus}), nil
 	}
-	after, err := state.FindSequel(tx.state, failed, tx.level, idleRuns(tx, c))
+	after, err := state.FindAfterFailure(tx.state, failed, tx.level, idleRuns(tx, c))
 	switch {
 	case err != nil:
 		return event.Result{}, err
@@ -84,19 +84,21 @@ func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
 	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }
 
-// takesBack reports whether a retry may repeat its answer to a question that the turn of a queued message has cancelled. It
-// may as long as no host has seen that message, or if it passes the message. started is the retry's first event.
-func takesBack(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
+// overridesDismissal is for an interrupt that a queued message has cancelled when it got its turn. It reports whether a
+// retry may still repeat its decision on that interrupt. The retry may as long as no host has seen the message, or if it
+// passes the message. started is the retry's first event.
+func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	by, gone, err := existingRun(tx, i.Answerer)
 	switch {
 	case gone != nil, err != nil, by.Thread != r.Thread:
 		return false, err
-	case state.Unseen(by):
+	case state.IsUnclaimedMessage(by):
 		return true, nil
 	case r.Tail > 0, !slices.Contains(event.PassedBy(started), by.ID):
 		return false, nil
 	}
-	// Nothing has kept the earlier answers to the closed question, and their tools may have run.
+	// While the interrupt was cancelled, retention has not kept the runs with earlier decisions on it. Their tools may have run,
+	// so none of these runs may be deleted.
 	next, err := tx.state.RunOf(i.AskedBy)
 	deleted := false
 	for next != nil && !deleted && err == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Apply never reads an expression or a zone, because nodes can have different zone data. The leader computes each next time,
-// also the first one: see read.ScheduleReader.DueSchedules.
+// The rules for cron schedules. Apply never reads a cron expression or a time zone, because nodes can have different zone
+// data. The leader computes each next time, also the first one: see read.ScheduleReader.DueSchedules.
 
 // putSchedule creates or replaces a schedule.
 func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
@@ -35,11 +35,11 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 		return event.Result{}
 	}
 	if old != nil && (replaces(s.Input, old.Input) || replaces(s.Metadata, old.Metadata)) && tx.level >= event.LevelChanges {
-		noteErasure(tx)
+		recordErasure(tx)
 	}
 	key, _ := stored.ScheduleKeys(s.ID)
 	setPair(tx, key, s.EncodeSettings())
-	keepProgress(tx, s)
+	storeProgress(tx, s)
 	return event.Result{Created: old == nil}
 }
 
@@ -52,7 +52,7 @@ func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
 		settings, progress := stored.ScheduleKeys(id)
 		setPair(tx, settings, stored.Forgotten)
 		setPair(tx, progress, stored.Forgotten)
-		noteErasure(tx)
+		recordErasure(tx)
 	}
 	return event.Result{}
 }
@@ -79,11 +79,12 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 	} else if c.Run != nil && tx.level >= event.LevelChanges {
 		s.Skipped++
 	}
-	keepProgress(tx, s)
+	storeProgress(tx, s)
 	return event.Result{}, nil
 }
 
-// skipsTime reports whether the schedule's key has expired, or its last run is open. A retry or an answer continues that run.
+// skipsTime reports whether the schedule's key has expired, or its last run is open. A run that retries or resumes the
+// last run counts, too.
 func skipsTime(tx *transaction, s *stored.Schedule, now event.Time) bool {
 	end := state.ScheduleExpiry(tx.state.AccessKeys, s)
 	return end != 0 && end <= now || len(tx.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
@@ -109,13 +110,13 @@ func rewindSchedules(tx *transaction) {
 	for old := range tx.state.Schedules.From("") {
 		if s := *old; s.Since > now {
 			s.Next, s.Since = 0, now
-			keepProgress(tx, s)
+			storeProgress(tx, s)
 		}
 	}
 }
 
-// keepProgress makes s the present schedule, and stores its progress.
-func keepProgress(tx *transaction, s stored.Schedule) {
+// storeProgress makes s the present schedule, and stores its progress.
+func storeProgress(tx *transaction, s stored.Schedule) {
 	s.Version = tx.index
 	tx.state.Schedules.Set(&s)
 	_, key := stored.ScheduleKeys(s.ID)

@@ -9,18 +9,20 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// From [event.LevelEndings] on, a cancel or a timeout reaches all descendants of a run, except deferred children and theirs.
-// [stopCalls] goes down to those that are open or have a question. What appears later, such as an answer or a question that
-// opens again, looks up: see [settleCalls].
+// How a cancel or a timeout reaches the descendants of a run.
+//
+// From [event.LevelEndings] on, it reaches all of them, except deferred children and their descendants. [stopCalls] goes down
+// the tree to the live children, which are open or have a pending interrupt. A child can also become live later: a run
+// resumes it, or its interrupt opens again. Then [reconcileCalls] goes up the tree, and checks whether an ancestor was stopped.
 
-// stopRun stops an open run, or closes the questions of an ended child. In both cases it stops what is below the run, unless
-// only a question has expired.
+// stopRun stops an open run, or closes the interrupts of an ended child. In both cases it stops what is below the run, unless
+// only an interrupt has expired.
 func stopRun(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) error {
 	if !r.Ended() {
 		_, err := requestStop(tx, r, why, withinMs)
 		return err
 	}
-	if err := closeQuestions(tx, r, why); err != nil || why == event.StopExpiry {
+	if err := closeInterrupts(tx, r, why); err != nil || why == event.StopExpiry {
 		return err
 	}
 	return stopCalls(tx, r.Thread, r.Work(), why, withinMs)
@@ -48,8 +50,8 @@ func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(c
 		if child != nil && child.Dispatch.DeferOn != 0 {
 			continue
 		}
-		own, err := belongsTo(tx, call, child, work)
-		if own && err == nil {
+		belongs, err := belongsTo(tx, call, child, work)
+		if belongs && err == nil {
 			err = f(call, live)
 		}
 		if err != nil {
@@ -59,7 +61,7 @@ func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(c
 	return nil
 }
 
-// liveRuns returns the children in a call's thread that are open or have a pending question. The newest comes first, so that no
+// liveRuns returns the children in a call's thread that are open or have a pending interrupt. The newest comes first, so that no
 // queued one gets its turn while they are stopped.
 func liveRuns(tx *transaction, call event.ThreadID) []stored.StreamID {
 	live := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
@@ -95,8 +97,9 @@ func newestChild(tx *transaction, call event.ThreadID, live []stored.StreamID) (
 	return r, err
 }
 
-// belongsTo reports whether a run of that work has made a call. With an empty work, every call counts. If the child or its caller
-// is deleted, only their order is known: the call counts if it was made after the work began.
+// belongsTo reports whether a run of that work has made a call. A work is a run with the runs that resume or retry it. With
+// an empty work, every call counts. If the child or its caller is deleted, only their order is known: the call counts if it
+// was made after the work began.
 func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work event.RunID) (bool, error) {
 	if child != nil {
 		caller, err := state.FindCaller(tx.state, child)
@@ -114,9 +117,9 @@ func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work eve
 	return state.BeganBefore(tx.state, work, made.SID)
 }
 
-// closeQuestions ends the call of a child that waits for an answer. It cancels the child's questions. Those that have expired
-// stay so, because readers shall see the reason.
-func closeQuestions(tx *transaction, r *stored.Run, why event.Stop) error {
+// closeInterrupts ends the call of a child that waits for a decision. It cancels the child's interrupts. Those that have
+// expired stay expired, so that readers see the reason.
+func closeInterrupts(tx *transaction, r *stored.Run, why event.Stop) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
 		return err
@@ -139,7 +142,7 @@ func closeQuestions(tx *transaction, r *stored.Run, why event.Stop) error {
 	return wakeCallers(tx, r)
 }
 
-// expiryOf returns the log's time at which a question expires, or 0.
+// expiryOf returns the log's time at which an interrupt expires, or 0.
 func expiryOf(tx *transaction, i *stored.Interrupt) event.Time {
 	if i.Terms.ExpiresAt == 0 {
 		return 0
@@ -155,30 +158,30 @@ func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
 		tx.changes.Mark(r.SID, stored.ChangeAsks, 32)
 		tx.state.OpenRuns.ChangeAsker(r)
 	} else {
-		tx.noteLease(r, false)
+		tx.reportLease(r, false)
 	}
 	runChanged(tx, r)
 	tx.touchRun(r)
 }
 
-// callChanged notes that a thread has a new child, or that its questions have changed.
+// callChanged records that a thread has a new child, or that its interrupts have changed.
 func callChanged(tx *transaction, thread event.ThreadID) {
 	if tx.level >= event.LevelEndings && event.IsCallThread(thread) && (len(tx.calls) == 0 || tx.calls[len(tx.calls)-1] != thread) {
 		tx.calls = append(tx.calls, thread)
 	}
 }
 
-// settleCalls is the end of each command. In the threads of [callChanged], it notes which children have questions, stops
-// those that come too late, and ends calls that cannot go on.
-func settleCalls(tx *transaction) error {
+// reconcileCalls runs at the end of each command, for the threads of [callChanged]. It records which children have pending
+// interrupts, stops the children that have a [pendingStop], and ends calls that cannot go on.
+func reconcileCalls(tx *transaction) error {
 	for len(tx.calls) > 0 {
 		call := tx.calls[0]
 		tx.calls = tx.calls[1:]
-		if err := markAskers(tx, call); err != nil {
+		if err := markInterrupted(tx, call); err != nil {
 			return err
 		}
 		err := eachLive(tx, liveRuns(tx, call), func(r *stored.Run) error {
-			why, err := lateStop(tx, r)
+			why, err := pendingStop(tx, r)
 			if why == event.StopNone || err != nil {
 				return err
 			}
@@ -187,53 +190,53 @@ func settleCalls(tx *transaction) error {
 		if err != nil {
 			return err
 		}
-		tx.shrunk = append(tx.shrunk, call)
+		tx.shrunkCalls = append(tx.shrunkCalls, call)
 	}
-	shrunk := tx.shrunk
-	tx.shrunk = nil
+	shrunk := tx.shrunkCalls
+	tx.shrunkCalls = nil
 	for _, call := range slices.Compact(shrunk) {
 		if err := endAbandoned(tx, call); err != nil {
 			return err
 		}
 	}
-	if len(tx.calls)+len(tx.shrunk) > 0 {
-		return settleCalls(tx)
+	if len(tx.calls)+len(tx.shrunkCalls) > 0 {
+		return reconcileCalls(tx)
 	}
 	return nil
 }
 
-// markAskers sets [event.Ending.Asks] and [event.Ending.ExpiresAt] in a call's thread.
-func markAskers(tx *transaction, call event.ThreadID) error {
+// markInterrupted sets [event.Ending.Asks] and [event.Ending.ExpiresAt] in a call's thread.
+func markInterrupted(tx *transaction, call event.ThreadID) error {
 	pending, err := pendingInterrupts(tx, call)
 	if err != nil {
 		return err
 	}
-	askers := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
+	interruptedRuns := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
 	expiries := make(map[stored.StreamID]event.Time)
 	for _, id := range stored.SortedKeys(pending) {
 		i := pending[id]
-		askers = append(askers, i.AskedBy)
+		interruptedRuns = append(interruptedRuns, i.AskedBy)
 		if first, at := expiries[i.AskedBy], expiryOf(tx, i); first == 0 || at != 0 && at < first {
 			expiries[i.AskedBy] = at
 		}
 	}
-	for _, sid := range askers {
+	for _, sid := range interruptedRuns {
 		r, err := tx.state.RunOf(sid)
 		if err != nil {
 			return err
 		}
 		d := r.Dispatch.OrZero()
-		expiresAt, asks := expiries[sid]
-		if d.Caller != "" && d.Stop != event.StopExpiry && (d.Asks != asks || d.ExpiresAt != expiresAt) {
-			changeChild(tx, r, func(d *event.Dispatch) { d.Asks, d.ExpiresAt = asks, expiresAt })
+		expiresAt, isInterrupted := expiries[sid]
+		if d.Caller != "" && d.Stop != event.StopExpiry && (d.Asks != isInterrupted || d.ExpiresAt != expiresAt) {
+			changeChild(tx, r, func(d *event.Dispatch) { d.Asks, d.ExpiresAt = isInterrupted, expiresAt })
 		}
 	}
 	return nil
 }
 
-// lateStop returns why a live child must stop: its time is over, or a run above it has been stopped.
-func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
-	if r.Ended() && r.Dispatch.Stop != event.StopNone { // a question has opened again
+// pendingStop returns why a live child must stop: its time is over, or a run above it has been stopped.
+func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
+	if r.Ended() && r.Dispatch.Stop != event.StopNone { // an interrupt has opened again
 		return r.Dispatch.Stop, nil
 	}
 	for child := r; child.Caller() != "" && child.Dispatch.DeferOn == 0; {
@@ -242,7 +245,7 @@ func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 			return event.StopNone, err
 		}
 		if caller == nil {
-			if why, err := stopOfAnswer(tx, r); why != event.StopNone || err != nil {
+			if why, err := stopOfResumingRun(tx, r); why != event.StopNone || err != nil {
 				return why, err
 			}
 			break
@@ -258,13 +261,13 @@ func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 	return overdue(tx, r), nil
 }
 
-// stopOfAnswer returns the stop that has reached the newest run after a child with a question. Nothing else remembers that stop
-// if the caller is deleted before the question opens again.
-func stopOfAnswer(tx *transaction, asker *stored.Run) (why event.Stop, err error) {
-	if tx.level < event.LevelJobs || !asker.Ended() {
+// stopOfResumingRun returns the stop that has reached the newest run after an interrupted child. No other run records that stop
+// if the caller is deleted before the interrupt opens again.
+func stopOfResumingRun(tx *transaction, interrupted *stored.Run) (why event.Stop, err error) {
+	if tx.level < event.LevelJobs || !interrupted.Ended() {
 		return event.StopNone, nil
 	}
-	for r := asker; r != nil && err == nil; r, _, err = state.FindNext(tx.state, r) {
+	for r := interrupted; r != nil && err == nil; r, _, err = state.FindNext(tx.state, r) {
 		why = r.Dispatch.OrZero().Stop
 	}
 	if why != event.StopCaller && why != event.StopTimeout {
@@ -290,26 +293,27 @@ func stopOfWork(tx *transaction, caller, child *stored.Run) (_ event.Stop, err e
 	return event.StopNone, err
 }
 
-// markOlderAskers finds the children that have asked before [event.LevelEndings], so that cancels and expiries reach them.
-func markOlderAskers(tx *transaction) error {
-	asked := make(map[stored.InterruptKey]stored.StreamID)
-	note := func(key stored.InterruptKey, i *stored.Interrupt) {
-		if delete(asked, key); i != nil && i.Status == event.InterruptPending {
-			asked[key] = i.AskedBy
+// markOlderInterrupted finds the children that have raised interrupts before [event.LevelEndings], so that cancels and
+// expiries reach them.
+func markOlderInterrupted(tx *transaction) error {
+	raisedBy := make(map[stored.InterruptKey]stored.StreamID)
+	record := func(key stored.InterruptKey, i *stored.Interrupt) {
+		if delete(raisedBy, key); i != nil && i.Status == event.InterruptPending {
+			raisedBy[key] = i.AskedBy
 		}
 	}
-	if err := stored.ScanAllInterrupts(tx.state.Latest.Txn, note); err != nil {
+	if err := stored.ScanAllInterrupts(tx.state.Latest.Txn, record); err != nil {
 		return err
 	}
 	for _, o := range slices.Backward(tx.state.Overlays()) {
 		for thread, of := range o.Interrupts {
 			for id, i := range of {
-				note(stored.InterruptKey{Thread: thread, ID: id}, i)
+				record(stored.InterruptKey{Thread: thread, ID: id}, i)
 			}
 		}
 	}
 	var threads []event.ThreadID
-	for _, sid := range asked { // in any order: the threads are sorted below
+	for _, sid := range raisedBy { // in any order: the threads are sorted below
 		r, err := tx.state.RunOf(sid)
 		if err != nil {
 			return err

@@ -39,7 +39,7 @@ func timeOut(tx *transaction, c *event.TimeOut) (event.Result, error) {
 	if refusal != nil || err != nil || overdue(tx, r) == event.StopNone {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	if r.Ended() { // settleCalls converts the expiry of its questions again, because the clock can have been corrected
+	if r.Ended() { // reconcileCalls converts the expiry of its interrupts again, because the clock can have been corrected
 		callChanged(tx, r.Thread)
 		return event.Result{}, nil
 	}
@@ -54,8 +54,8 @@ func overdue(tx *transaction, r *stored.Run) event.Stop {
 	return event.StopNone
 }
 
-// checkLateEnd refuses events with which a host ends a run that has timed out. The host believes in a cancel, or it has not
-// noticed anything. It has stopped working, so the cluster ends the run now.
+// checkLateEnd refuses events with which a host ends a run that has timed out. The host takes the timeout for a cancel, or
+// has not noticed it. The host has stopped working, so the cluster ends the run now.
 func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refusal, error) {
 	if !r.Dispatch.TimedOut() || walk == nil || !walk.Ended() {
 		return nil, nil

@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for runs that wait for a time, a message or a child. Such a run gives up its host, or only its concurrency
+// slot.
+
 // releaseToWait lets a run wait without a host. The wait is the same state as that of a new run before its start time.
 func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
@@ -18,7 +21,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 		return refuse(&event.InvalidEvent{Reason: "no claim gets this run, so its host must keep it"}), nil
 	}
 	await := event.Await{Until: c.Until, Message: c.Message, Calls: len(c.Calls) > 0}
-	over, err := isOver(tx, r, c)
+	over, err := isWaitOver(tx, r, c)
 	if err != nil {
 		return event.Result{}, err
 	}
@@ -60,8 +63,8 @@ func heldRun(tx *transaction, id event.RunID, epoch event.Epoch) (*stored.Run, e
 	return r, nil, nil
 }
 
-// isOver reports whether something has happened already that would end a wait.
-func isOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error) {
+// isWaitOver reports whether something has happened already that would end a wait.
+func isWaitOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error) {
 	if c.Until != 0 && c.Until <= tx.now || c.Until == 0 && !c.Message && len(c.Calls) == 0 {
 		return true, nil
 	}
@@ -80,7 +83,7 @@ func isOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error
 func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
 	d := *r.Dispatch
 	d.Await = left
-	moveOn(tx, writableRun(tx, r), d)
+	advanceDispatch(tx, writableRun(tx, r), d)
 }
 
 // wakeInThread shortens the waits in a thread to what left returns. It also tells the hosts that wait there and keep their runs.
@@ -104,8 +107,8 @@ func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.Open
 	return nil
 }
 
-// setPlace lets a run give up its place in a limit while its host keeps it, and take it back later. Otherwise a run that waits
-// for a child with the same limit could wait for ever.
+// setPlace lets a run give up its slot in a concurrency limit while its host keeps the run, and take the slot back later.
+// Otherwise a run that waits for a child with the same limit could wait for ever.
 func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
 	if refusal != nil || err != nil {
@@ -114,18 +117,18 @@ func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
 	if !r.Dispatch.Limited() || !r.Lease.Placed() || !c.Yield && r.Dispatch.Place == event.PlaceTaken {
 		return event.Result{Run: r.View()}, nil
 	}
-	place := event.PlaceYielded
+	slot := event.PlaceYielded
 	if !c.Yield {
-		place = tx.state.OpenRuns.PlaceAfterYield(r)
+		slot = tx.state.OpenRuns.PlaceAfterYield(r)
 	}
 	r = writableRun(tx, r)
-	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = place })
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = slot })
 	reviveRun(tx, r)
 	leaseChanged(tx, r, true)
 	v := r.View()
-	switch place {
+	switch slot {
 	case event.PlaceYielded:
-		err = passPlaceOn(tx, r)
+		err = passSlotOn(tx, r)
 	case event.PlaceWanted:
 		v.Wait = &event.Wait{For: event.WaitLimit}
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rule for an append, which adds a batch of events to a run: all of them or none.
+
 // applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, waiting,
 // expected offset, producer gap, grammar, inbox. It changes nothing before all checks have passed.
 func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, error) {
@@ -38,7 +40,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if b.Expect != nil && *b.Expect != r.Tail {
 		return refuse(&event.OffsetConflict{Expected: *b.Expect, Tail: r.Tail}), nil
 	}
-	if refusal := p.gap(); refusal != nil {
+	if refusal := p.checkGap(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
@@ -66,7 +68,7 @@ func checkEpoch(r *stored.Run, epoch *event.Epoch) event.Refusal {
 }
 
 // writeBatch stores a batch that has passed all checks. r must be the active overlay's copy.
-func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producing, walk *event.Walk) (event.Result, error) {
+func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck, walk *event.Walk) (event.Result, error) {
 	first := r.Tail
 	for i := range b.Events {
 		e := &b.Events[i]
@@ -81,13 +83,13 @@ func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producing, wa
 		return event.Result{}, err
 	}
 	if p != nil {
-		if err := rememberProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail, Body: b.BodyHash}); err != nil {
+		if err := storeProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail, Body: b.BodyHash}); err != nil {
 			return event.Result{}, err
 		}
 	}
 	reviveRun(tx, r)
 	tx.touchAppended(r, b.Events)
-	tx.noteLease(r, true)
+	tx.reportLease(r, true)
 	tx.effects.Write(r.SID[:])
 	tx.effect(uint64(first), uint64(r.Tail), r.Chain, uint64(r.Epoch), r.Used, uint64(len(r.Open)), r.Producers)
 	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested}}, nil
@@ -118,10 +120,10 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if b.Expect != nil && *b.Expect > 0 {
 		return refuse(&event.OffsetConflict{Expected: *b.Expect}), nil
 	}
-	var p *producing
+	var p *producerCheck
 	if b.Producer != nil {
-		p = &producing{ref: b.Producer}
-		if refusal := p.gap(); refusal != nil {
+		p = &producerCheck{ref: b.Producer}
+		if refusal := p.checkGap(); refusal != nil {
 			return event.Result{Refusal: refusal}, nil
 		}
 	}

@@ -10,13 +10,15 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// An approval covers only the call that the approver saw. An [event.Review] covers the runs that have ended, and listed calls.
-// These rules cover the open runs before the answer, whose events still become part of the answer's history.
+// An approval covers only the tool call that the approver saw. These rules keep other runs from changing that call.
+//
+// An [event.Review], which a node makes before it proposes a command, covers the runs that have ended, and listed calls. These
+// rules cover the open runs before the resuming run, because their events still become a part of its history.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 
-// checkApprovals refuses events that would let an answer count for something else. checkAnswers has accepted them. Below
+// checkApprovals refuses events that would let a decision count for something else. checkDecisions has accepted them. Below
 // [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt has a call or an approval.
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
@@ -28,7 +30,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 	}
 	for n := range events {
 		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
-			return checkAnswersBehind(tx, r, events)
+			return checkApprovalsBehind(tx, r, events)
 		}
 	}
 	return nil, nil
@@ -41,7 +43,7 @@ func writesCall(tx *transaction, e *event.Event) bool {
 	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= event.LevelIdleRuns
 }
 
-// countCallLists makes the reviews of answers outdated if events list calls.
+// countCallLists makes the reviews of decisions outdated if events list calls.
 func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error {
 	if tx.level < event.LevelConversations {
 		return nil
@@ -72,15 +74,15 @@ func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 	})
 }
 
-// checkReview refuses answers whose review is outdated, and approvals of a call that an open run has begun to write again.
+// checkReview refuses decisions whose review is outdated, and approvals of a call that an open run has begun to write again.
 // It also refuses an approval of an id that has a [state.WaitingApproval].
 func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event) (event.Refusal, error) {
 	t, err := tx.state.FindThread(r.Thread)
 	if err != nil {
 		return nil, err
 	}
-	said, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
-	if said.Review != 0 && said.Review != t.Review(len(open)) {
+	refs, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
+	if refs.Review != 0 && refs.Review != t.Review(len(open)) {
 		return &event.StaleReview{}, nil
 	}
 	all, err := tx.state.InterruptsOf(&t, r.Thread)
@@ -88,8 +90,8 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 		return nil, err
 	}
 	decisions := event.DecisionsOf(started.Raw)
-	for _, answer := range said.Answers {
-		i := all[stored.FingerprintOf(answer.InterruptID)]
+	for _, resume := range refs.Answers {
+		i := all[stored.FingerprintOf(resume.InterruptID)]
 		if !decisions[i.ID].Permits {
 			continue
 		}
@@ -115,8 +117,8 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 	return nil, nil
 }
 
-// checkAnswersBehind refuses events that replace a call or an interrupt whose approval is behind an open run.
-func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
+// checkApprovalsBehind refuses events that replace a call or an interrupt whose approval is behind an open run.
+func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	open := tx.state.OpenRuns.InThread(r.Thread)
 	if len(open) < 2 {
 		return nil, nil
@@ -172,8 +174,8 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 	return approved
 }
 
-// displaces reports whether an event of r writes the call of an interrupt again, or asks something else with its id. A run that
-// has answers to some interrupts may repeat the others.
+// displaces reports whether an event of r writes the call of an interrupt again, or raises another interrupt with its id. A
+// run that has resumed some interrupts may repeat the others.
 func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) (bool, error) {
 	if writesCall(tx, e) {
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
@@ -190,17 +192,18 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 	return meansOlderCall(tx, r, i)
 }
 
-// meansOlderCall reports whether r, which asks with both ids of an interrupt, means another call. The host of the approval would get
-// that call. A run that is older than the asker means the same call only if both repeat the interrupt of a third run.
+// meansOlderCall is for a run r that raises an interrupt with the same id and the same call id as i. It reports whether r
+// means another call, which the host of the approval would get. A run that is older than the interrupted run means the
+// same call only if both repeat the interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
 		return false, nil
 	}
-	asker, err := tx.state.RunOf(i.AskedBy)
+	interrupted, err := tx.state.RunOf(i.AskedBy)
 	if err != nil {
 		return false, err
 	}
-	if asker.Answers == 0 {
+	if interrupted.Answers == 0 {
 		return true, nil
 	}
 	return hasCall(tx, r, i.Call)
@@ -219,7 +222,8 @@ func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 }
 
 // blocksApproval reports whether an open run has started the call of an interrupt, or has given it a result. A run that has written
-// nothing since the asking run began does not count. Usually its server has died, and the asking run has repeated its turn.
+// nothing since the interrupted run began does not count. Usually its server has died, and the interrupted run has repeated
+// its turn.
 func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (bool, error) {
 	r, err := tx.state.RunOf(run)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The gateway checks credentials. These rules need the state at the moment of a creation, so Apply has them.
+// These rules limit what a credential without the permission write can do with a new run. The gateway checks credentials,
+// but these checks need the state at the moment of the creation. So Apply makes them.
 
 // checkCreator refuses a new run with which its creator would decide what only a host may decide. retried can be nil.
 func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
@@ -26,7 +27,7 @@ func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (eve
 		return nil, nil
 	}
 	if d := c.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
-		return checkAnswerer(tx, c, d.Answers)
+		return checkDecisionSender(tx, c, d.Answers)
 	}
 	return checkMessageToChild(tx, c, c.Agent)
 }
@@ -40,43 +41,44 @@ func checkNewThread(tx *transaction, thread event.ThreadID) (event.Refusal, erro
 	return &event.RunExists{}, nil
 }
 
-// checkAnswerer keeps the answers of a credential without write with the agents that have asked. The run goes to the agent of
-// its first answer, so the questions of other agents can only be cancelled.
-func checkAnswerer(tx *transaction, c *event.CreateRun, answers []event.Answer) (event.Refusal, error) {
+// checkDecisionSender ensures that the decisions of a credential without write go to the agents that raised the interrupts. The run
+// goes to the agent of its first decision, so the interrupts of other agents can only be cancelled.
+func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.Answer) (event.Refusal, error) {
 	pending, err := pendingInterrupts(tx, c.Thread)
 	if err != nil {
 		return nil, err
 	}
 	var agent event.AgentName
 	var continuesCall bool
-	for n, answer := range answers {
-		i := pending[stored.FingerprintOf(answer.InterruptID)]
+	for n, resume := range decisions {
+		i := pending[stored.FingerprintOf(resume.InterruptID)]
 		if i == nil {
-			return nil, nil // checkAnswers refuses it
+			return nil, nil // checkDecisions refuses it
 		}
-		asker, err := tx.state.RunOf(i.AskedBy)
+		interrupted, err := tx.state.RunOf(i.AskedBy)
 		if err != nil {
 			return nil, err
 		}
 		if n == 0 {
-			agent, continuesCall = asker.Agent(), asker.Caller() != ""
+			agent, continuesCall = interrupted.Agent(), interrupted.Caller() != ""
 		}
-		dismissed := answer.Cancelled && !event.AnswerHasPayload(c.Started.Raw, i.ID)
+		dismissed := resume.Cancelled && !event.AnswerHasPayload(c.Started.Raw, i.ID)
 		switch {
-		case c.Agent != "" && c.Agent != agent, asker.Agent() != agent && !dismissed:
+		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:
 			return needsWriter(c, i.ID, "agent"), nil
-		case c.TimeoutMs != 0 && asker.Dispatch.OrZero().Caller != "": // the time of a call is that of its caller
+		case c.TimeoutMs != 0 && interrupted.Dispatch.OrZero().Caller != "": // the time of a call is that of its caller
 			return needsWriter(c, i.ID, "timeoutMs"), nil
 		}
 	}
 	if continuesCall {
 		return nil, nil
 	}
-	return checkMessageToChild(tx, c, agent) // another run in a child's thread can have asked
+	return checkMessageToChild(tx, c, agent) // another run in a child's thread can have raised the interrupt
 }
 
-// checkMessageToChild keeps a child's thread with the child's agent and time. A run that waits for the child goes on with the
-// call if the child asks a question, and a retry of the child can make any run wait. Only writers may stop a deferred child.
+// checkMessageToChild is for a new run in the thread of a child. It refuses a run with another agent than the child's, or
+// with its own timeout. The reason is that the new run can take over the call: a run that waits for the child does so if
+// the child raises an interrupt, and a retry of the child can make any run wait. Only writers may stop a deferred child.
 // agent is the one that the run has chosen or inherits.
 func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentName) (event.Refusal, error) {
 	if !c.Interrupt && agent == "" && c.TimeoutMs == 0 {
@@ -97,6 +99,6 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentN
 	return nil, nil
 }
 
-func needsWriter(c *event.CreateRun, interruptID, member string) event.Refusal {
-	return &event.AnswerForbidden{InterruptID: interruptID, Member: member, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
+func needsWriter(c *event.CreateRun, interruptID, field string) event.Refusal {
+	return &event.AnswerForbidden{InterruptID: interruptID, Member: field, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
 }

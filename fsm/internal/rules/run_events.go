@@ -6,9 +6,9 @@ import (
 )
 
 // How events are added to a run: [checkEvents] checks them, [addBareEvent] adds them, and [concludeEvents] updates
-// everything that depends on them: open spans, used ids, questions and answers, and the run's end.
+// everything that depends on them: open spans, used ids, interrupts and decisions, and the run's end.
 
-// walkEvents checks the events against the run's grammar.
+// walkEvents checks the events against the run's grammar. The returned walk has the run's progress after the events.
 func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Walk, event.Refusal, error) {
 	var damage error
 	w := event.NewWalk(r.Progress(), event.Rules{
@@ -36,19 +36,19 @@ func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Wa
 	return w, nil, nil
 }
 
-// checkEvents rejects events that do not fit the run's grammar, and answers to questions that are not open.
+// checkEvents rejects events that do not fit the run's grammar, and decisions on interrupts that are not open.
 // [concludeEvents] needs the result. sender is nil if the events come from a writer.
 func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (*event.Walk, event.Refusal, error) {
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal == nil && err == nil {
-		refusal, err = checkDialogue(tx, r, events, sender)
+		refusal, err = checkInterruptRefs(tx, r, events, sender)
 	}
 	return walk, refusal, err
 }
 
-// checkDialogue compares events with the interrupts of their thread.
-func checkDialogue(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
-	if refusal, err := checkAnswers(tx, r, events, sender); refusal != nil || err != nil {
+// checkInterruptRefs compares events with the interrupts of their thread.
+func checkInterruptRefs(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
+	if refusal, err := checkDecisions(tx, r, events, sender); refusal != nil || err != nil {
 		return refusal, err
 	}
 	return checkApprovals(tx, r, events)
@@ -76,13 +76,13 @@ func addEvent(tx *transaction, r *stored.Run, raw []byte) {
 // concludeEvents updates the run after events that [checkEvents] accepted were added, beginning at offset first. r must
 // be the active overlay's copy.
 func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *event.Walk) error {
-	if err := noteDialogue(tx, r, first, events); err != nil {
+	if err := recordInterrupts(tx, r, first, events); err != nil {
 		return err
 	}
 	if err := countCallLists(tx, r, events); err != nil {
 		return err
 	}
-	if noteWriter(tx, r, first, events); r.Tail > 1 { // a host without a lease has got it
+	if updateDispatchAfterEvents(tx, r, first, events); r.Tail > 1 { // a host without a lease has got it
 		beginTimeout(tx, r)
 	}
 	return advanceRun(tx, r, walk)
@@ -116,9 +116,9 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		if r.RetainMs != nil {
 			o.Meta.Retention.Own++
 		}
-		noteWaiting(tx, r)
+		markUnarchived(tx, r)
 		touchIndex(tx, r)
-		return noteEnd(tx, r)
+		return handleRunEnd(tx, r)
 	}
 	return nil
 }
@@ -147,8 +147,8 @@ func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
 	}
 }
 
-// noteEnd does what follows from a run's end for its thread, its limit, its calls and for the readers of the stream of changes.
-func noteEnd(tx *transaction, r *stored.Run) error {
+// handleRunEnd applies the consequences of a run's end to its thread, its limit, its calls and the stream of changes.
+func handleRunEnd(tx *transaction, r *stored.Run) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
 		return err
@@ -162,10 +162,10 @@ func noteEnd(tx *transaction, r *stored.Run) error {
 	if err := startDeferred(tx, r); err != nil {
 		return err
 	}
-	if err := giveBackAnswers(tx, r); err != nil {
+	if err := reopenInterrupts(tx, r); err != nil {
 		return err
 	}
-	if err := passPlaceOn(tx, r); err != nil {
+	if err := passSlotOn(tx, r); err != nil {
 		return err
 	}
 	if r.Status == event.StatusCancelled && !r.CancelRequested { // its host has cancelled it

@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// A deleted run leaves a tombstone: its id, and its position in its thread. These rules remove tombstones after their
+// time.
+
 // forgetRun frees the id of a deleted run.
 func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
 	n, due, err := state.Forgettable(tx.state, id, tx.now)
@@ -15,11 +18,11 @@ func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
 	stored.ForgetName(tx.changes, id, n)
 	tx.effects.Write(n.SID[:])
 	tx.effect(tx.changes.Meta.Forgetting.Cycle)
-	noteErasure(tx) // an id can name a person
+	recordErasure(tx) // an id can name a person
 	return event.Result{}, nil
 }
 
-// forgetPlaces removes what old runs have left at the beginning of a thread, and the thread if that is all.
+// forgetPlaces removes the positions of deleted runs at the beginning of a thread. If nothing is left, it removes the thread.
 //
 // If the first run stays for ever, the thread keeps about 60 bytes for each later run that is deleted, but not its id.
 func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, error) {
@@ -28,7 +31,7 @@ func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, err
 		return event.Result{}, err
 	}
 	due, _, err := tx.changes.Meta.DuePlaces(&head, event.MaxForgottenPlaces, func(n event.Ordinal) (stored.Placed, error) {
-		return tx.state.FindPlace(stored.Place{Thread: thread, Ordinal: n})
+		return tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n})
 	})
 	if due == 0 || err != nil {
 		return refuse(event.ErrStaleVerdict), err

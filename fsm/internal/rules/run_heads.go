@@ -55,9 +55,9 @@ func writableRun(tx *transaction, r *stored.Run) *stored.Run {
 	if tx.changes.Runs[r.SID] == r {
 		return r
 	}
-	own := *r
-	tx.changes.SetRun(&own)
-	return &own
+	copied := *r
+	tx.changes.SetRun(&copied)
+	return &copied
 }
 
 // runChanged records a change of more than the run's tail.
@@ -95,7 +95,7 @@ func retainRun(tx *transaction, r *stored.Run, ms *int64) {
 		}
 		tx.changes.Mark(r.SID, stored.ChangeRetained, 128)
 	}
-	r.RetainMs = own(ms)
+	r.RetainMs = clonePointer(ms)
 }
 
 // dropRun removes an ended run from the state. purged says that retention is the reason.
@@ -128,7 +128,7 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	return eraseRun(tx, r, forked)
 }
 
-// reviveRun records that the run was written to. If its lease had lapsed, it is live again, because no other host has
+// reviveRun records that the run was written to. If its lease had expired, it is live again, because no other host has
 // acquired the run. r must be the active overlay's copy.
 func reviveRun(tx *transaction, r *stored.Run) {
 	if r.Lease == event.LeaseStateLapsed {

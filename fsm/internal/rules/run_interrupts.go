@@ -8,7 +8,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// cancelWithQuestions starts no run, so no agent can mistake the cancel for an answer.
+// The rules that close interrupts for good, after a cancel or an edit. run_thread.go records interrupts and their
+// decisions.
+
+// cancelWithQuestions cancels a run together with its pending interrupts. It starts no run, so no agent can mistake the
+// cancel for a decision.
 func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
@@ -19,8 +23,8 @@ func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.R
 		return event.Result{}, err
 	case !r.Ended() || !closed:
 		return cancelRun(tx, (*event.CancelRun)(c))
-	case r.Asks(): // its caller must not wait for an answer that cannot come
-		if err := closeQuestions(tx, r, event.StopCaller); err != nil {
+	case r.Asks(): // its caller must not wait for a decision that cannot come
+		if err := closeInterrupts(tx, r, event.StopCaller); err != nil {
 			return event.Result{}, err
 		}
 	}
@@ -34,8 +38,8 @@ func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.R
 	return event.Result{Run: r.View()}, nil
 }
 
-// closeForGood cancels the pending questions of an ended run, or lets the answers of an open one stay. It reports whether there
-// were any.
+// closeForGood cancels the pending interrupts of an ended run. For an open run, it makes the run's decisions final, so that
+// their interrupts do not open again. It reports whether it has changed an interrupt.
 func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
 	head, err := tx.state.FindThread(r.Thread)
 	if err != nil {
@@ -65,9 +69,10 @@ func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
 	return closed, nil
 }
 
-// replacesAsker reports whether r has cancelled an interrupt, and branches off before the run that asked. Nobody may approve what
-// such an edit has replaced. The interrupt of a child must still open again, because its call can only go on with it.
-func replacesAsker(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+// replacesInterruptedRun reports whether r has cancelled an interrupt, and branches off before the interrupted run. Nobody
+// may approve what such an edit has replaced. The interrupt of a child must still open again, because its call can only go
+// on with it.
+func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	switch {
 	case tx.level < event.LevelConversations, i.Status != event.InterruptCancelled:
 		return false, nil

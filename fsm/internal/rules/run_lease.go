@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for the lease of a run: how it is acquired, renewed and released, and how it expires. This file also has
+// cancels, and the end that the cluster writes when no host does.
+
 // acquireLease gives a run's lease to the holder that requests it. A steal succeeds even if another holder's lease is
 // live.
 func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) {
@@ -28,7 +31,7 @@ func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) 
 // request never gets two epochs.
 func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Result, error) {
 	if epoch, ok := r.AcquiredBy(c.Key); ok {
-		return repeated(r, epoch), nil
+		return repeatedResult(r, epoch), nil
 	}
 	switch {
 	case r.Ended():
@@ -47,9 +50,9 @@ func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Re
 	return event.Result{Run: r.View()}, nil
 }
 
-// repeated answers a repeated request that already got an epoch. If another host has acquired the run since then, the
-// answer is Fenced, because the run's current epoch belongs to that host.
-func repeated(r *stored.Run, epoch event.Epoch) event.Result {
+// repeatedResult returns the result for a repeated request that already got an epoch. If another host has acquired the run since
+// then, the result is Fenced, because the run's current epoch belongs to that host.
+func repeatedResult(r *stored.Run, epoch event.Epoch) event.Result {
 	if epoch != 0 && epoch != r.Epoch {
 		return refuse(&event.Fenced{Epoch: epoch, CurrentEpoch: r.Epoch})
 	}
@@ -97,10 +100,10 @@ func nextEpoch(tx *transaction, r *stored.Run) event.Epoch {
 func leaseChanged(tx *transaction, r *stored.Run, renewed bool) {
 	runChanged(tx, r)
 	tx.touchRun(r)
-	tx.noteLease(r, renewed)
+	tx.reportLease(r, renewed)
 }
 
-// reviveLease makes a lapsed lease live again or changes its length, because the holder has renewed it.
+// reviveLease makes an expired lease live again or changes its length, because the holder has renewed it.
 func reviveLease(tx *transaction, c *event.ReviveLease) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	switch {
@@ -140,7 +143,7 @@ func releaseLease(tx *transaction, c *event.ReleaseLease) (event.Result, error) 
 	return event.Result{Run: r.View()}, err
 }
 
-// releaseRun leaves the run to a successor. The takeover window is takeoverMs or, if that is nil, at least a default
+// releaseRun leaves the run to another host. The takeover window is takeoverMs or, if that is nil, at least a default
 // time. r must be the active overlay's copy.
 func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) error {
 	return leaveHost(tx, r, takeoverMs, event.ChangeReleased)
@@ -155,26 +158,26 @@ func leaveHost(tx *transaction, r *stored.Run, takeoverMs *int64, change event.C
 	r.Lease, r.WindowMs = event.LeaseStateReleased, &window
 	tx.announce(change, r)
 	tx.state.OpenRuns.Change(r)
-	return passPlaceOn(tx, r)
+	return passSlotOn(tx, r)
 }
 
 // lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
 func lapseLease(tx *transaction, c *event.LapseLease) (event.Result, error) {
-	r, stale, err := findJudged(tx, c.Run, c.Epoch, c.Tail)
+	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil || r.Lease != event.LeaseStateHeld {
 		return refuse(event.ErrStaleVerdict), err
 	}
 	r = writableRun(tx, r)
 	r.Lease = event.LeaseStateLapsed
 	tx.announce(event.ChangeLapsed, r)
-	err = leavePlace(tx, r)
+	err = leaveSlot(tx, r)
 	leaseChanged(tx, r, false)
 	return event.Result{Run: r.View()}, err
 }
 
-// findJudged finds the run of a verdict. stale says that the verdict came too late: since the lessor decided, another
+// findRunOfVerdict finds the run of a verdict. stale says that the verdict came too late: since the lessor decided, another
 // host has acquired the run (another epoch), or the run got events (another tail) or ended.
-func findJudged(tx *transaction, id event.RunID, epoch event.Epoch, tail event.Offset) (r *stored.Run, stale bool, err error) {
+func findRunOfVerdict(tx *transaction, id event.RunID, epoch event.Epoch, tail event.Offset) (r *stored.Run, stale bool, err error) {
 	r, refusal, err := existingRun(tx, id)
 	if refusal != nil || err != nil {
 		return nil, true, err
@@ -184,7 +187,7 @@ func findJudged(tx *transaction, id event.RunID, epoch event.Epoch, tail event.O
 
 // expireRun ends a run whose host is gone and that no other host has acquired.
 func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
-	r, stale, err := findJudged(tx, c.Run, c.Epoch, c.Tail)
+	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
@@ -214,7 +217,7 @@ func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run,
 	return requestStop(tx, r, event.StopNone, withinMs)
 }
 
-// requestStop is requestCancel with a reason. The first request decides. A run that waits has no host to ask, so it ends at once.
+// requestStop is requestCancel with a reason. The first request decides. A run that waits has no host to notify, so it ends at once.
 func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) (*stored.Run, error) {
 	if r.CancelRequested {
 		return r, nil
@@ -282,7 +285,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	}
 	runChanged(tx, r)
 	tx.touchRun(r)
-	tx.tellLessor(r, false) // it learns of every run that the cluster ends
+	tx.notifyLessor(r, false) // it learns of every run that the cluster ends
 	if n := len(tx.leaseViews); n > 0 {
 		v := &tx.leaseViews[n-1]
 		v.EndedBy, v.Offer.Dispatch = status, r.Dispatch // the dispatch says whether it has timed out

@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules that create and delete runs.
+
 // createRun creates a run. If the run already exists in the same thread, the result is that run, and a named holder
 // acquires it. If it exists in another thread, the command is refused.
 func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
@@ -25,7 +27,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 		v.Open = nil
 		return refuse(&event.RunExists{Run: v}), nil
 	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
-		result := repeated(r, r.CreateEpoch)
+		result := repeatedResult(r, r.CreateEpoch)
 		result.Created = result.Refusal == nil
 		return result, nil
 	case c.Holder == "":
@@ -39,7 +41,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 	r = tx.changes.Runs[r.SID] // the copy that has the lease
 	r.TakeoverMs = c.TakeoverMs
 	runChanged(tx, r)
-	tx.noteLease(r, true)
+	tx.reportLease(r, true)
 	result.Run = r.View()
 	return result, nil
 }
@@ -117,7 +119,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	case c.Enqueue:
 		err = queueChanged(tx, r.Thread)
 	case caller != nil:
-		err = noteCall(tx, caller, r)
+		err = recordCall(tx, caller, r)
 	}
 	if retried != nil && err == nil {
 		callChanged(tx, r.Thread)

@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The rules that change the metadata of runs and threads.
+
 // patchRun merges a JSON merge patch (RFC 7396) into the run's metadata, changes how long it is kept, or both.
 func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
@@ -24,7 +26,7 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 			return refuse(refusal), nil
 		}
 	}
-	if tx.level >= event.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameTerm(r.RetainMs, c.Retain.Ms)) {
+	if tx.level >= event.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameRetention(r.RetainMs, c.Retain.Ms)) {
 		return event.Result{Run: r.View()}, nil
 	}
 	if !bytes.Equal(merged, r.Metadata) {
@@ -105,4 +107,4 @@ func sameMetadata(a, b []byte) bool {
 	return bytes.Equal(a, b) || compact(a) == compact(b)
 }
 
-func sameTerm(a, b *int64) bool { return a == b || a != nil && b != nil && *a == *b }
+func sameRetention(a, b *int64) bool { return a == b || a != nil && b != nil && *a == *b }

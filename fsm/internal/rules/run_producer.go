@@ -7,16 +7,16 @@ import (
 
 // How repeated appends of a producer are recognised, for runs and for plain streams.
 
-// producing is the result of checking a request's producer headers against a log. It is nil if the request has none.
-type producing struct {
+// producerCheck is the result of checking a request's producer headers against a log. It is nil if the request has none.
+type producerCheck struct {
 	ref    *event.Producer
 	known  *stored.Producer // nil if the log does not know the producer
-	forget event.ProducerID
-	full   bool
+	forget event.ProducerID // the producer that the log drops to make room for a new one
+	full   bool             // the log has no room for a new producer
 }
 
 // checkProducer checks a request's producer headers against a log. It refuses an outdated producer epoch.
-func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*producing, event.Refusal, error) {
+func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*producerCheck, event.Refusal, error) {
 	if ref == nil {
 		return nil, nil, nil
 	}
@@ -24,7 +24,7 @@ func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*pr
 	if err != nil {
 		return nil, nil, err
 	}
-	p := &producing{ref: ref, known: all[ref.ID]}
+	p := &producerCheck{ref: ref, known: all[ref.ID]}
 	switch {
 	case p.known == nil:
 		forget, ok := stored.Admit(all, tx.now)
@@ -36,12 +36,12 @@ func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*pr
 }
 
 // repeated reports whether the log has already accepted the request's sequence number.
-func (p *producing) repeated() bool {
+func (p *producerCheck) repeated() bool {
 	return p != nil && p.known != nil && p.ref.Epoch == p.known.Epoch && p.ref.Seq <= p.known.LastSeq
 }
 
-// duplicate returns the answer to a repeated batch: the same as for the first one.
-func (p *producing) duplicate(r *stored.Run, b *event.Batch) event.Result {
+// duplicate returns the result for a repeated batch: the same as for the first one.
+func (p *producerCheck) duplicate(r *stored.Run, b *event.Batch) event.Result {
 	was, ok := p.known.Lookup(p.ref.Seq)
 	switch {
 	case !ok:
@@ -52,8 +52,8 @@ func (p *producing) duplicate(r *stored.Run, b *event.Batch) event.Result {
 	return event.Result{Appended: event.Appended{FirstOffset: was.First, Tail: was.Tail, Duplicate: true, CancelRequested: r.CancelRequested}}
 }
 
-// gap refuses a sequence number that is not the producer's next one.
-func (p *producing) gap() event.Refusal {
+// checkGap refuses a sequence number that is not the producer's next one.
+func (p *producerCheck) checkGap() event.Refusal {
 	if p == nil {
 		return nil
 	}
@@ -70,8 +70,8 @@ func (p *producing) gap() event.Refusal {
 	return nil
 }
 
-// streamResult returns the answer of the Durable Streams protocol about a producer: its last accepted request.
-func (p *producing) streamResult() *event.StreamResult {
+// streamResult returns the part of a Durable Streams result that is about a producer: its last accepted request.
+func (p *producerCheck) streamResult() *event.StreamResult {
 	switch {
 	case p == nil:
 		return &event.StreamResult{}
@@ -81,16 +81,16 @@ func (p *producing) streamResult() *event.StreamResult {
 	return &event.StreamResult{ProducerEpoch: p.ref.Epoch, ProducerSeq: p.ref.Seq}
 }
 
-// outOfTurn refuses a sequence number that is not the producer's next one. A new producer epoch must begin with 0.
-func (p *producing) outOfTurn() event.Refusal {
+// checkSequence refuses a sequence number that is not the producer's next one. A new producer epoch must begin with 0.
+func (p *producerCheck) checkSequence() event.Refusal {
 	if p != nil && p.known != nil && p.ref.Epoch > p.known.Epoch && p.ref.Seq != 0 {
 		return &event.ProducerReset{ProducerEpoch: p.known.Epoch}
 	}
-	return p.gap()
+	return p.checkGap()
 }
 
-// rememberProducer stores a producer's accepted append.
-func rememberProducer(tx *transaction, l *stored.LogHead, p *producing, done stored.Remembered) error {
+// storeProducer stores a producer's accepted append.
+func storeProducer(tx *transaction, l *stored.LogHead, p *producerCheck, done stored.Remembered) error {
 	all, err := tx.state.ProducersOf(l)
 	if err != nil {
 		return err

@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for retention: its setting, and the purge of runs whose time is over.
+
 // setRetention changes how long ended runs are kept. It purges no runs itself. The leader proposes a command for each
 // run to purge.
 func setRetention(tx *transaction, c *event.SetRetention) event.Result {
@@ -16,7 +18,7 @@ func setRetention(tx *transaction, c *event.SetRetention) event.Result {
 		}
 		tx.effect(uint64(*c.ForgetAfterMs), uint64(mt.Forgetting.Since))
 	}
-	mt.Retention.Retention = event.Retention{MaxAgeMs: own(c.MaxAgeMs), MaxRuns: own(c.MaxRuns), ForgetAfterMs: own(c.ForgetAfterMs)}
+	mt.Retention.Retention = event.Retention{MaxAgeMs: clonePointer(c.MaxAgeMs), MaxRuns: clonePointer(c.MaxRuns), ForgetAfterMs: clonePointer(c.ForgetAfterMs)}
 	var e stored.Encoder
 	mt.Retention.Encode(&e)
 	tx.effects.Write(e.B)
@@ -38,7 +40,7 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	if refusal != nil || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	over, err := tx.state.Outlived(r, tx.now, c.Newer, tx.state.InterruptsOf)
+	over, err := tx.state.RetentionExpired(r, tx.now, c.Newer, tx.state.InterruptsOf)
 	if err != nil {
 		return event.Result{}, err
 	}
@@ -48,29 +50,30 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	return dropEvidence(tx, r, true)
 }
 
-// dropEvidence is [dropRun] for a single run of a thread. It cancels the pending questions that need the run, because another
-// answer could repeat an effect. If a run is at work on such an answer, it refuses.
+// dropEvidence is [dropRun] for a single run of a thread. The run can be the only evidence that the tool of a pending interrupt
+// has run. Such interrupts are cancelled, because another decision could repeat the effect. If an open run has already
+// resumed one of them, the deletion is refused.
 func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, error) {
 	if tx.level < event.LevelEndings {
 		return event.Result{}, dropRun(tx, r, purged)
 	}
-	questions, atWork, err := state.QuestionsThatNeed(tx.state, r)
+	interrupts, resuming, err := state.InterruptsThatNeed(tx.state, r)
 	if err != nil {
 		return event.Result{}, err
 	}
-	if atWork != "" {
-		return refuse(&event.RunActive{ActiveRunID: atWork}), nil
+	if resuming != "" {
+		return refuse(&event.RunActive{ActiveRunID: resuming}), nil
 	}
-	if len(questions) > 0 {
-		if err := cancelUnprovable(tx, r.Thread, questions); err != nil {
+	if len(interrupts) > 0 {
+		if err := cancelUnprovable(tx, r.Thread, interrupts); err != nil {
 			return event.Result{}, err
 		}
 	}
 	return event.Result{}, dropRun(tx, r, purged)
 }
 
-// cancelUnprovable cancels questions of a thread. No run has given these answers, so no run can give them back.
-func cancelUnprovable(tx *transaction, thread event.ThreadID, questions []*stored.Interrupt) error {
+// cancelUnprovable cancels interrupts of a thread. No run has made these decisions, so no run's failure can reopen them.
+func cancelUnprovable(tx *transaction, thread event.ThreadID, interrupts []*stored.Interrupt) error {
 	t, err := writableThread(tx, thread)
 	if err != nil {
 		return err
@@ -79,13 +82,13 @@ func cancelUnprovable(tx *transaction, thread event.ThreadID, questions []*store
 	if err != nil {
 		return err
 	}
-	for _, q := range questions {
+	for _, q := range interrupts {
 		i := *q
 		i.Status, i.Answerer = event.InterruptCancelled, ""
 		setInterrupt(tx, t, thread, all, i)
-		asker, err := tx.state.RunOf(i.AskedBy)
-		if err == nil && asker.Asks() { // its caller must not wait for an answer that cannot come
-			err = closeQuestions(tx, asker, event.StopCaller)
+		interrupted, err := tx.state.RunOf(i.AskedBy)
+		if err == nil && interrupted.Asks() { // its caller must not wait for a decision that cannot come
+			err = closeInterrupts(tx, interrupted, event.StopCaller)
 		}
 		if err != nil {
 			return err
@@ -94,8 +97,8 @@ func cancelUnprovable(tx *transaction, thread event.ThreadID, questions []*store
 	return nil
 }
 
-// own returns a copy of an optional number.
-func own[T any](p *T) *T {
+// clonePointer returns a pointer to a copy of *p, or nil if p is nil.
+func clonePointer[T any](p *T) *T {
 	if p == nil {
 		return nil
 	}

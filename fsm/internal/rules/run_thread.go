@@ -30,7 +30,7 @@ func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, e
 	return t, nil
 }
 
-// joinThread gives a new run its place in its thread.
+// joinThread gives a new run its position in its thread.
 func joinThread(tx *transaction, r *stored.Run) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
@@ -49,7 +49,7 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// leaveThread removes a deleted run from its thread. Its place is not used again.
+// leaveThread removes a deleted run from its thread. Its position is not used again.
 func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
@@ -67,11 +67,11 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 }
 
 // newestRuns returns the newest runs that a thread still has, the newest first. most must not exceed their number, because
-// retention can have left many places without a run at the start.
+// retention can have left many positions without a run at the start.
 func newestRuns(tx *transaction, t *stored.ThreadHead, most uint64) ([]stored.StreamID, error) {
 	runs, thread := make([]stored.StreamID, 0, most), stored.FingerprintOf(t.ID)
 	for n := t.Next; n > 0 && len(runs) < cap(runs); n-- {
-		p, err := tx.state.FindPlace(stored.Place{Thread: thread, Ordinal: n - 1})
+		p, err := tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n - 1})
 		if err != nil {
 			return nil, err
 		}
@@ -84,9 +84,9 @@ func newestRuns(tx *transaction, t *stored.ThreadHead, most uint64) ([]stored.St
 
 const needsDecision = `answers a question that expects an approval, so its payload must be {"approved":true} or {"approved":false}`
 
-// checkAnswers refuses events that answer an interrupt which is not pending: no run of the thread asked it, or it was
-// already answered, or it is answered twice. It also checks the interrupt's terms. A retry repeats an answer that came in time.
-func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
+// checkDecisions refuses events that resume an interrupt which is not pending: no run of the thread raised it, or it already
+// has a decision, or it is resumed twice. It also checks the interrupt's terms. A retry may repeat a decision that came in time.
+func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
 	thread := r.Thread
 	var all map[stored.Fingerprint]*stored.Interrupt
 	seen := make(map[string]bool)
@@ -104,27 +104,27 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 				return nil, err
 			}
 		}
-		for at, answer := range d.Answers {
-			i := all[stored.FingerprintOf(answer.InterruptID)]
+		for at, resume := range d.Answers {
+			i := all[stored.FingerprintOf(resume.InterruptID)]
 			if i == nil {
-				return &event.InterruptNotPending{InterruptID: answer.InterruptID}, nil
+				return &event.InterruptNotPending{InterruptID: resume.InterruptID}, nil
 			}
-			again, err := repeatsAnswer(tx, r, events[n].Raw, i)
+			again, err := repeatsDecision(tx, r, events[n].Raw, i)
 			if err != nil {
 				return nil, err
 			}
-			switch late, err := comesLate(tx, r, i, answer); {
+			switch late, err := comesLate(tx, r, i, resume); {
 			case err != nil:
 				return nil, err
 			case i.Status != event.InterruptPending && !again:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
-			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!answer.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
+			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
 				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil
 			case late:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
 			case seen[i.ID]:
 				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil
-			case i.Terms.ExpectsApproval && !answer.Cancelled && !event.AnswerDecides(&events[n], i.ID):
+			case i.Terms.ExpectsApproval && !resume.Cancelled && !event.AnswerDecides(&events[n], i.ID):
 				return &event.InvalidEvent{Index: n, Reason: "input.resume[" + strconv.Itoa(at) + "] " + needsDecision}, nil
 			}
 			seen[i.ID] = true
@@ -133,39 +133,39 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 	return nil, nil
 }
 
-// comesLate reports whether a question has expired before an answer. A user may still dismiss it, unless its expiry has failed a
-// call: the child must not go on then.
-func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, answer event.Answer) (bool, error) {
+// comesLate reports whether an interrupt has expired before its decision. A user may still dismiss it, unless its expiry has
+// failed a call: the child must not go on then.
+func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event.Answer) (bool, error) {
 	if !i.Terms.Expired(tx.clock().TimeOfDay()) || r.RetryOf() != "" {
 		return false, nil
 	}
-	if !answer.Cancelled {
+	if !resume.Cancelled {
 		return true, nil
 	}
-	asker, err := tx.state.RunOf(i.AskedBy)
-	return err == nil && asker.Unanswered(), err
+	interrupted, err := tx.state.RunOf(i.AskedBy)
+	return err == nil && interrupted.Unanswered(), err
 }
 
-// repeatsAnswer reports whether a retry may repeat its answer to a question that has not opened again. The answer of a
-// run that it continues has stayed, a timeout has closed the question, or the retry [takesBack] its turn.
-func repeatsAnswer(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
+// repeatsDecision reports whether a retry may repeat its decision on an interrupt that has not opened again. There are three
+// cases: the decision of a run that it continues has stayed, a timeout has closed the interrupt, or [overridesDismissal] allows it.
+func repeatsDecision(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelEndings || r.RetryOf() == "" {
 		return false, nil
 	}
 	switch {
 	case i.Answerer == "":
-		asker, err := tx.state.RunOf(i.AskedBy)
-		return err == nil && asker.Unanswered(), err
+		interrupted, err := tx.state.RunOf(i.AskedBy)
+		return err == nil && interrupted.Unanswered(), err
 	case i.Answered == (stored.StreamID{}):
-		return takesBack(tx, r, started, i)
+		return overridesDismissal(tx, r, started, i)
 	}
 	by, gone, err := existingRun(tx, i.Answerer)
 	return gone == nil && err == nil && by.SID == i.Answered && (by.ID == r.First() || by.First() == r.First()), err
 }
 
-// noteDialogue records the questions and answers in events. The events begin at offset first of the run, and
-// checkAnswers has accepted them.
-func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) error {
+// recordInterrupts records the interrupts and decisions in events. The events begin at offset first of the run, and
+// checkDecisions has accepted them.
+func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) error {
 	for n := range events {
 		d := events[n].Header.Dialogue
 		if d == nil {
@@ -185,9 +185,9 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 		if tx.level >= event.LevelConversations {
 			decisions, calls = event.DecisionsOf(events[n].Raw), event.AskedCalls(events[n].Raw)
 		}
-		for _, answer := range d.Answers {
-			i := *all[stored.FingerprintOf(answer.InterruptID)]
-			if r.Answers++; i.Answered != (stored.StreamID{}) { // a retry repeats an answer that has stayed
+		for _, resume := range d.Answers {
+			i := *all[stored.FingerprintOf(resume.InterruptID)]
+			if r.Answers++; i.Answered != (stored.StreamID{}) { // a retry repeats a decision that has stayed
 				continue
 			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
@@ -195,7 +195,7 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 				i.ApprovedBy, i.Pinned = r.SID, decision.AskedBy != ""
 				t.Approvals++
 			}
-			if answer.Cancelled {
+			if resume.Cancelled {
 				i.Status = event.InterruptCancelled
 			}
 			setInterrupt(tx, t, r.Thread, all, i)
@@ -209,7 +209,7 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 		}
 		for index, id := range d.Asked {
 			replaced := all[stored.FingerprintOf(id)]
-			if err := repeatQuestion(tx, r, replaced); err != nil {
+			if err := continueCallAfterReplace(tx, r, replaced); err != nil {
 				return err
 			}
 			i := stored.Interrupt{ID: id, Terms: terms[id], Call: calls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
@@ -223,11 +223,11 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 	return nil
 }
 
-// giveBackAnswers makes the interrupts that a run answered pending again, because the run did not succeed.
-// After a cleanup they stay answered, because another answer would build on things that are gone. They also stay after
-// [cancelWithQuestions], and if the run [replacesAsker].
-func giveBackAnswers(tx *transaction, r *stored.Run) error {
-	if !state.GivesBackAnswers(r) {
+// reopenInterrupts makes the interrupts that a run resumed pending again, because the run did not succeed.
+// After a cleanup their decisions stay, because another decision would build on things that are gone. They also stay after
+// [cancelWithQuestions], and if the run [replacesInterruptedRun].
+func reopenInterrupts(tx *transaction, r *stored.Run) error {
+	if !state.ReopensInterrupts(r) {
 		return nil
 	}
 	t, err := writableThread(tx, r.Thread)
@@ -238,15 +238,15 @@ func giveBackAnswers(tx *transaction, r *stored.Run) error {
 	if err != nil {
 		return err
 	}
-	answered := make(map[stored.Fingerprint]*stored.Interrupt)
+	resumed := make(map[stored.Fingerprint]*stored.Interrupt)
 	for id, i := range all {
 		if i.Answered == r.SID {
-			answered[id] = i
+			resumed[id] = i
 		}
 	}
-	for _, id := range stored.SortedKeys(answered) {
-		i := *answered[id]
-		replaced, err := replacesAsker(tx, r, &i)
+	for _, id := range stored.SortedKeys(resumed) {
+		i := *resumed[id]
+		replaced, err := replacesInterruptedRun(tx, r, &i)
 		if err != nil {
 			return err
 		}
@@ -260,11 +260,11 @@ func giveBackAnswers(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// askedBy lists a thread's interrupts by the run that asked. It can still contain an id that another run has asked
+// interruptsByRun lists a thread's interrupts by the run that raised them. It can still contain an id that another run has used
 // again later.
-type askedBy map[stored.StreamID][]stored.Fingerprint
+type interruptsByRun map[stored.StreamID][]stored.Fingerprint
 
-// forgetInterrupts removes the questions of a deleted run. Questions that it answered stay answered. An entry can
+// forgetInterrupts removes the interrupts of a deleted run. Its decisions on other interrupts stay. An entry can
 // delete many runs of a thread, so the interrupts are searched only once.
 func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) error {
 	if t.Interrupts == 0 || r.Status != event.StatusWaiting {
@@ -274,18 +274,18 @@ func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) er
 	if err != nil {
 		return err
 	}
-	asked := tx.asked[r.Thread]
-	if asked == nil {
-		asked = make(askedBy)
+	byRun := tx.interruptIndex[r.Thread]
+	if byRun == nil {
+		byRun = make(interruptsByRun)
 		for id, i := range all {
-			asked[i.AskedBy] = append(asked[i.AskedBy], id)
+			byRun[i.AskedBy] = append(byRun[i.AskedBy], id)
 		}
-		if tx.asked == nil {
-			tx.asked = make(map[event.ThreadID]askedBy)
+		if tx.interruptIndex == nil {
+			tx.interruptIndex = make(map[event.ThreadID]interruptsByRun)
 		}
-		tx.asked[r.Thread] = asked
+		tx.interruptIndex[r.Thread] = byRun
 	}
-	for _, id := range asked[r.SID] {
+	for _, id := range byRun[r.SID] {
 		if i := all[id]; i == nil || i.AskedBy != r.SID {
 			continue
 		}
@@ -297,6 +297,7 @@ func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) er
 	return nil
 }
 
+// setInterrupt adds or replaces an interrupt in the overlay and in all, which has the interrupts of the thread.
 func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID, all map[stored.Fingerprint]*stored.Interrupt, i stored.Interrupt) {
 	id := stored.FingerprintOf(i.ID)
 	if all[id] == nil {
@@ -304,8 +305,8 @@ func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID
 		t.InterruptXor.Xor(id)
 	}
 	all[id] = &i
-	if asked := tx.asked[thread]; asked != nil {
-		asked[i.AskedBy] = append(asked[i.AskedBy], id)
+	if byRun := tx.interruptIndex[thread]; byRun != nil {
+		byRun[i.AskedBy] = append(byRun[i.AskedBy], id)
 	}
 	tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: id}, &i)
 	tx.effects.Write(i.Encode())

@@ -55,9 +55,9 @@ func writableStream(tx *transaction, s *stored.Stream) *stored.Stream {
 	if tx.changes.Streams[s.SID] == s {
 		return s
 	}
-	own := *s
-	tx.changes.SetStream(&own)
-	return &own
+	copied := *s
+	tx.changes.SetStream(&copied)
+	return &copied
 }
 
 // streamChanged adds the stream to the state hash and wakes its readers.
@@ -73,7 +73,7 @@ func dropStream(tx *transaction, s *stored.Stream) {
 	o.DropStream(s)
 	tx.state.StreamNames.Remove(stored.FingerprintOf(s.Name))
 	tx.state.Cache.ForgetStream(s)
-	noteErasure(tx)
+	recordErasure(tx)
 	tx.effects.WriteString("dropped")
 	tx.effects.Write(s.SID[:])
 }

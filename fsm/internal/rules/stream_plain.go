@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for plain streams of the Durable Streams protocol, which have any messages instead of the events of a run.
+
 const defaultContentType = "application/octet-stream"
 
 // createStream creates a stream or finds the existing one.
@@ -103,7 +105,7 @@ func createNewStream(tx *transaction, position int, c *event.CreateStream) (even
 		tx.changes.AddRecord(&s.LogHead, 0, tx.now, m)
 	}
 	streamChanged(tx, s)
-	if err := noticeAppend(tx, s, 0); err != nil {
+	if err := notifySubscriptions(tx, s, 0); err != nil {
 		return event.Result{}, err
 	}
 	r := streamResult(tx, s)
@@ -154,7 +156,7 @@ func expireStream(tx *transaction, c *event.ExpireStream) (event.Result, error) 
 func endStream(tx *transaction, s *stored.Stream) error {
 	for {
 		tx.touch(state.WatchedStream(s.Name))
-		noticeEnd(tx, s.Name)
+		unlinkEverywhere(tx, s.Name)
 		if tx.state.Sources[s.SID] > 0 {
 			s = writableStream(tx, s)
 			s.Gone = true
@@ -186,7 +188,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 		return event.Result{Refusal: refusal}, err
 	}
 	if p.repeated() {
-		return answerAppend(tx, s, p), nil
+		return appendResult(tx, s, p), nil
 	}
 	if s.Closed {
 		if c.Close && len(c.Messages) == 0 && c.Producer == nil {
@@ -197,7 +199,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 	if len(c.Messages) > 0 && c.ContentType != s.ContentType {
 		return refuse(&event.ContentTypeConflict{ContentType: s.ContentType}), nil
 	}
-	if refusal := p.outOfTurn(); refusal != nil {
+	if refusal := p.checkSequence(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
 	if c.Seq != "" && s.LastSeq != "" && c.Seq <= s.LastSeq {
@@ -207,7 +209,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 }
 
 // writeStream applies an accepted append or close. s must be the active overlay's copy.
-func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *producing) (event.Result, error) {
+func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *producerCheck) (event.Result, error) {
 	first := s.Tail
 	for _, m := range c.Messages {
 		tx.changes.AddRecord(&s.LogHead, 0, tx.now, m)
@@ -218,21 +220,21 @@ func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *pr
 	}
 	s.Touched = tx.clocks().Uptime
 	if p != nil {
-		if err := rememberProducer(tx, &s.LogHead, p, stored.Remembered{First: first, Tail: s.Tail}); err != nil {
+		if err := storeProducer(tx, &s.LogHead, p, stored.Remembered{First: first, Tail: s.Tail}); err != nil {
 			return event.Result{}, err
 		}
 	}
 	streamChanged(tx, s)
 	if s.Tail > first {
-		if err := noticeAppend(tx, s, first); err != nil {
+		if err := notifySubscriptions(tx, s, first); err != nil {
 			return event.Result{}, err
 		}
 	}
-	return answerAppend(tx, s, p), nil
+	return appendResult(tx, s, p), nil
 }
 
-// answerAppend returns the stream's current state and what was accepted from the producer.
-func answerAppend(tx *transaction, s *stored.Stream, p *producing) event.Result {
+// appendResult returns the stream's current state and what was accepted from the producer.
+func appendResult(tx *transaction, s *stored.Stream, p *producerCheck) event.Result {
 	r := event.Result{Stream: p.streamResult()}
 	r.Stream.Stream = s.View(tx.clocks())
 	return r

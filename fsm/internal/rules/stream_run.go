@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for a run that is written through the Durable Streams protocol. Its messages are bare events, or are framed
+// as numbered records.
+
 // openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease.
 func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event.Result, error) {
 	r, err := findRun(tx, c.Run)
@@ -19,7 +22,7 @@ func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event
 	case err != nil:
 		return event.Result{}, err
 	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
-		result := repeated(r, r.CreateEpoch)
+		result := repeatedResult(r, r.CreateEpoch)
 		result.Created = result.Refusal == nil
 		return result, nil
 	}
@@ -35,14 +38,14 @@ func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event
 		return event.Result{Run: r.View()}, nil
 	}
 	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key})
-	own := tx.changes.Runs[r.SID]
-	if again || result.Refusal != nil || err != nil || own == nil {
+	leased := tx.changes.Runs[r.SID]
+	if again || result.Refusal != nil || err != nil || leased == nil {
 		return result, err
 	}
-	own.Opened(c)
-	runChanged(tx, own)
-	tx.noteLease(own, true)
-	result.Run = own.View()
+	leased.Opened(c)
+	runChanged(tx, leased)
+	tx.reportLease(leased, true)
+	result.Run = leased.View()
 	return result, nil
 }
 
@@ -73,7 +76,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	case c.Closed && (walk == nil || !walk.Ended()):
 		return refuse(&event.InvalidEvent{Reason: "a run is closed by its terminal event, which is not there"}), nil
 	}
-	if refusal, err := checkDialogue(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
+	if refusal, err := checkInterruptRefs(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	if events := c.Messages.Events; len(events) > 0 {
@@ -130,7 +133,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	if refusal := checkWaiting(r); refusal != nil {
 		return refuse(refusal), nil
 	}
-	if refusal := p.outOfTurn(); refusal != nil {
+	if refusal := p.checkSequence(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
 	if last := r.Framing.StreamSeq; c.Seq != "" && last != "" && c.Seq <= last {
@@ -138,7 +141,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	}
 	walk, refusal, err := checkMessages(tx, r, &c.Messages)
 	if refusal == nil && err == nil {
-		refusal, err = checkDialogue(tx, r, c.Messages.Events, nil)
+		refusal, err = checkInterruptRefs(tx, r, c.Messages.Events, nil)
 	}
 	if refusal == nil && err == nil {
 		refusal, err = checkLateEnd(tx, r, walk)
@@ -202,7 +205,7 @@ func addMessages(tx *transaction, r *stored.Run, m *event.RunMessages) {
 }
 
 // writeMessages applies an accepted append or close. r must be the active overlay's copy.
-func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *producing, walk *event.Walk) (event.Result, error) {
+func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *producerCheck, walk *event.Walk) (event.Result, error) {
 	first := r.Tail
 	addMessages(tx, r, &c.Messages)
 	r.UpdatedAt = tx.now
@@ -212,7 +215,7 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *
 		}
 	}
 	if p != nil {
-		if err := rememberProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail}); err != nil {
+		if err := storeProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail}); err != nil {
 			return event.Result{}, err
 		}
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The rules for the subscriptions of the Durable Streams protocol. A subscription has a link to each of its streams,
+// with the offset that its consumer has acknowledged. New messages start a wake, which notifies the consumer and lasts
+// until the consumer is done or its lease expires.
+
 // subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty.
 func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.KeyID) (event.Result, error) {
 	if owner != "" && tx.state.AccessKeys.Find(owner) == nil {
@@ -147,9 +151,9 @@ func subscriptionChanged(tx *transaction, s *stored.Subscription) {
 	tx.touch(state.WatchedSubscriptions)
 }
 
-// noticeAppend tells the subscriptions that a stream was created or got messages. before is its old tail. If a pattern
+// notifySubscriptions tells the subscriptions that a stream was created or got messages. before is its old tail. If a pattern
 // selects a new stream, the stream is linked from there.
-func noticeAppend(tx *transaction, s *stored.Stream, before event.Offset) error {
+func notifySubscriptions(tx *transaction, s *stored.Stream, before event.Offset) error {
 	for _, sub := range tx.state.Subs.List {
 		l := sub.Links[s.Name]
 		if l == nil {
@@ -170,8 +174,8 @@ func noticeAppend(tx *transaction, s *stored.Stream, before event.Offset) error 
 	return nil
 }
 
-// noticeEnd removes a deleted stream from the subscriptions.
-func noticeEnd(tx *transaction, name event.StreamName) {
+// unlinkEverywhere removes a deleted stream from the subscriptions.
+func unlinkEverywhere(tx *transaction, name event.StreamName) {
 	for _, sub := range tx.state.Subs.List {
 		if sub.Links[name] != nil {
 			unlink(tx, sub, name)
@@ -205,7 +209,7 @@ func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.Str
 	before := to.Tail
 	tx.changes.AddRecord(&to.LogHead, 0, tx.now, notice.appendJSON(nil))
 	streamChanged(tx, to)
-	return noticeAppend(tx, to, before)
+	return notifySubscriptions(tx, to, before)
 }
 
 // claimWake gives the pending messages to a worker, unless another worker has them.
@@ -285,8 +289,8 @@ func lapseWake(tx *transaction, c *event.LapseWake) (event.Result, error) {
 	return event.Result{Subscription: s.View()}, err
 }
 
-// noteWebhook records whether a subscription's webhook can be reached.
-func noteWebhook(tx *transaction, c *event.NoteWebhook) event.Result {
+// recordWebhookStatus records whether a subscription's webhook can be reached.
+func recordWebhookStatus(tx *transaction, c *event.NoteWebhook) event.Result {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil {
 		return refuse(event.ErrSubscriptionNotFound)

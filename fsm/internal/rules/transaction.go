@@ -25,9 +25,9 @@ type transaction struct {
 
 	effects xxhash.Digest // a hash of all changes: the next state hash
 
-	asked  map[event.ThreadID]askedBy // interrupts of threads from which this entry has deleted runs
-	calls  []event.ThreadID           // see [callChanged]
-	shrunk []event.ThreadID           // the calls that can have lost a run or a question: see [endAbandoned]
+	interruptIndex map[event.ThreadID]interruptsByRun // interrupts of threads from which this entry has deleted runs
+	calls          []event.ThreadID                   // see [callChanged]
+	shrunkCalls    []event.ThreadID                   // the calls that can have lost a run or an interrupt: see [endAbandoned]
 
 	freePosition int // the first one after the entry's commands, for a command that creates several runs
 
@@ -91,11 +91,11 @@ func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 	tx.wake.Changes = true
 }
 
-// noteLease notifies the lessor of a change, if the lessor may have to act on the run. renewed says that the lease time
+// reportLease notifies the lessor of a change, if the lessor may have to act on the run. renewed says that the lease time
 // begins again.
-func (tx *transaction) noteLease(r *stored.Run, renewed bool) {
+func (tx *transaction) reportLease(r *stored.Run, renewed bool) {
 	if concernsLessor(r) {
-		tx.tellLessor(r, renewed)
+		tx.notifyLessor(r, renewed)
 	}
 }
 
@@ -103,8 +103,8 @@ func concernsLessor(r *stored.Run) bool {
 	return r.Lease != "" || r.TakeoverMs != nil || r.CancelRequested || r.Offered()
 }
 
-// tellLessor notifies the lessor of a change, whatever the run is like.
-func (tx *transaction) tellLessor(r *stored.Run, renewed bool) {
+// notifyLessor notifies the lessor of a change, whatever the run is like.
+func (tx *transaction) notifyLessor(r *stored.Run, renewed bool) {
 	if tx.lessor {
 		v := state.LeaseView(r)
 		v.Renewed = renewed

@@ -1,4 +1,4 @@
-// Package search finds messages, and computes statistics and summaries. The [Finder] answers requests, and the [Indexer]
+// Package search finds messages, and computes statistics and summaries. The [Finder] serves requests, and the [Indexer]
 // keeps this node's index up to date. Package index has the format of its files.
 //
 // # What it may touch

@@ -18,13 +18,13 @@ type Settings struct {
 }
 
 // Finder searches the messages of runs, and computes statistics and summaries. It uses the index where that has the runs,
-// and reads the events of the others. Each answer shows this node's state, which can be behind the committed state. It can
+// and reads the events of the others. Each result shows this node's state, which can be behind the committed state. It can
 // be called from any goroutine.
 type Finder struct {
 	state     *state.State
 	index     *Index
 	settings  *Settings
-	pacer     *pacer
+	throttle  *throttle
 	largeRuns chan struct{} // one element for each scan that reads a large run
 	tallies   *tallyCache
 	sums      *threadSums
@@ -33,7 +33,7 @@ type Finder struct {
 // NewFinder returns a finder for s and its index. Its scans rest longer while the applied index grows.
 func NewFinder(s *state.State, dir *Index, settings *Settings, applied func() uint64) Finder {
 	return Finder{
-		state: s, index: dir, settings: settings, pacer: newPacer(applied, scanShare), largeRuns: make(chan struct{}, maxLargeRuns),
+		state: s, index: dir, settings: settings, throttle: newThrottle(applied, scanShare), largeRuns: make(chan struct{}, maxLargeRuns),
 		tallies: newTallyCache(), sums: &threadSums{state: s},
 	}
 }

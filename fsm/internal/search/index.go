@@ -10,35 +10,36 @@ import (
 )
 
 // Index is this node's search index.
-type Index = index.Directory[slotNotes]
+type Index = index.Directory[slotState]
 
 // OpenIndex opens the index in dir. If dir is empty, the index stays without catalogs.
-func OpenIndex(dir string) *Index { return index.OpenDirectory[slotNotes](dir) }
+func OpenIndex(dir string) *Index { return index.OpenDirectory[slotState](dir) }
 
-// indexSlot is a slot of the search index.
-type indexSlot = index.Slot[slotNotes]
+// indexSlot is a slot of the search index: a range of runs with at most one catalog. A catalog is a file with one row for
+// each ended run.
+type indexSlot = index.Slot[slotState]
 
-// slotNotes is what this process knows about a slot.
-type slotNotes struct {
-	presence atomic.Pointer[presence]
-	rows     atomic.Int64 // that count, when the slot was last looked at
+// slotState is what this process knows about a slot.
+type slotState struct {
+	rowValidity atomic.Pointer[rowValidity]
+	rows        atomic.Int64 // the number of valid rows when the slot was last checked
 
 	// Only the indexer uses the rest.
-	settled    uint64 // the slot's changes when it had nothing to do
-	runs       int    // that the state had in the slot
+	upToDateAt uint64 // the slot's count of changes when it last needed no rebuild
+	runs       int    // how many runs the state had in the slot
 	unread     int    // how many of them could not be read from the archive
 	retryAt    time.Time
 	retryPause time.Duration
 }
 
-// presence compares the catalog of a slot with the state.
-type presence struct {
-	changes        uint64    // of the slot, before the state was read
-	live, imported index.Set // the rows that count, and those of imported runs
-	dead           int       // the number of the other rows
-	listed         int       // the number of rows with words
-	others         []stored.StreamID
-	othersEnded    int
+// rowValidity is the result of comparing the catalog of a slot with the state.
+type rowValidity struct {
+	changes        uint64            // of the slot, before the state was read
+	live, imported index.Set         // the valid rows, and those of imported runs
+	dead           int               // the number of the other rows
+	listed         int               // the number of rows with words
+	unindexed      []stored.StreamID // the runs of the slot without a valid row
+	unindexedEnded int               // how many of them have ended
 }
 
 // IndexBytes returns the size of the files of the index.

@@ -15,25 +15,29 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// Catalogs are never changed. To add or remove runs, the indexer builds new catalogs for a slot, and replaces the old
+// ones.
+
 const (
 	// fullCatalogBytes is the size at which a catalog gets no more runs.
 	fullCatalogBytes = 8 << 20
 	// maxIndexedBytes limits the memory for the transcript of a run. A run that needs more gets a row without words.
 	maxIndexedBytes = 32 << 20
-	// summedFrom is the first ordinal for which the indexer stores the sum of a thread. The rows of fewer runs are as quick.
+	// summedFrom is the first ordinal for which the indexer stores the sum (summary) of a thread. With fewer runs, it is as
+	// fast to read their rows.
 	summedFrom = 2
 )
 
-// rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that still count.
+// rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that are still valid.
 type rebuild struct {
 	*scan
 	log        *slog.Logger
-	firstPause time.Duration            // before runs are tried again that the archive does not give
+	firstPause time.Duration            // before the first retry of runs that cannot be read from the archive
 	fill       bool                     // ended runs without a row get one
 	useArchive bool                     // also those that only the archive has
 	stripped   map[stored.StreamID]bool // runs whose words are dropped
 
-	full bool // the last new slot has no catalog, and has runs that were not looked at
+	full bool // the last new slot has no catalog, and has runs that were not checked
 	// threads are those whose sums are behind the new rows. With true, the sum can have the outdated summary of a pointer.
 	threads map[event.ThreadID]bool
 }
@@ -42,52 +46,52 @@ func (x *Indexer) newRebuild(p *pace) *rebuild {
 	return &rebuild{scan: x.finder.newScan(p), log: x.finder.settings.Logger, firstPause: x.finder.settings.IndexEvery}
 }
 
-// update rebuilds a slot if it lacks ended runs, or has many deleted ones. It returns up to where it has looked.
+// update rebuilds a slot if it lacks ended runs, or has many deleted ones. It returns the end of the range that it has checked.
 func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error) {
 	notes, changes := &slot.Notes, slot.Changes()
 	r.fill, r.useArchive = true, !time.Now().Before(notes.retryAt)
 	retry := notes.unread > 0 && r.useArchive
-	if notes.settled == changes && !retry {
+	if notes.upToDateAt == changes && !retry {
 		return slot.Last, nil
 	}
 	if slot.Size() > 0 {
-		p, rows, err := r.presence(ctx, slot)
+		p, rows, err := r.rowValidity(ctx, slot)
 		if err != nil {
 			return slot.Last, err
 		}
-		notes.runs, notes.unread = rows-p.dead+len(p.others), min(notes.unread, p.othersEnded)
-		if p.othersEnded == notes.unread && !retry && p.dead <= rows/4 {
-			notes.settled = changes
+		notes.runs, notes.unread = rows-p.dead+len(p.unindexed), min(notes.unread, p.unindexedEnded)
+		if p.unindexedEnded == notes.unread && !retry && p.dead <= rows/4 {
+			notes.upToDateAt = changes
 			return slot.Last, nil
 		}
 	}
 	done, err := r.replace(ctx, []*indexSlot{slot})
 	if err == nil {
-		notes.settled = changes // if the slot has stayed
+		notes.upToDateAt = changes // if the slot has stayed
 	}
 	return done, err
 }
 
 // erase rebuilds a slot with a catalog if that has deleted runs.
 func (r *rebuild) erase(ctx context.Context, slot *indexSlot) error {
-	p, _, err := r.presence(ctx, slot)
+	p, _, err := r.rowValidity(ctx, slot)
 	if err == nil && p.dead > 0 {
 		_, err = r.replace(ctx, []*indexSlot{slot})
 	}
 	return err
 }
 
-func (r *rebuild) presence(ctx context.Context, slot *indexSlot) (p *presence, rows int, err error) {
+func (r *rebuild) rowValidity(ctx context.Context, slot *indexSlot) (p *rowValidity, rows int, err error) {
 	cat, err := r.finder.index.Open(slot)
 	if err != nil {
 		return nil, 0, err
 	}
-	p, err = presenceOf(ctx, r.finder.state, slot, cat, r.pace)
+	p, err = rowValidityOf(ctx, r.finder.state, slot, cat, r.pace)
 	return p, cat.Len(), err
 }
 
-// replace replaces neighbours. Of a single slot without a catalog, it takes only the runs for one catalog. It returns up to
-// where it has looked.
+// replace rebuilds neighbouring slots. Of a single slot without a catalog, it takes only the runs for one catalog. It returns
+// the end of the range that it has rebuilt.
 func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, error) {
 	dir, last := r.finder.index, old[len(old)-1].Last
 	blank := len(old) == 1 && old[0].Size() == 0
@@ -103,8 +107,8 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 		slots, done = append(slots, slot), slot.Last
 	}
 	if first := slots[0]; blank && done == last && first.Size() == 0 {
-		own, built := &old[0].Notes, &first.Notes
-		own.runs, own.unread, own.retryAt, own.retryPause = built.runs, built.unread, built.retryAt, built.retryPause
+		current, built := &old[0].Notes, &first.Notes
+		current.runs, current.unread, current.retryAt, current.retryPause = built.runs, built.unread, built.retryAt, built.retryPause
 		return last, nil
 	}
 	if done != last {
@@ -114,12 +118,12 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 	return done, nil
 }
 
-// planRetry says when the runs of a new slot are tried again that the archive has not given.
-func (r *rebuild) planRetry(built, old *slotNotes) {
+// planRetry sets the time for the next attempt at those runs of a new slot that could not be read from the archive.
+func (r *rebuild) planRetry(built, old *slotState) {
 	switch {
 	case built.unread == 0:
 	case r.useArchive:
-		built.retryPause = min(max(2*old.retryPause, r.firstPause), mostIndexPause)
+		built.retryPause = min(max(2*old.retryPause, r.firstPause), maxIndexPause)
 		built.retryAt = time.Now().Add(built.retryPause)
 	default:
 		built.retryAt, built.retryPause = old.retryAt, old.retryPause
@@ -208,8 +212,8 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 	return err
 }
 
-// addFromPack does not read the run itself. That would be one request for each run, and the leader will soon have written
-// the catalog of the pack.
+// addFromPack copies the row of a run from the catalog of its pack. It does not read the run itself if that catalog is
+// missing. That would be one request for each run, and the leader will soon have written the catalog.
 func (r *rebuild) addFromPack(ctx context.Context, b *index.Builder, run *foundRun) error {
 	r.archive.requests = 0 // only pages have a limit
 	cat, row, err := r.packRow(ctx, run)

@@ -12,17 +12,17 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How the index and the state fit together. The index is never trusted about which runs exist. A row counts only if the
+// How the index and the state fit together. The index is never trusted about which runs exist. A row is valid only if the
 // state has an ended run with its stream id and its hash of records. Apply touches the slot of each run that is created,
 // ends, is patched or is deleted. It never reads the index.
 
-// presenceOf returns the presence of a slot with a catalog. It reads the heads of the runs only after a change.
-func presenceOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index.Catalog, pace *pace) (*presence, error) {
+// rowValidityOf compares the catalog of a slot with the state. It reads the heads of the runs only after a change.
+func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index.Catalog, pace *pace) (*rowValidity, error) {
 	changes := slot.Changes()
-	if p := slot.Notes.presence.Load(); p != nil && p.changes == changes {
+	if p := slot.Notes.rowValidity.Load(); p != nil && p.changes == changes {
 		return p, nil
 	}
-	p := &presence{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
+	p := &rowValidity{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
 	for r, err := range runsBetween(ctx, s, slot.After, slot.Last) {
 		if err == nil {
 			err = pace.step(ctx)
@@ -32,16 +32,16 @@ func presenceOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index
 		}
 		if row, ok := findRow(cat, r.Run); ok {
 			addRow(p, cat, row, r.Run)
-		} else if p.others = append(p.others, r.SID); r.Ended() {
-			p.othersEnded++
+		} else if p.unindexed = append(p.unindexed, r.SID); r.Ended() {
+			p.unindexedEnded++
 		}
 	}
-	slot.Notes.presence.Store(p)
+	slot.Notes.rowValidity.Store(p)
 	slot.Notes.rows.Store(int64(cat.Len() - p.dead))
 	return p, nil
 }
 
-func addRow(p *presence, cat *index.Catalog, row int, r *stored.Run) {
+func addRow(p *rowValidity, cat *index.Catalog, row int, r *stored.Run) {
 	p.live.Add(row)
 	p.dead--
 	if _, imported := event.ImportOf(r.Metadata); imported {
@@ -63,7 +63,7 @@ func runsBetween(ctx context.Context, s *state.State, after, last event.SID) rea
 	}
 }
 
-// findRow returns the row of a run, if the catalog has one that counts.
+// findRow returns the row of a run, if the catalog has one that is valid.
 func findRow(cat *index.Catalog, r *stored.Run) (int, bool) {
 	row, ok := cat.Find(event.SID(r.SID))
 	return row, ok && r.Ended() && cat.Row(row).Chain == r.Chain && cat.Row(row).IDHash == read.IDHash(r.ID)

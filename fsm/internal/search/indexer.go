@@ -16,8 +16,8 @@ import (
 // Indexer keeps the node's index up to date, in rounds. A round gives rows to ended runs, merges small catalogs, and drops
 // the words of archived runs if the index is too large.
 type Indexer struct {
-	finder *Finder
-	pacer  *pacer
+	finder   *Finder
+	throttle *throttle
 
 	writing   chan struct{} // has an element while slots are rebuilt
 	nextStrip time.Time
@@ -27,7 +27,7 @@ type Indexer struct {
 
 // NewIndexer returns the indexer for the index that f uses.
 func NewIndexer(f *Finder) *Indexer {
-	return &Indexer{finder: f, pacer: newPacer(f.pacer.applied, indexShare), writing: make(chan struct{}, 1), stop: func() {}}
+	return &Indexer{finder: f, throttle: newThrottle(f.throttle.applied, indexShare), writing: make(chan struct{}, 1), stop: func() {}}
 }
 
 // Start begins the rounds, if the settings want them.
@@ -39,18 +39,18 @@ func (x *Indexer) Start() {
 	x.stop = stop
 	x.running.Go(func() {
 		for pause := x.finder.settings.IndexEvery; ctx.Err() == nil; sleep.For(ctx, pause) {
-			if err := x.finder.state.NoteDamage(x.Round(ctx)); err == nil || errors.Is(err, index.ErrDamaged) {
+			if err := x.finder.state.StopIfDamaged(x.Round(ctx)); err == nil || errors.Is(err, index.ErrDamaged) {
 				pause = x.finder.settings.IndexEvery
 			} else if ctx.Err() == nil {
-				pause = min(2*pause, mostIndexPause)
+				pause = min(2*pause, maxIndexPause)
 				x.finder.settings.Logger.Warn("the index cannot be updated, so searches read more runs", "error", err)
 			}
 		}
 	})
 }
 
-// mostIndexPause limits the pauses after failures, which double.
-const mostIndexPause = 15 * time.Minute
+// maxIndexPause limits the pauses after failures, which double.
+const maxIndexPause = 15 * time.Minute
 
 // Close ends the rounds, and waits for the current one.
 func (x *Indexer) Close() {
@@ -60,7 +60,7 @@ func (x *Indexer) Close() {
 
 // Round updates the index once. Only one round can run at a time.
 func (x *Indexer) Round(ctx context.Context) error {
-	p := x.pacer.begin()
+	p := x.throttle.begin()
 	defer p.end()
 	for _, work := range []func(context.Context, *pace) error{x.update, x.merge, x.strip} {
 		if err := work(ctx, p); err != nil {
@@ -81,7 +81,7 @@ func (x *Indexer) exclusively(ctx context.Context, f func() error) error {
 	}
 }
 
-// update looks at the slots that have changed. It does not follow the runs that are created meanwhile.
+// update checks the slots that have changed. It does not follow the runs that are created meanwhile.
 func (x *Indexer) update(ctx context.Context, p *pace) error {
 	dir := x.finder.index
 	for after, more := (event.SID{}), true; more && after != index.End; {
@@ -121,7 +121,7 @@ func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
 	return x.finder.sums.store(ctx, x.finder.state.Tasks)
 }
 
-// merge joins neighbours while the older one has at most twice as many runs. So a run is copied only a few times.
+// merge joins neighbouring slots while the older one has at most twice as many runs. So a run is copied only a few times.
 func (x *Indexer) merge(ctx context.Context, p *pace) error {
 	dir := x.finder.index
 	for i := 0; i+2 < len(dir.Slots()); i++ { // the last slot stays without a catalog
@@ -165,7 +165,7 @@ func (x *Indexer) strip(ctx context.Context, p *pace) error {
 		if excess <= 0 {
 			return nil
 		}
-		if known := slot.Notes.presence.Load(); known != nil && known.listed == 0 || lookups >= fruitlessLookups {
+		if known := slot.Notes.rowValidity.Load(); known != nil && known.listed == 0 || lookups >= fruitlessLookups {
 			continue
 		}
 		r := x.newRebuild(p)
@@ -204,7 +204,7 @@ func (r *rebuild) archivedWithWords(slot *indexSlot, lookups *int) (map[stored.S
 
 // Erase returns nil when no file of the index has anything of the runs that were deleted before the call.
 func (x *Indexer) Erase(ctx context.Context) error {
-	dir, p := x.finder.index, x.finder.pacer.begin()
+	dir, p := x.finder.index, x.finder.throttle.begin()
 	defer p.end()
 	return x.exclusively(ctx, func() error {
 		for _, slot := range dir.Slots() {

@@ -11,18 +11,20 @@ import (
 	"github.com/runlog/runlog/projection/words"
 )
 
-// In how many earlier runs of a thread a search looks for the original of a message. A client that repeats history does
-// so in each run, so the original or another copy is nearly always in the run before. A question is usually new, and
-// then all of these runs are read in vain. So is a system prompt with the time of day. Therefore the search also ends after
-// some runs that have matches in their own history.
+// Many clients send the whole history with each run. A search must still find each message only once. So it looks for the
+// original of a matching message in the earlier runs of the thread, and these constants limit in how many.
+//
+// A client that repeats history does so in each run, so the original or another copy is nearly always in the run before. A
+// user message is usually new, and then all of these runs are read in vain. The same goes for a system prompt with the time
+// of day. Therefore the search also ends after some runs that have matches in their own history.
 const (
 	runsBeforeHistory = 1000
 	runsBeforeTurn    = 20
 	runsWithHistory   = 20
 )
 
-// maxKeptMatches limits the matches of earlier runs that one request remembers.
-const maxKeptMatches = 50_000
+// maxCachedMatches limits the matches of earlier runs that one request caches.
+const maxCachedMatches = 50_000
 
 // repeated reports for each match of a run whether it only repeats a message of an earlier run of the thread. Earlier
 // runs count only if the caller may read them and the archive gives them if necessary. So the caller gets one hit for each
@@ -65,7 +67,7 @@ func (s *search) repeated(ctx context.Context, r *stored.Run, found []messageMat
 	return repeated, nil
 }
 
-// earlierMatches is matchesOf for a run that later runs may repeat. The request remembers the result without its texts.
+// earlierMatches is matchesOf for a run that later runs may repeat. The request caches the result without its texts.
 func (s *search) earlierMatches(ctx context.Context, r *foundRun) (*runMatches, error) {
 	if known := s.earlier[r.sid]; known != nil {
 		return known, nil
@@ -82,9 +84,9 @@ func (s *search) earlierMatches(ctx context.Context, r *foundRun) (*runMatches, 
 	for i := range found.messages {
 		found.messages[i].match = words.Match{}
 	}
-	if s.kept += len(found.messages); s.kept > maxKeptMatches {
+	if s.cachedMatches += len(found.messages); s.cachedMatches > maxCachedMatches {
 		clear(s.earlier)
-		s.kept = len(found.messages)
+		s.cachedMatches = len(found.messages)
 	}
 	s.earlier[r.sid] = found
 	return found, nil
@@ -116,7 +118,7 @@ func (f *runMatches) originals() originals {
 // has reports whether a later run's message repeats one of the originals.
 //
 // In history, the id or the text is enough, because clients give messages new ids, and encode arguments again. The
-// question of a run needs both, because users ask the same again, and clients use ids again.
+// new user message of a run needs both, because users send the same text again, and clients use ids again.
 func (o originals) has(later *messageMatch) bool {
 	if later.source != projection.SourceHistory {
 		return o.keys[originalKey{later.id, later.role, later.text}]

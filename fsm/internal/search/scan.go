@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// What searches and statistics share: the sequence of the runs that a caller may read, and the throttled reading of
+// their events.
+
 // readable reports whether a caller may read the run.
 func readable(r read.ListedRun, may *event.Readable) bool {
 	return slices.Contains(may.Threads, r.Thread) || slices.Contains(may.Runs, r.ID) ||

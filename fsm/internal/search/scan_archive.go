@@ -10,10 +10,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// How a scan reads runs that are only in the archive. It prefers the catalog beside each pack, and limits its requests.
+
 // IndexSource reads the catalogs of the index that the archive has beside its packs.
 type IndexSource interface {
 	// ReadIndex returns the catalog of a pack, or nil if it is missing or damaged. An error says that the archive does not
-	// answer. It must limit its time.
+	// respond. It must limit its time.
 	ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error)
 }
 
@@ -27,7 +29,7 @@ const (
 // maxPackCatalogBytes limits the size of the packs' catalogs that a scan keeps, beside the one that it has read last.
 const maxPackCatalogBytes = 16 << 20
 
-// errSkipped says that a scan cannot read a run, because the archive does not give it.
+// errSkipped says that a scan has skipped a run, because the run cannot be read from the archive.
 var errSkipped = errors.New("fsm: the archive does not give the run")
 
 // archiveScan is the part of a [scan] that deals with the archive.
@@ -118,7 +120,7 @@ func pointerWithoutCopy(s *state.State, r *foundRun) (p *stored.Pointer, err err
 	return stored.PointerWithoutCopy(v.Txn, r.sid)
 }
 
-// readPackCatalog returns nil if the archive does not give the catalog.
+// readPackCatalog returns nil if the catalog cannot be read from the archive.
 func (sc *scan) readPackCatalog(ctx context.Context, id event.PackID) (cat *scannedCatalog, err error) {
 	a := &sc.archive
 	if sc.finder.settings.Indexes == nil || !a.spend(1) {

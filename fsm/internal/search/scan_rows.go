@@ -154,20 +154,20 @@ func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) boo
 		return w.heads(ctx, stored.StreamID(nextSID(last)), slot.After)
 	}
 	defer delete(w.catalogs, slot) // it can have large details
-	p, err := presenceOf(ctx, w.finder.state, slot, cat.Catalog, w.pace)
+	p, err := rowValidityOf(ctx, w.finder.state, slot, cat.Catalog, w.pace)
 	if err == nil {
 		err = w.pace.step(ctx)
 	}
 	if err != nil {
 		return w.fail(err)
 	}
-	others, r := p.others, new(foundRun)
+	others, r := p.unindexed, new(foundRun)
 	for i := cat.Len() - 1; i >= 0; i-- {
 		row := cat.Row(i)
 		if !p.live.Has(i) || index.Compare(row.SID, last) > 0 {
 			continue
 		}
-		if len(others) > 0 && !w.others(ctx, &others, row.SID, last) {
+		if len(others) > 0 && !w.yieldUnindexed(ctx, &others, row.SID, last) {
 			return false
 		}
 		*r = foundRun{
@@ -178,11 +178,12 @@ func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) boo
 			return false
 		}
 	}
-	return w.others(ctx, &others, slot.After, last)
+	return w.yieldUnindexed(ctx, &others, slot.After, last)
 }
 
-// others yields the runs without a row that are in a range, and removes all after its beginning from the list.
-func (w *rowWalk) others(ctx context.Context, list *[]stored.StreamID, after, last event.SID) bool {
+// yieldUnindexed yields the runs of list that are in the range (after, last]. list has the runs without a row, the oldest first.
+// All runs that are newer than after are removed from it.
+func (w *rowWalk) yieldUnindexed(ctx context.Context, list *[]stored.StreamID, after, last event.SID) bool {
 	for n := len(*list); n > 0 && index.Compare(event.SID((*list)[n-1]), after) > 0; n-- {
 		sid := (*list)[n-1]
 		if *list = (*list)[:n-1]; index.Compare(event.SID(sid), last) > 0 {
@@ -209,8 +210,8 @@ func (w *rowWalk) selects(r *foundRun) bool {
 	return w.filter.Status == "" || w.filter.Status == r.status
 }
 
-// tally returns the tally of a run without titles, and its thread. They are valid until the next call. The tally is nil if
-// the run was deleted. The error is errSkipped if the archive does not give the run.
+// tally returns the tally (the counts) of a run without titles, and its thread. They are valid until the next call. The
+// tally (the counts) is nil if the run was deleted. The error is errSkipped if the run cannot be read from the archive.
 func (sc *scan) tally(ctx context.Context, r *foundRun) (t *projection.Tally, thread []byte, err error) {
 	cat, row := r.cat, r.row
 	if cat == nil {
@@ -239,7 +240,7 @@ const (
 	maxLargeRuns  = 4
 )
 
-// read calls f with a run, unless it was deleted. The error is errSkipped if the archive does not give the run.
+// read calls f with a run, unless it was deleted. The error is errSkipped if the run cannot be read from the archive.
 func (sc *scan) read(ctx context.Context, r *foundRun, f func(*state.RunRead) error) error {
 	if exists, err := sc.readHead(r); !exists {
 		return err
@@ -274,16 +275,16 @@ func (sc *scan) read(ctx context.Context, r *foundRun, f func(*state.RunRead) er
 type pageLimit struct {
 	scan     *scan
 	deadline time.Time
-	work     int // since the last look at the clock
+	work     int // rows since the clock was last read
 	over     bool
 }
 
-// rowsPerLook is how many rows cost as much as one run that is read. A look at the clock costs more than a row.
-const rowsPerLook = 64
+// rowsPerClockRead is how many rows cost as much as one run that is read. To read the clock costs more than a row.
+const rowsPerClockRead = 64
 
-// count notes that the request is done with a run.
+// count records that the request is done with a run.
 func (l *pageLimit) count(r *foundRun) {
-	if l.work++; r.head.Run != nil || l.work == rowsPerLook {
+	if l.work++; r.head.Run != nil || l.work == rowsPerClockRead {
 		l.work, l.over = 0, time.Now().After(l.deadline)
 	}
 }

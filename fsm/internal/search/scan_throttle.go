@@ -9,11 +9,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// pacer limits the processor time of its scans together, so that writes and tails stay fast.
+// throttle limits the processor time of its scans together, so that writes and tails stay fast.
 //
 // A scan rests after each slice of work, so that it uses only its part of the allowed time. It never waits for another
 // scan. Scans may use a quarter of the processors, and at least one. They may use less while the node applies entries.
-type pacer struct {
+type throttle struct {
 	idle, busy float64 // the allowed number of processors
 	applied    func() uint64
 	scans      atomic.Int32
@@ -27,31 +27,31 @@ const (
 
 const (
 	scanSlice = 2 * time.Millisecond
-	// maxSlice is the most that counts of a slice. It can be long because the scan had to wait.
+	// maxSlice is the most time that one slice counts for. A slice can be longer only because the scan had to wait.
 	maxSlice = 4 * scanSlice
 )
 
-func newPacer(applied func() uint64, share float64) *pacer {
+func newThrottle(applied func() uint64, share float64) *throttle {
 	procs := runtime.GOMAXPROCS(0)
-	return &pacer{idle: float64(max(1, procs/4)), busy: share * float64(procs), applied: applied}
+	return &throttle{idle: float64(max(1, procs/4)), busy: share * float64(procs), applied: applied}
 }
 
 // pace is the state of one scan. A nil pace never waits.
 type pace struct {
-	pacer   *pacer
-	began   time.Time // the current slice
-	applied uint64    // at that time
+	throttle *throttle
+	began    time.Time // the current slice
+	applied  uint64    // at that time
 }
 
 // begin begins a scan. The caller ends it.
-func (p *pacer) begin() *pace {
+func (p *throttle) begin() *pace {
 	p.scans.Add(1)
-	return &pace{pacer: p, began: time.Now(), applied: p.applied()}
+	return &pace{throttle: p, began: time.Now(), applied: p.applied()}
 }
 
 func (p *pace) end() {
 	if p != nil {
-		p.pacer.scans.Add(-1)
+		p.throttle.scans.Add(-1)
 	}
 }
 
@@ -64,14 +64,14 @@ func (p *pace) step(ctx context.Context) error {
 	if worked < scanSlice {
 		return nil
 	}
-	allowed := p.pacer.idle
-	if p.pacer.applied() != p.applied {
-		allowed = p.pacer.busy
+	allowed := p.throttle.idle
+	if p.throttle.applied() != p.applied {
+		allowed = p.throttle.busy
 	}
 	err := ctx.Err()
-	if rest := float64(p.pacer.scans.Load())/allowed - 1; rest > 0 {
+	if rest := float64(p.throttle.scans.Load())/allowed - 1; rest > 0 {
 		err = sleep.For(ctx, time.Duration(rest*float64(min(worked, maxSlice))))
 	}
-	p.began, p.applied = time.Now(), p.pacer.applied()
+	p.began, p.applied = time.Now(), p.throttle.applied()
 	return err
 }

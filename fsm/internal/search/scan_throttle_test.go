@@ -14,7 +14,7 @@ func TestPace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var applied atomic.Uint64
-		shared := &pacer{idle: 1, busy: 0.25, applied: applied.Load}
+		shared := &throttle{idle: 1, busy: 0.25, applied: applied.Load}
 		var ends []time.Duration
 		for _, writes := range []uint64{0, 1} {
 			start := time.Now()

@@ -17,7 +17,7 @@ import (
 
 // Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
 // run comes first. The page ends after [Settings.ScanTime] or after some requests to the archive, but never within a run for
-// these reasons. The answer depends only on runs that the caller may read. If q.Cursor does not come from a search, the
+// these reasons. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the
 // error is [event.ErrBadCursor].
 func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error) {
 	s := search{query: q, may: &may, page: event.SearchPage{Hits: []event.Hit{}}, earlier: make(map[stored.StreamID]*runMatches)}
@@ -31,23 +31,23 @@ func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Read
 	if s.words, err = words.Parse(q.Words); err != nil {
 		return event.SearchPage{}, fmt.Errorf("fsm: the query %w", err)
 	}
-	s.scan, s.lookup = f.newScan(f.pacer.begin()), index.NewQuery(s.words.Terms())
+	s.scan, s.lookup = f.newScan(f.throttle.begin()), index.NewQuery(s.words.Terms())
 	defer s.pace.end()
 	s.words.Pause = func() bool { return s.pace.step(ctx) == nil }
 	err = s.run(ctx, from, time.Now().Add(f.settings.ScanTime))
-	return s.page, f.state.NoteDamage(err)
+	return s.page, f.state.StopIfDamaged(err)
 }
 
 // search is one request.
 type search struct {
 	*scan
-	query   event.SearchQuery
-	words   *words.Query
-	lookup  *index.Query
-	may     *event.Readable
-	earlier map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
-	kept    int                             // the number of matches in earlier
-	page    event.SearchPage
+	query         event.SearchQuery
+	words         *words.Query
+	lookup        *index.Query
+	may           *event.Readable
+	earlier       map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
+	cachedMatches int                             // the number of matches in earlier
+	page          event.SearchPage
 }
 
 func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
@@ -71,7 +71,7 @@ func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time
 			s.page.Cursor = at.String()
 			return nil
 		}
-		switch err := s.take(ctx, r, at); {
+		switch err := s.addHits(ctx, r, at); {
 		case errors.Is(err, errSkipped):
 			s.page.ArchivedRuns++
 		case err != nil:
@@ -87,8 +87,8 @@ func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time
 	return nil
 }
 
-// take adds the hits of a run to the page. It sets the cursor if some of them do not fit.
-func (s *search) take(ctx context.Context, r *foundRun, at searchCursor) error {
+// addHits adds the hits of a run to the page. It sets the cursor if some of them do not fit.
+func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) error {
 	if may, err := s.mayMatch(ctx, r, false); !may {
 		return err
 	}

@@ -16,9 +16,9 @@ import (
 
 // Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
-// millisecond. So a request with the answer's Since as its Until continues exactly there.
+// millisecond. So a request with the result's Since as its Until continues exactly there.
 func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
-	c := counting{scan: f.newScan(f.pacer.begin()), filter: &filter, may: &may, sum: projection.NewStatistics()}
+	c := statsRequest{scan: f.newScan(f.throttle.begin()), filter: &filter, may: &may, sum: projection.NewStatistics()}
 	defer c.pace.end()
 	if filter.Status != "" || filter.Until != nil || filter.Prefix != "" || filter.Agent != "" || !filter.Metadata.IsZero() {
 		c.followed = make(map[event.ThreadID]event.Ordinal)
@@ -29,11 +29,11 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 	if since := cmp.Or(reached, filter.Since); since != nil {
 		stats.Since = *since
 	}
-	return stats, f.state.NoteDamage(err)
+	return stats, f.state.StopIfDamaged(err)
 }
 
-// counting is one request for statistics.
-type counting struct {
+// statsRequest is one request for statistics.
+type statsRequest struct {
 	*scan
 	filter   *event.RunFilter
 	sum      *projection.Statistics
@@ -46,7 +46,7 @@ type counting struct {
 }
 
 // run counts the runs. If the time is not enough for all, it returns when the oldest counted run started.
-func (c *counting) run(ctx context.Context, deadline time.Time) (reached *event.Time, err error) {
+func (c *statsRequest) run(ctx context.Context, deadline time.Time) (reached *event.Time, err error) {
 	after, err := untilCursor(c.finder.state, c.filter.Until)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (c *counting) run(ctx context.Context, deadline time.Time) (reached *event.
 	return nil, nil
 }
 
-func (c *counting) add(ctx context.Context, r *foundRun) error {
+func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	tally, threadID, err := c.tally(ctx, r)
 	if tally == nil {
 		return err
@@ -100,7 +100,7 @@ func (c *counting) add(ctx context.Context, r *foundRun) error {
 	return nil
 }
 
-func (c *counting) countWait(r *foundRun) {
+func (c *statsRequest) countWait(r *foundRun) {
 	if r.status != event.StatusRunning {
 		return
 	}
@@ -116,9 +116,9 @@ func (c *counting) countWait(r *foundRun) {
 // in the next one.
 const runsAfterCall = 10
 
-// follow notes the late results of the runs after r in its thread. It ignores the filter, because a call has failed
-// whichever run says so.
-func (c *counting) follow(ctx context.Context, run *foundRun) error {
+// follow counts the tool results that the runs after r in its thread have for earlier calls. It ignores the filter, because
+// a call has failed whichever run says so.
+func (c *statsRequest) follow(ctx context.Context, run *foundRun) error {
 	if exists, err := c.readHead(run); !exists {
 		return err
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The summaries of runs and threads, which lists show: a title and sums. The stored summary of a thread's first ended
+// runs is called its sum.
+
 // RunSummary returns the summary of a run. It is empty if the run does not exist. It never reads from the archive.
 func (f *Finder) RunSummary(ctx context.Context, id event.RunID) (event.Summary, error) {
 	read, err := read.UnlessDeleted(f.state, id)
@@ -19,7 +22,7 @@ func (f *Finder) RunSummary(ctx context.Context, id event.RunID) (event.Summary,
 	defer read.Close()
 	summary, err := f.newScan(nil).summaryOf(ctx, read, true)
 	if err != nil {
-		return event.Summary{}, f.state.NoteDamage(err)
+		return event.Summary{}, f.state.StopIfDamaged(err)
 	}
 	return summary.Summary, nil
 }
@@ -28,7 +31,7 @@ func (f *Finder) RunSummary(ctx context.Context, id event.RunID) (event.Summary,
 // are newer than the thread's stored sum.
 func (f *Finder) ThreadSummary(ctx context.Context, id event.ThreadID) (event.Summary, error) {
 	summary, err := f.newScan(nil).threadSummary(ctx, id)
-	return summary.Summary, f.state.NoteDamage(err)
+	return summary.Summary, f.state.StopIfDamaged(err)
 }
 
 // threadSummary continues the sum of a thread with its later runs.

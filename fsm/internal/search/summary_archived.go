@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The pointer of an archived run includes the run's summary, so that lists never read from the archive.
+
 // mayBeArchived reports whether it is worth looking for the run's pointer.
 func mayBeArchived(s *state.RunRead) bool { return s.ArchiveAccess.State != nil && s.Run.Ended() }
 

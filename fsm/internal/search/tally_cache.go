@@ -15,8 +15,8 @@ import (
 
 const cachedTallyBytes = 24 << 20
 
-// tallyCache keeps the talliers of open runs, so that lists and statistics read only their new events. Ended runs have rows
-// in the index instead.
+// tallyCache keeps the tallies of open runs, so that lists and statistics read only their new events. A tally has the counts
+// of a run, such as its tokens and tool calls, and a tallier computes it. Ended runs have rows in the index instead.
 type tallyCache struct {
 	mu    sync.Mutex
 	runs  simplelru.LRUCache[stored.StreamID, talliedRun]
@@ -39,27 +39,27 @@ func newTallyCache() *tallyCache {
 
 // tally returns the tally of a run. It reads only the events that the cache has not seen.
 func (c *tallyCache) tally(ctx context.Context, s *state.RunRead, p *pace, titles bool) (*projection.Tally, error) {
-	known := c.take(s.SID, s.Tail)
+	cached := c.take(s.SID, s.Tail)
 	switch {
-	case known.tally != nil && known.tally.Untitled && titles:
-		known = talliedRun{}
-	case known.tally != nil && known.tail == s.Tail:
-		return known.tally, nil
+	case cached.tally != nil && cached.tally.Untitled && titles:
+		cached = talliedRun{}
+	case cached.tally != nil && cached.tail == s.Tail:
+		return cached.tally, nil
 	}
-	if known.tallier == nil {
+	if cached.tallier == nil {
 		begin := projection.NewUntitledTallier
 		if titles {
 			begin = projection.NewTallier
 		}
-		known.tallier = begin()
+		cached.tallier = begin()
 	}
-	if err := feed(ctx, s, known.tail, p, known.tallier.Apply); err != nil {
+	if err := feed(ctx, s, cached.tail, p, cached.tallier.Apply); err != nil {
 		return nil, err
 	}
-	if known.tail, known.tally = s.Tail, known.tallier.Tally(); !s.Run.Ended() {
-		c.put(s.SID, known)
+	if cached.tail, cached.tally = s.Tail, cached.tallier.Tally(); !s.Run.Ended() {
+		c.put(s.SID, cached)
 	}
-	return known.tally, nil
+	return cached.tally, nil
 }
 
 // take returns what is known about a run up to tail, or the zero value. If the entry ends before tail, take removes it.
@@ -67,14 +67,14 @@ func (c *tallyCache) tally(ctx context.Context, s *state.RunRead, p *pace, title
 func (c *tallyCache) take(run stored.StreamID, tail event.Offset) talliedRun {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	known, _ := c.runs.Get(run)
+	cached, _ := c.runs.Get(run)
 	switch {
-	case known.tail > tail:
+	case cached.tail > tail:
 		return talliedRun{}
-	case known.tail < tail:
+	case cached.tail < tail:
 		c.runs.Remove(run)
 	}
-	return known
+	return cached
 }
 
 func (c *tallyCache) put(run stored.StreamID, r talliedRun) {

@@ -105,6 +105,6 @@ func (t *threadSums) write(st *stored.Store, sums map[event.ThreadID]stored.Thre
 }
 
 func threadHead(s *state.State, id event.ThreadID) (head stored.ThreadHead, err error) {
-	err = s.Look(func() (err error) { head, err = s.FindThread(id); return err })
+	err = s.Lookup(func() (err error) { head, err = s.FindThread(id); return err })
 	return head, err
 }

@@ -5,10 +5,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// While an approval waits behind an open run, the record of its interrupt keeps that run from replacing what was approved. So the
-// record must stay, and must go on naming that approval.
+// The run with an approval can be queued behind another open run. Meanwhile, the stored interrupt keeps that other run from
+// replacing the approved call. So the interrupt must stay, and must go on naming the run with the approval.
 
-// WaitingApproval returns the run that the interrupt protects in this way, or nil. Below [event.LevelConversations], there is none.
+// WaitingApproval returns the waiting run whose approval the interrupt protects in this way, or nil. Below
+// [event.LevelConversations], there is none.
 func WaitingApproval(s *State, thread event.ThreadID, i *stored.Interrupt) *stored.OpenRun {
 	approval := s.OpenRuns.BySID[i.ApprovedBy]
 	if approval == nil || i.Call == "" && !i.Pinned || s.OpenRuns.InThread(thread)[0].SID == approval.SID {

@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
+// The caches for data that is read from Badger. The constants are their sizes.
+
 const (
 	cachedRuns      = 16 << 10
 	cachedProducers = cachedRuns // runs whose producers are in memory
@@ -16,7 +18,7 @@ const (
 	cachedUsedRuns  = 64 << 10   // open runs whose used ids are in memory
 
 	CachedThreads    = 16 << 10
-	cachedPlaces     = 4 << 10
+	cachedPositions  = 4 << 10
 	cachedInterrupts = 1 << 10 // threads whose interrupts are in memory
 
 	cachedTerminalBytes  = 8 << 20
@@ -35,13 +37,13 @@ type Cache struct {
 	streamNames simplelru.LRUCache[event.StreamName, stored.NameEntry]
 	streams     simplelru.LRUCache[stored.StreamID, *stored.Stream] // never changed after they are added
 	Threads     simplelru.LRUCache[stored.Fingerprint, stored.ThreadHead]
-	places      simplelru.LRUCache[stored.Place, stored.Placed]
+	positions   simplelru.LRUCache[stored.Place, stored.Placed]
 
 	// Terminals has the last events of ended runs. They never change, so readers add them without the lock. A reader asks only
 	// for a run whose head it has found, so those of deleted runs can stay.
 	Terminals *memory.Cache[stored.StreamID, []byte]
-	// InterruptTexts has the questions and answers of interrupts, which each read of their thread shows.
-	InterruptTexts *memory.Cache[InterruptPlace, InterruptText]
+	// InterruptTexts has the JSON of interrupts and of their decisions, which each read of their thread returns.
+	InterruptTexts *memory.Cache[InterruptTextKey, InterruptText]
 	Pending        PendingInterrupts
 
 	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
@@ -52,16 +54,16 @@ type Cache struct {
 	interrupts simplelru.LRUCache[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt]
 }
 
-// InterruptPlace names the question or the answer of an interrupt in its event. Only a deletion can take such a text away, so
-// the key has the [stored.ThreadHead.Losses] of the thread.
-type InterruptPlace struct {
+// InterruptTextKey names an interrupt or its decision in an event. Only a deletion can take such a text away, so the key has
+// the [stored.ThreadHead.Losses] of the thread.
+type InterruptTextKey struct {
 	Run    stored.StreamID
 	Offset event.Offset
 	ID     string
 	Losses uint64
 }
 
-// InterruptText is a question, or the payload of an answer with its author.
+// InterruptText is the JSON of an interrupt, or the payload of a decision with its author.
 type InterruptText struct {
 	Raw []byte
 	By  event.Creator
@@ -75,10 +77,10 @@ func newCache() *Cache {
 		streamNames: must(lru.New[event.StreamName, stored.NameEntry](cachedRuns)),
 		streams:     must(lru.New[stored.StreamID, *stored.Stream](cachedRuns)),
 		Threads:     must(lru.New[stored.Fingerprint, stored.ThreadHead](CachedThreads)),
-		places:      must(lru.New[stored.Place, stored.Placed](cachedPlaces)),
+		positions:   must(lru.New[stored.Place, stored.Placed](cachedPositions)),
 
 		Terminals:      memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
-		InterruptTexts: memory.NewCache[InterruptPlace, InterruptText](cachedInterruptBytes),
+		InterruptTexts: memory.NewCache[InterruptTextKey, InterruptText](cachedInterruptBytes),
 	}
 	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
 	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))
@@ -104,7 +106,7 @@ func (c *Cache) keepUsed(s stored.StreamID, ids *stored.HashSet[event.IDHash]) {
 	}
 }
 
-// CountUsed notes that n ids were added to a set that is in memory.
+// CountUsed records that n ids were added to a set that is in memory.
 func (c *Cache) CountUsed(n int) { c.usedIDs += n }
 
 // ForgetUsed removes the used ids of a run.

@@ -7,8 +7,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// FindCall returns the run that decides the call with that thread. This is the child or, after a question, the run that
-// answers it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
+// A call is a run's request for a child run. It can span several runs, because the child can be resumed and retried.
+// This file finds the run that decides the call's result.
+
+// FindCall returns the run that decides the call with that thread. This is the child or, after an interrupt, the run that
+// resumes it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
 // and readers use it, so that they agree.
 func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err error) {
 	r, err = s.FindRun(event.RunID(thread))
@@ -22,12 +25,12 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 	}
 	for {
 		if r.Status == event.StatusWaiting {
-			if r, ended, err = findAnswerer(s, r); r == nil || err != nil {
+			if r, ended, err = findResumingRun(s, r); r == nil || err != nil {
 				return r, ended, err
 			}
 		}
-		if GivesBackAnswers(r) && s.Roster.Load().Level >= event.LevelEndings { // its question can have got another answer
-			next, _, err := findAnswerer(s, r)
+		if ReopensInterrupts(r) && s.Roster.Load().Level >= event.LevelEndings { // its interrupt can have got another decision
+			next, _, err := findResumingRun(s, r)
 			if next == nil || err != nil {
 				return nil, true, err
 			}
@@ -47,13 +50,13 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 	}
 }
 
-// findAnswerer is FindCall for a child that has asked a question.
-func findAnswerer(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
+// findResumingRun is FindCall for a child that has raised an interrupt.
+func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
 	t, err := s.FindThread(r.Thread)
 	deleted := false // a run after r is deleted
 	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {
 		var p stored.Placed
-		if p, err = s.FindPlace(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: n}); err != nil || p.Gone() {
+		if p, err = s.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: n}); err != nil || p.Gone() {
 			deleted = true
 			continue
 		}
@@ -66,7 +69,7 @@ func findAnswerer(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error
 		}
 	}
 	if deleted && err == nil {
-		if asks, err := s.asks(r, s.LoadInterrupts); !asks { // the deleted run has answered
+		if isPending, err := s.hasPendingInterrupt(r, s.LoadInterrupts); !isPending { // the deleted run has resumed the interrupt
 			return nil, true, err
 		}
 	}
@@ -80,7 +83,7 @@ func CleanedUp(s *State, r *stored.Run) bool {
 	return cleanups > 0 && cleanups > len(s.OpenRuns.UnstartedCleanups(r.ID))
 }
 
-// GivesBackAnswers reports whether a run has answered interrupts and did not succeed.
-func GivesBackAnswers(r *stored.Run) bool {
+// ReopensInterrupts reports whether a run has resumed interrupts and did not succeed. Such interrupts usually open again.
+func ReopensInterrupts(r *stored.Run) bool {
 	return r.Answers > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The log has its own clock, which is the time of its last entry. Apply uses only that. Readers add the time since
+// then.
+
 // ClockLocked is [State.Clock] for a caller that holds Mu.
 func (s *State) ClockLocked() event.Clock {
 	c := ClockOf(&s.Active.Meta)

@@ -5,7 +5,7 @@
 //
 // A [State] has three layers: Badger, the frozen overlay above it, and the active overlay at the top. Apply changes only the
 // active overlay. A cut freezes it, always between two entries. The frozen overlay is dropped only after the flusher has
-// committed it. Every lookup looks first at the active overlay, then at the frozen one, then at the [Cache], and then at a
+// committed it. Every lookup searches the active overlay first, then the frozen one, then the [Cache], and then a
 // Badger transaction that was opened after both overlays.
 //
 // # Who may touch what
@@ -15,7 +15,7 @@
 //   - Only package rules changes replicated data, within [State.Change]. Package fsm only advances the index for entries
 //     without commands.
 //   - Only package fsm cuts and drops overlays, and replaces the store.
-//   - Readers take references within [State.Look], and then read without the lock. They may fill caches. If they want
+//   - Readers take references within [State.Lookup], and then read without the lock. They may fill caches. If they want
 //     something written to Badger, they give it to the flusher: see [Tasks].
 //
 // This package applies no command, and imports neither rules nor readers. Everything here that the rules call must give

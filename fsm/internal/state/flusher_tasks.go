@@ -6,7 +6,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Tasks contains local upkeep that readers request from the flusher. It is kept when a restore restarts the flusher.
+// Tasks is the queue of local maintenance that readers request from the flusher. It is kept when a restore restarts the flusher.
 type Tasks chan task
 
 // Offer adds a task. If too many are waiting, it drops the task, and a later reader requests it again.

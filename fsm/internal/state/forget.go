@@ -7,8 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Which ids can be forgotten, and what an id means afterwards. A run can name a run that is forgotten, and another run can have
-// that id by now. The caller must hold the state's lock.
+// The id of a deleted run stays in use for some time, and is then forgotten. This file decides which ids can be forgotten, and
+// what an id means afterwards: a run can name a forgotten run, and another run can have that id by now. The caller must hold
+// the state's lock.
 
 // Forgettable reports whether the id of a deleted run can go at the time now. The id stays while a fork reads the run, while
 // the run has an open child, and while a thread with the same id has runs.
@@ -31,7 +32,7 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 		return false, nil
 	}
 	thread := event.CallerThread(event.ThreadID(id))
-	callers, err := needs{s, s.LoadInterrupts, s.ClockLocked().TimeOfDay()}.unfinished(thread)
+	callers, err := retentionCheck{s, s.LoadInterrupts, s.ClockLocked().TimeOfDay()}.unfinished(thread)
 	if err != nil {
 		return false, err
 	}
@@ -50,15 +51,16 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 // lastTurn returns the newest run of a thread that a host has seen, or nil if that run is deleted.
 func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 	t, err := s.FindThread(thread)
-	for n := t.Next; n > t.First && t.Next-n <= mostBetween; n-- {
-		if r, err := findAt(s, thread, n-1); r == nil || !Unseen(r) && !r.Dispatch.Unheard() {
+	for n := t.Next; n > t.First && t.Next-n <= maxScannedRuns; n-- {
+		if r, err := findAt(s, thread, n-1); r == nil || !IsUnclaimedMessage(r) && !r.Dispatch.Unheard() {
 			return r, err
 		}
 	}
 	return nil, err
 }
 
-// BeganBefore reports whether the first run of a work is older than another run. If it is forgotten, it counts as older.
+// BeganBefore reports whether the first run of a work is older than another run. A work is a run with the runs that resume
+// or retry it. If its first run is forgotten, it counts as older.
 func BeganBefore(s *State, work event.RunID, other stored.StreamID) (bool, error) {
 	began, err := s.FindName(work)
 	if errors.Is(err, event.ErrRunNotFound) {

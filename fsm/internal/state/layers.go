@@ -5,7 +5,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// layers contains the places where a lookup searches, the newest first: the changes since the last cut, the changes
+// layers contains everything that a lookup searches, the newest first: the changes since the last cut, the changes
 // that the flusher is writing, recently used data, and Badger. A lookup must hold the state's lock, shared or
 // exclusive, until it ends. Otherwise it could replace data that a flush has put into the cache by older data.
 //
@@ -80,7 +80,7 @@ func (l *layers) Drop(names stored.NameIndex) {
 		l.Cache.Threads.Add(fp, *t)
 	}
 	for at, p := range o.Places {
-		l.Cache.places.Add(at, p)
+		l.Cache.positions.Add(at, p)
 	}
 	l.Cache.Pending.flushed(o)
 	for s, c := range o.Chunks {
@@ -121,7 +121,7 @@ func (l *layers) MemoryPair(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-// ProducersOf returns all producers that the log remembers. Only the FSM goroutine can call it.
+// ProducersOf returns all producers that the log stores. Only the FSM goroutine can call it.
 func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Producer, error) {
 	if all, ok := l.Cache.producers.Get(r.SID); ok {
 		return all, nil

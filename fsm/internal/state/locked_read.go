@@ -10,35 +10,37 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// unread is the error of a lookup for data that is only in Badger, because a reader must not wait for the disk while it
-// holds the state's lock. [State.Look] then reads the data without the lock and repeats the lookup.
-type unread struct {
-	view *stored.View // from the time of the lookup
-	load func(*badger.Txn) error
-	keep func() // puts the loaded data into the cache
+// How readers use the state. They look data up under the shared lock, but wait for the disk only without it.
+
+// cacheMiss is the error of a lookup for data that is only in Badger, because a reader must not wait for the disk while it
+// holds the state's lock. [State.Lookup] then reads the data without the lock and repeats the lookup.
+type cacheMiss struct {
+	view       *stored.View // from the time of the lookup
+	load       func(*badger.Txn) error
+	addToCache func() // puts the loaded data into the cache
 }
 
-func (*unread) Error() string { return "fsm: not in memory" }
+func (*cacheMiss) Error() string { return "fsm: not in memory" }
 
-// fetch loads data that is not in memory, and puts it into the cache. Apply waits for this. For readers see [unread].
-func (l *layers) fetch(load func(*badger.Txn) error, keep func()) error {
+// fetch loads data that is not in memory, and puts it into the cache. Apply waits for this. For readers see [cacheMiss].
+func (l *layers) fetch(load func(*badger.Txn) error, addToCache func()) error {
 	if !l.applying {
-		return &unread{l.View(), load, keep}
+		return &cacheMiss{l.View(), load, addToCache}
 	}
 	err := load(l.Latest.Txn)
 	if err == nil {
-		keep()
+		addToCache()
 	}
 	return err
 }
 
-// Look calls f under the shared lock, until f finds everything in memory. So the result of f is from one moment.
+// Lookup calls f under the shared lock, until f finds everything in memory. So the result of f is from one moment.
 // Everything that f does before its last lookup must be repeatable. f must look up only little data: if the cache
-// cannot hold it at the same time, Look never ends.
-func (s *State) Look(f func() error) error {
+// cannot hold it at the same time, Lookup never ends.
+func (s *State) Lookup(f func() error) error {
 	for {
 		err := s.Locked(f)
-		miss, ok := errors.AsType[*unread](err)
+		miss, ok := errors.AsType[*cacheMiss](err)
 		if !ok {
 			return err
 		}
@@ -47,7 +49,7 @@ func (s *State) Look(f func() error) error {
 		// After a flush, the cache can have newer data, and the pages of the old index of names can be overwritten.
 		current := s.Latest == miss.view
 		if current && err == nil {
-			miss.keep()
+			miss.addToCache()
 		}
 		s.Mu.RUnlock()
 		if miss.view.Close(); current && err != nil {
@@ -56,7 +58,7 @@ func (s *State) Look(f func() error) error {
 	}
 }
 
-// Locked calls f once under the shared lock, or fails with [ErrClosed]. Lookups need [State.Look].
+// Locked calls f once under the shared lock, or fails with [ErrClosed]. Lookups need [State.Lookup].
 func (s *State) Locked(f func() error) error {
 	s.Mu.RLock()
 	defer s.Mu.RUnlock()
@@ -66,12 +68,12 @@ func (s *State) Locked(f func() error) error {
 	return f()
 }
 
-// RenewView opens a new view of the store after upkeep has changed it. While an old view is open, Badger keeps the data
+// RenewView opens a new view of the store after maintenance has changed it. While an old view is open, Badger keeps the data
 // that was removed since. RenewView can wait for the disk. It must not run during a flush, because the new view must
 // have the same names as [layers.names].
 func (s *State) RenewView() {
 	var st *stored.Store
-	if s.Look(func() error { st = s.Store; st.Hold(); return nil }) != nil {
+	if s.Lookup(func() error { st = s.Store; st.Hold(); return nil }) != nil {
 		return
 	}
 	defer st.Release()
@@ -86,15 +88,15 @@ func (s *State) RenewView() {
 
 // ReadRun opens a run for reading without the lock. The caller closes it.
 func (s *State) ReadRun(id event.RunID) (read *RunRead, err error) {
-	err = s.Look(func() error {
+	err = s.Lookup(func() error {
 		r, err := s.FindRun(id)
 		if err == nil {
-			own := *r // the active overlay's copy can change later
-			read = s.OpenRun(&own)
+			copied := *r // the active overlay's copy can change later
+			read = s.OpenRun(&copied)
 		}
 		return err
 	})
-	return read, s.NoteDamage(err)
+	return read, s.StopIfDamaged(err)
 }
 
 // OpenRun does the same as ReadRun for a run that was already found. r must not change any more. The caller must hold Mu.
@@ -102,7 +104,7 @@ func (s *State) OpenRun(r *stored.Run) *RunRead {
 	return &RunRead{Run: r, LogRead: s.OpenLog(&r.LogHead, s.View())}
 }
 
-// OpenLog returns the current places of a log's records. The caller must hold Mu. Closing the result closes v.
+// OpenLog returns a read of a log's records as they are now. The caller must hold Mu. Closing the result closes v.
 func (s *State) OpenLog(log *stored.LogHead, v *stored.View) LogRead {
 	return LogRead{LogHead: *log, Chunks: s.ChunksOf(log.SID), View: v, ArchiveAccess: s.ArchiveAccess()}
 }
@@ -122,7 +124,7 @@ func (s *State) ViewStored(f func(*stored.View) error) error {
 		return err
 	}
 	defer v.Close()
-	return s.NoteDamage(f(v))
+	return s.StopIfDamaged(f(v))
 }
 
 // CurrentPair returns the value of a key that overlays have as a pair. It is empty if there is none.
@@ -139,5 +141,5 @@ func (s *State) CurrentPair(key []byte) (value []byte, err error) {
 		defer v.Close()
 		value, _, err = badgerdb.LookUp(v.Txn, key)
 	}
-	return value, s.NoteDamage(err)
+	return value, s.StopIfDamaged(err)
 }

@@ -19,7 +19,7 @@ func TestReadersWaitForTheDiskAlone(t *testing.T) {
 	waits, mend, found := make(chan struct{}), make(chan struct{}), false
 	read := make(chan error)
 	go func() {
-		read <- m.State.Look(func() error {
+		read <- m.State.Lookup(func() error {
 			if found {
 				return nil
 			}

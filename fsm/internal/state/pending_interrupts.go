@@ -15,11 +15,11 @@ const cachedPending = 100_000
 // Interrupts are the interrupts of any threads.
 type Interrupts = map[stored.InterruptKey]*stored.Interrupt
 
-// PendingInterrupts has the flushed interrupts that have no answer, so that a list need not scan the answered ones. The first
+// PendingInterrupts caches the flushed interrupts that have no decision, so that a list need not scan the others. The first
 // list fills it from its scan, and each flush keeps it up to date.
 type PendingInterrupts struct {
 	mu    sync.Mutex
-	byKey Interrupts // nil: nobody has begun to fill it. Until it is full, a nil value marks an answer since the scan's view
+	byKey Interrupts // nil: nobody has begun to fill it. Until it is full, a nil value marks a decision since the scan's view
 	full  bool
 }
 
@@ -73,9 +73,9 @@ func (p *PendingInterrupts) flushed(o *stored.Overlay) {
 func (p *PendingInterrupts) set(key stored.InterruptKey, i *stored.Interrupt) {
 	switch {
 	case i != nil && i.Status == event.InterruptPending:
-		own := *i
-		own.ID, own.Call = strings.Clone(i.ID), strings.Clone(i.Call) // otherwise they keep their event in memory
-		p.byKey[key] = &own
+		copied := *i
+		copied.ID, copied.Call = strings.Clone(i.ID), strings.Clone(i.Call) // otherwise they keep their event in memory
+		p.byKey[key] = &copied
 	case p.full:
 		delete(p.byKey, key)
 	default:

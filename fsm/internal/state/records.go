@@ -70,7 +70,7 @@ func (s *LogRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 			if n == 0 {
 				return fmt.Errorf("%w: record %d of log %s in memory", stored.ErrDamaged, next, s.SID)
 			}
-			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(n)}); err != nil { // for the copies in an answer
+			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(n)}); err != nil { // for the copies in a response
 				return err
 			}
 			r.Offset = next

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Which ended runs are kept. The leader asks this to find runs to purge, and Apply asks it to check them. The caller must
-// hold the state's lock.
+// This file decides which ended runs are kept. The leader uses it to find runs to purge, and Apply uses it to check them.
+// The caller must hold the state's lock.
 
 // Retained returns the number of ended runs to which the cluster's retention applies: those without their own retention
 // time.
@@ -18,15 +18,15 @@ func (s *State) Retained() uint64 {
 	return mt.Runs - uint64(len(s.OpenRuns.BySID)) - mt.Retention.Own
 }
 
-// Outlived reports whether a run's retention time is over at the time now. newer is the number of runs without their
+// RetentionExpired reports whether a run's retention time is over at the time now. newer is the number of runs without their
 // own retention time that ended later.
 //
 // If a run has its own retention time, only this counts. Otherwise a run is purged because of its age or because of the
-// number of runs. A run with an unanswered question is not purged because of the number, but it is purged because of
-// its age. Whatever its time is, a run stays while a retry, a question or a caller needs it.
-func (s *State) Outlived(r *stored.Run, now event.Time, newer uint64, interrupts interruptReader) (bool, error) {
+// number of runs. A run with a pending interrupt is not purged because of the number, but it is purged because of
+// its age. Whatever its time is, a run stays while a retry, an interrupt or a caller needs it.
+func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, interrupts interruptReader) (bool, error) {
 	mt := &s.Active.Meta
-	rt, n := &mt.Retention, needs{s, interrupts, now - event.Time(mt.AheadMs)}
+	rt, n := &mt.Retention, retentionCheck{s, interrupts, now - event.Time(mt.AheadMs)}
 	old, surplus := false, false
 	switch {
 	case !r.Ended(), rt.Suspended, s.OpenRuns.MayContinue(r):
@@ -50,8 +50,8 @@ func (s *State) Outlived(r *stored.Run, now event.Time, newer uint64, interrupts
 // interruptReader is [threadLookup.InterruptsOf], or a function that returns what the leader's search has already read.
 type interruptReader func(*stored.ThreadHead, event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error)
 
-// asks reports whether the run has a pending question.
-func (l *threadLookup) asks(r *stored.Run, interrupts interruptReader) (bool, error) {
+// hasPendingInterrupt reports whether the run has a pending interrupt.
+func (l *threadLookup) hasPendingInterrupt(r *stored.Run, interrupts interruptReader) (bool, error) {
 	if r.Status != event.StatusWaiting {
 		return false, nil
 	}
@@ -68,14 +68,14 @@ func (l *threadLookup) asks(r *stored.Run, interrupts interruptReader) (bool, er
 	return false, err
 }
 
-// needs decides whether a question or a caller still needs an ended run. The caller must hold the state's lock.
-type needs struct {
+// retentionCheck decides whether an interrupt or a caller still needs an ended run. The caller must hold the state's lock.
+type retentionCheck struct {
 	state      *State
 	interrupts interruptReader // of [ThreadsOf] the run
 	timeOfDay  event.Time
 }
 
-// ThreadsOf returns the threads whose questions can need a run.
+// ThreadsOf returns the threads whose interrupts can need a run.
 func ThreadsOf(r *stored.Run) []event.ThreadID {
 	if r.Caller() == "" {
 		return []event.ThreadID{r.Thread}
@@ -83,22 +83,22 @@ func ThreadsOf(r *stored.Run) []event.ThreadID {
 	return []event.ThreadID{r.Thread, event.CallerThread(r.Thread)}
 }
 
-// stays reports whether a run must not be purged. If it is old, its own pending questions end with it.
-func (n needs) stays(r *stored.Run, old bool) (bool, error) {
-	if needed, err := n.byQuestion(r, !old); needed || err != nil {
+// stays reports whether a run must not be purged. If it is old, its own pending interrupts end with it.
+func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
+	if needed, err := n.neededByInterrupt(r, !old); needed || err != nil {
 		return true, err
 	}
-	if needed, err := n.byWork(r); needed || err != nil {
+	if needed, err := n.neededByWork(r); needed || err != nil {
 		return true, err
 	}
 	if needed, err := ProtectsApproval(n.state, r, n.interrupts); needed || err != nil {
 		return true, err
 	}
-	return n.byCaller(r)
+	return n.neededByCaller(r)
 }
 
-// byWork reports whether the run has the first input of a later run that is open or waits for an answer.
-func (n needs) byWork(r *stored.Run) (bool, error) {
+// neededByWork reports whether the run has the first input of a later run that is open or waits for a decision.
+func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
 	if n.state.Roster.Load().Level < event.LevelChanges || r.Work() != r.ID || r.Status != event.StatusWaiting && !r.Failed() {
 		return false, nil
 	}
@@ -107,18 +107,18 @@ func (n needs) byWork(r *stored.Run) (bool, error) {
 }
 
 // stayedBeforeEndings is stays before [event.LevelEndings].
-func (n needs) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
+func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
 	if r.Caller() != "" && len(n.state.OpenRuns.InThread(event.CallerThread(r.Thread))) > 0 {
 		return true, nil
 	}
 	if old {
 		return false, nil
 	}
-	return n.state.asks(r, n.interrupts)
+	return n.state.hasPendingInterrupt(r, n.interrupts)
 }
 
-// byCaller reports whether the run is a child whose call can still be continued.
-func (n needs) byCaller(r *stored.Run) (bool, error) {
+// neededByCaller reports whether the run is a child whose call can still be continued.
+func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	if r.Caller() == "" {
 		return false, nil
 	}
@@ -133,8 +133,8 @@ func (n needs) byCaller(r *stored.Run) (bool, error) {
 		}
 	}
 	for err == nil && caller != nil && caller.Failed() {
-		var after Sequel
-		if after, err = FindSequel(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
+		var after AfterFailure
+		if after, err = FindAfterFailure(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
 			return !after.MovedOn, err
 		}
 		caller = after.Retry
@@ -142,9 +142,9 @@ func (n needs) byCaller(r *stored.Run) (bool, error) {
 	return false, err
 }
 
-// unfinished returns the runs of a thread that are open or wait for an answer.
-func (n needs) unfinished(thread event.ThreadID) (runs []*stored.Run, err error) {
-	questions, err := n.undecided(thread)
+// unfinished returns the runs of a thread that are open or wait for a decision.
+func (n retentionCheck) unfinished(thread event.ThreadID) (runs []*stored.Run, err error) {
+	interrupts, err := n.undecided(thread)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (n needs) unfinished(thread event.ThreadID) (runs []*stored.Run, err error)
 	for _, o := range n.state.OpenRuns.InThread(thread) {
 		ids = append(ids, o.ID)
 	}
-	for _, i := range questions {
+	for _, i := range interrupts {
 		if n.isOpen(i) {
 			ids = append(ids, i.Asked)
 		}
@@ -169,27 +169,27 @@ func (n needs) unfinished(thread event.ThreadID) (runs []*stored.Run, err error)
 	return runs, nil
 }
 
-// byQuestion reports whether an open question needs the run. The run's own pending questions count only with own.
-func (n needs) byQuestion(r *stored.Run, own bool) (bool, error) {
-	questions, err := n.concerning(r)
-	for _, i := range questions {
+// neededByInterrupt reports whether an open interrupt needs the run. The run's own pending interrupts count only with countOwn.
+func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, error) {
+	interrupts, err := n.concerning(r)
+	for _, i := range interrupts {
 		switch {
 		case !n.isOpen(i):
 		case i.AskedBy != r.SID:
 			if needed, err := n.isEvidence(r, i); needed || err != nil {
 				return true, err
 			}
-		case own || n.atWork(i):
+		case countOwn || n.isBeingResumed(i):
 			return true, nil
 		}
 	}
 	return false, err
 }
 
-// QuestionsThatNeed returns the questions whose answers could repeat an effect without the run. atWork is an open
-// run that has answered one of them, or empty. Only the FSM goroutine can call it.
-func QuestionsThatNeed(s *State, r *stored.Run) (questions []*stored.Interrupt, atWork event.RunID, err error) {
-	n := needs{state: s, interrupts: s.InterruptsOf}
+// InterruptsThatNeed returns the interrupts on which a decision could repeat an effect if the run were deleted. resuming is an
+// open run that has resumed one of them, or empty. Only the FSM goroutine can call it.
+func InterruptsThatNeed(s *State, r *stored.Run) (interrupts []*stored.Interrupt, resuming event.RunID, err error) {
+	n := retentionCheck{state: s, interrupts: s.InterruptsOf}
 	all, err := n.concerning(r)
 	for _, i := range all {
 		needed, err := n.isEvidence(r, i)
@@ -197,58 +197,60 @@ func QuestionsThatNeed(s *State, r *stored.Run) (questions []*stored.Interrupt, 
 			return nil, "", err
 		}
 		if needed {
-			questions = append(questions, i)
+			interrupts = append(interrupts, i)
 		}
 	}
-	if at := slices.IndexFunc(questions, n.atWork); at >= 0 {
-		atWork = questions[at].Answerer
+	if at := slices.IndexFunc(interrupts, n.isBeingResumed); at >= 0 {
+		resuming = interrupts[at].Answerer
 	}
-	return questions, atWork, err
+	return interrupts, resuming, err
 }
 
-// atWork reports whether the run that has answered a question is open. It can still give the answer back.
-func (n needs) atWork(i *stored.Interrupt) bool { return n.state.OpenRuns.BySID[i.Answered] != nil }
-
-// isOpen reports whether retention keeps runs for a question.
-func (n needs) isOpen(i *stored.Interrupt) bool {
-	return n.atWork(i) || StatusAt(i, n.timeOfDay) == event.InterruptPending
+// isBeingResumed reports whether the run that has resumed an interrupt is open. If that run fails, the interrupt opens again.
+func (n retentionCheck) isBeingResumed(i *stored.Interrupt) bool {
+	return n.state.OpenRuns.BySID[i.Answered] != nil
 }
 
-// concerning returns the questions that can need a run. No later run continues a completed one. But without an answer, it
-// can have run the tool of a question that is still pending.
-func (n needs) concerning(r *stored.Run) ([]*stored.Interrupt, error) {
+// isOpen reports whether retention keeps runs for an interrupt.
+func (n retentionCheck) isOpen(i *stored.Interrupt) bool {
+	return n.isBeingResumed(i) || StatusAt(i, n.timeOfDay) == event.InterruptPending
+}
+
+// concerning returns the interrupts that can need a run. No later run continues a completed one. But a completed run with tool
+// results counts, because it can have run the tool of a pending interrupt without a decision.
+func (n retentionCheck) concerning(r *stored.Run) ([]*stored.Interrupt, error) {
 	if hasResults := r.Used > 0 || !r.Strict && r.Tail > startAndEnd; r.Status == event.StatusCompleted && !hasResults {
 		return nil, nil
 	}
 	return n.undecided(r.Thread)
 }
 
-// undecided returns the questions of a thread that can still get an answer, if only from a retry: see takesBack in
+// undecided returns the interrupts of a thread that can still get a decision, if only from a retry: see overridesDismissal in
 // package rules. They are sorted, so that each node reads the same runs.
-func (n needs) undecided(thread event.ThreadID) (questions []*stored.Interrupt, err error) {
+func (n retentionCheck) undecided(thread event.ThreadID) (interrupts []*stored.Interrupt, err error) {
 	t, err := n.state.FindThread(thread)
 	if err != nil || t.Interrupts == 0 {
 		return nil, err
 	}
 	all, err := n.interrupts(&t, thread)
 	for _, i := range all {
-		open := i.Status == event.InterruptPending || n.atWork(i)
+		open := i.Status == event.InterruptPending || n.isBeingResumed(i)
 		if !open && i.Answerer != "" && i.Answered == (stored.StreamID{}) {
 			by, err := findNamed(n.state, i.Answerer)
 			if err != nil {
 				return nil, err
 			}
-			open = by != nil && by.Thread == thread && Unseen(by)
+			open = by != nil && by.Thread == thread && IsUnclaimedMessage(by)
 		}
 		if open {
-			questions = append(questions, i)
+			interrupts = append(interrupts, i)
 		}
 	}
-	slices.SortFunc(questions, CompareInterrupts)
-	return questions, err
+	slices.SortFunc(interrupts, CompareInterrupts)
+	return interrupts, err
 }
 
-// isEvidence reports whether the run that answers a question needs r to learn what has been done already; see
+// isEvidence reports whether the run that resumes an interrupt needs r to learn what has been done already; see
 // earlierRunsBegin in package project.
 //
 // An interrupt keeps these runs:
@@ -257,54 +259,55 @@ func (n needs) undecided(thread event.ThreadID) (questions []*stored.Interrupt, 
 //   - The first completed run since the interrupt, if it has a tool result.
 //   - If a retry has raised the interrupt, the runs that this retry continues.
 //   - If it repeats an older interrupt, the failed runs before it, back to the last completed one.
-func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
+func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 	if r.Status == event.StatusCompleted {
-		return n.mayHaveClosed(r, i)
+		return n.mayHaveToolResult(r, i)
 	}
-	if r.SID.Order() > i.AskedBy.Order() { // an agent can also begin a tool without an answer
-		return GivesBackAnswers(r) || r.Status != event.StatusWaiting && r.Tail > startAndEnd, nil
+	if r.SID.Order() > i.AskedBy.Order() { // an agent can also begin a tool without a decision
+		return ReopensInterrupts(r) || r.Status != event.StatusWaiting && r.Tail > startAndEnd, nil
 	}
-	if r.SID == i.AskedBy { // a pending question ends with its run
-		answerer := n.state.OpenRuns.BySID[i.Answered]
-		if answerer == nil {
+	if r.SID == i.AskedBy { // a pending interrupt ends with its run
+		resuming := n.state.OpenRuns.BySID[i.Answered]
+		if resuming == nil {
 			return false, nil
 		}
-		gaveBack, _, err := n.lookBetween(r, answerer.Ordinal)
-		return gaveBack, err
+		reopened, _, err := n.scanBetween(r, resuming.Ordinal)
+		return reopened, err
 	}
-	asker, err := findNamed(n.state, i.Asked)
+	interrupted, err := findNamed(n.state, i.Asked)
 	switch {
-	case asker == nil: // the search reads questions before it takes the lock
+	case interrupted == nil: // the search reads interrupts before it takes the lock
 		return false, err
-	case r.Failed() && asker.First() == cmp.Or(r.First(), r.ID):
+	case r.Failed() && interrupted.First() == cmp.Or(r.First(), r.ID):
 		return true, nil
 	}
-	// Until a run completes, a question can be the repetition of an older one.
-	gaveBack, completed, err := n.lookBetween(r, asker.Ordinal)
-	return gaveBack && !completed, err
+	// Until a run completes, an interrupt can repeat an older one.
+	reopened, completed, err := n.scanBetween(r, interrupted.Ordinal)
+	return reopened && !completed, err
 }
 
-// mayHaveClosed reports whether a completed run can have the result of a question's tool. Only the first one after the question
-// can, because later ones have found the call as that one has left it.
-func (n needs) mayHaveClosed(r *stored.Run, i *stored.Interrupt) (bool, error) {
-	asker, err := findNamed(n.state, i.Asked)
-	if asker == nil || asker.Ordinal > r.Ordinal || r.Ordinal-asker.Ordinal > mostBetween {
+// mayHaveToolResult reports whether a completed run can have the result of an interrupt's tool. Only the first one after
+// the interrupt can, because later ones have found the call as that one has left it.
+func (n retentionCheck) mayHaveToolResult(r *stored.Run, i *stored.Interrupt) (bool, error) {
+	interrupted, err := findNamed(n.state, i.Asked)
+	if interrupted == nil || interrupted.Ordinal > r.Ordinal || r.Ordinal-interrupted.Ordinal > maxScannedRuns {
 		return false, err
 	}
-	_, completed, err := n.lookBetween(asker, r.Ordinal)
+	_, completed, err := n.scanBetween(interrupted, r.Ordinal)
 	return !completed, err
 }
 
 // startAndEnd is the number of events of a run in which nothing has happened.
 const startAndEnd = 2
 
-// mostBetween limits how many places of a thread one decision reads.
-const mostBetween = 100
+// maxScannedRuns limits how many positions of a thread one decision reads.
+const maxScannedRuns = 100
 
-// lookBetween reports whether one of the runs from r up to that place has given back an answer, and whether one has completed.
-func (n needs) lookBetween(r *stored.Run, end event.Ordinal) (gaveBack, completed bool, err error) {
-	for at := r.Ordinal; at < min(end, r.Ordinal+mostBetween); at++ {
-		p, err := n.state.FindPlace(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: at})
+// scanBetween scans the runs from r up to the position end. It reports whether one of them has reopened an interrupt, and
+// whether one has completed.
+func (n retentionCheck) scanBetween(r *stored.Run, end event.Ordinal) (reopened, completed bool, err error) {
+	for at := r.Ordinal; at < min(end, r.Ordinal+maxScannedRuns); at++ {
+		p, err := n.state.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: at})
 		if err != nil {
 			return false, false, err
 		}
@@ -315,7 +318,7 @@ func (n needs) lookBetween(r *stored.Run, end event.Ordinal) (gaveBack, complete
 		if err != nil {
 			return false, false, err
 		}
-		gaveBack, completed = gaveBack || GivesBackAnswers(next), completed || next.Status == event.StatusCompleted
+		reopened, completed = reopened || ReopensInterrupts(next), completed || next.Status == event.StatusCompleted
 	}
-	return gaveBack, completed, nil
+	return reopened, completed, nil
 }

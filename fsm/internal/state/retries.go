@@ -5,8 +5,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Sequel is what has happened in a thread after a failed run.
-type Sequel struct {
+// A failed run can be retried only while its thread has not moved on. This file finds out what has happened after the
+// run.
+
+// AfterFailure is what has happened in a thread after a failed run.
+type AfterFailure struct {
 	Retry   *stored.Run   // of the failed run
 	MovedOn bool          // another turn has begun
 	Waiting *stored.Run   // the oldest open run that no host has seen
@@ -14,9 +17,9 @@ type Sequel struct {
 	Passed  []event.RunID // the later runs that a new retry passes
 }
 
-// FindSequel looks at the runs whose turn comes after a failed run. Apply and readers use it, so that they agree. isIdle says
+// FindAfterFailure checks the runs whose turn comes after a failed run. Apply and readers use it, so that they agree. isIdle says
 // which runs a new retry may pass, unless their heads show that they have done something. It can be nil.
-func FindSequel(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (after Sequel, err error) {
+func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (after AfterFailure, err error) {
 	first := failed
 	after.MovedOn = failed.Dispatch.Passed()
 	if level >= event.LevelEndings {
@@ -28,13 +31,13 @@ func FindSequel(s *State, failed *stored.Run, level event.Level, isIdle func(eve
 	deleted := false
 	busyUntil := first.EndedAt // a run that began before this time has waited for its turn
 	for n := first.Ordinal + 1; n < t.Next && err == nil && !after.MovedOn; n++ {
-		var r, its *stored.Run
+		var r, firstOfRun *stored.Run
 		if r, err = findAt(s, failed.Thread, n); r == nil || err != nil {
 			deleted = deleted || n > failed.Ordinal
 			continue
 		}
-		isNewTurn := !Unseen(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard()
-		switch its, err = findFirst(s, r); {
+		isNewTurn := !IsUnclaimedMessage(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard()
+		switch firstOfRun, err = findFirst(s, r); {
 		case err != nil, r.Dispatch.OrZero().Turn == event.TurnSkipped:
 			continue
 		case r.Dispatch.Passed():
@@ -42,9 +45,9 @@ func FindSequel(s *State, failed *stored.Run, level event.Level, isIdle func(eve
 			after.Retry = r
 		case level < event.LevelEndings:
 			after.MovedOn = true
-		case its.Ordinal == first.Ordinal:
+		case firstOfRun.Ordinal == first.Ordinal:
 			after.MovedOn = n > failed.Ordinal
-		case its.Ordinal < first.Ordinal:
+		case firstOfRun.Ordinal < first.Ordinal:
 			after.Behind = after.Behind || !r.Ended()
 		case (isNewTurn || after.Passed != nil) && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
 			after.Passed = append(after.Passed, r.ID)
@@ -66,8 +69,8 @@ func mayBeIdle(r *stored.Run) bool {
 	return r.Ended() && r.Status != event.StatusWaiting && r.Answers == 0 && r.Dispatch.OrZero().NewestChild == 0
 }
 
-// Unseen reports whether a run is a plain message that no host has got.
-func Unseen(r *stored.Run) bool {
+// IsUnclaimedMessage reports whether a run is a plain message that no host has got.
+func IsUnclaimedMessage(r *stored.Run) bool {
 	untouched := r.Tail == 1 && !r.Ended() || r.Tail == 2 && (r.Status == event.StatusLost || r.Status == event.StatusCancelled)
 	return untouched && r.Epoch == 0 && r.Answers == 0 && r.Parent == r.RetryOf()
 }
@@ -84,9 +87,9 @@ func findFirst(s *State, r *stored.Run) (*stored.Run, error) {
 	return first, err
 }
 
-// findAt returns the run at a place of a thread, or nil if it is deleted.
+// findAt returns the run at a position of a thread, or nil if it is deleted.
 func findAt(s *State, thread event.ThreadID, n event.Ordinal) (*stored.Run, error) {
-	p, err := s.FindPlace(stored.Place{Thread: stored.FingerprintOf(thread), Ordinal: n})
+	p, err := s.FindPosition(stored.Place{Thread: stored.FingerprintOf(thread), Ordinal: n})
 	if err != nil || p.Gone() {
 		return nil, err
 	}
@@ -94,7 +97,7 @@ func findAt(s *State, thread event.ThreadID, n event.Ordinal) (*stored.Run, erro
 }
 
 // FindNext returns the run after r in its thread, or nil. Skipped and passed runs do not count. deleted says that it has passed the
-// place of a deleted run.
+// position of a deleted run.
 func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) {
 	t, err := s.FindThread(r.Thread)
 	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {

@@ -165,8 +165,8 @@ func (s *State) Fatal(err error) {
 // hanging disk, because Badger starts no transaction while another one is being committed.
 const stopTime = time.Second
 
-// NoteDamage stops the machine when err is damage, and returns err.
-func (s *State) NoteDamage(err error) error {
+// StopIfDamaged stops the machine when err is damage, and returns err.
+func (s *State) StopIfDamaged(err error) error {
 	if errors.Is(err, stored.ErrDamaged) {
 		s.Fatal(err)
 	}

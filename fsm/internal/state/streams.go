@@ -189,7 +189,7 @@ func (s *State) forkOf(b *stored.Branch) (from *stored.Branch, err error) {
 	if b.OfRun {
 		return nil, nil
 	}
-	err = s.Look(func() error {
+	err = s.Lookup(func() error {
 		source, err := s.StreamOf(b.SID)
 		if err == nil {
 			from = source.Fork
@@ -199,7 +199,7 @@ func (s *State) forkOf(b *stored.Branch) (from *stored.Branch, err error) {
 	return from, err
 }
 
-// ReadStream opens a stream and its records for reading without the lock. It calls find within [State.Look], at least
+// ReadStream opens a stream and its records for reading without the lock. It calls find within [State.Lookup], at least
 // twice, because the stream can be replaced while its sources are looked up. The caller closes parts.
 func (s *State) ReadStream(find func() (*stored.Stream, error)) (stream stored.Stream, parts streamRead, err error) {
 	for {
@@ -207,28 +207,28 @@ func (s *State) ReadStream(find func() (*stored.Stream, error)) (stream stored.S
 			return stream, parts, err
 		}
 		logs, chainErr := s.logsOf(&stream)
-		there := false
-		err = s.Look(func() error {
+		unchanged := false
+		err = s.Lookup(func() error {
 			now, err := find()
-			if there = err == nil && now.SID == stream.SID; there && chainErr == nil {
+			if unchanged = err == nil && now.SID == stream.SID; unchanged && chainErr == nil {
 				stream = *now
 				parts = s.partsOf(logs, &stream)
 			}
 			return err
 		})
-		if err != nil || there {
+		if err != nil || unchanged {
 			return stream, parts, errors.Join(err, chainErr)
 		}
 	}
 }
 
-func (s *State) copyStream(find func() (*stored.Stream, error)) (own stored.Stream, err error) {
-	err = s.Look(func() error {
+func (s *State) copyStream(find func() (*stored.Stream, error)) (copied stored.Stream, err error) {
+	err = s.Lookup(func() error {
 		stream, err := find()
 		if err == nil {
-			own = *stream // the active overlay's copy can change later
+			copied = *stream // the active overlay's copy can change later
 		}
 		return err
 	})
-	return own, err
+	return copied, err
 }

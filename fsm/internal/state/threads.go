@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// threadLookup finds the data of threads: their heads, the places of their runs, and interrupts. Apply and all readers
+// threadLookup finds the data of threads: their heads, the positions of their runs, and interrupts. Apply and all readers
 // use it, under the lock that [layers] requires.
 type threadLookup struct {
 	*layers
@@ -52,24 +52,24 @@ func (l *threadLookup) memoryHead(fp stored.Fingerprint) (t stored.ThreadHead, o
 	return l.Cache.Threads.Get(fp)
 }
 
-// FindPlace returns what is at a place of the thread. The place must have been used, and must not be forgotten.
-func (l *threadLookup) FindPlace(at stored.Place) (p stored.Placed, err error) {
+// FindPosition returns what is at a position of the thread. The position must have been used, and must not be forgotten.
+func (l *threadLookup) FindPosition(at stored.Place) (p stored.Placed, err error) {
 	for _, o := range l.Overlays() {
 		if p, ok := o.Places[at]; ok {
 			return p, nil
 		}
 	}
-	if p, ok := l.Cache.places.Get(at); ok {
+	if p, ok := l.Cache.positions.Get(at); ok {
 		return p, nil
 	}
 	err = l.fetch(func(txn *badger.Txn) (err error) {
 		p, err = stored.GetPlace(txn, at)
 		return err
-	}, func() { l.Cache.places.Add(at, p) })
+	}, func() { l.Cache.positions.Add(at, p) })
 	return p, err
 }
 
-// InterruptsOf returns all interrupts that a thread remembers, by the hash of their ids. It checks their number against
+// InterruptsOf returns all interrupts that a thread stores, by the hash of their ids. It checks their number against
 // the thread's count. Only the FSM goroutine can call it. A caller that changes the result must also change the
 // overlay.
 func (l *threadLookup) InterruptsOf(t *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
@@ -100,37 +100,37 @@ func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (
 	return all, stored.ProveInterrupts(t, all)
 }
 
-// ReadPlace opens the run at a place of a thread. The caller closes it. If the run was deleted, ReadPlace returns
+// ReadPosition opens the run at a position of a thread. The caller closes it. If the run was deleted, ReadPosition returns
 // what is left of it. Both results are nil if no run has been created there yet.
-func (s *State) ReadPlace(id event.ThreadID, n event.Ordinal) (read *RunRead, left *stored.Placed, err error) {
-	err = s.Look(func() error {
+func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead, deleted *stored.Placed, err error) {
+	err = s.Lookup(func() error {
 		t, err := s.FindThread(id)
 		if err != nil || n >= t.Next {
 			return err
 		}
 		if n < t.First { // nobody knows how many events it had
-			left = &stored.Placed{Purged: true, Tail: event.MaxOffset}
+			deleted = &stored.Placed{Purged: true, Tail: event.MaxOffset}
 			return nil
 		}
-		p, err := s.FindPlace(stored.Place{Thread: stored.FingerprintOf(id), Ordinal: n})
+		p, err := s.FindPosition(stored.Place{Thread: stored.FingerprintOf(id), Ordinal: n})
 		if err != nil {
 			return err
 		}
 		if p.Gone() {
-			left = &p
+			deleted = &p
 			return nil
 		}
 		r, err := s.RunOf(p.SID)
 		if err == nil {
-			own := *r // the active overlay's copy can change later
-			read = s.OpenRun(&own)
+			copied := *r // the active overlay's copy can change later
+			read = s.OpenRun(&copied)
 		}
 		return err
 	})
-	return read, left, err
+	return read, deleted, err
 }
 
-// CompareInterrupts puts the newest run first, and keeps the order in which one run has asked.
+// CompareInterrupts puts the newest run first, and keeps the order in which one run has raised its interrupts.
 func CompareInterrupts(a, b *stored.Interrupt) int {
 	return cmp.Or(slices.Compare(b.AskedBy[:], a.AskedBy[:]), cmp.Compare(a.Index, b.Index))
 }

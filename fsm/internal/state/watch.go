@@ -12,15 +12,15 @@ import (
 // Watch wakes a follower of one run. The signal contains no data, and the follower reads from its own offset. So a
 // missed or repeated signal does no harm. Create the watch before you read.
 type Watch struct {
-	c     chan struct{}
-	of    *Watches
-	topic *topic
-	place int                   // in topic.watches
-	group atomic.Pointer[group] // it was woken with this group, and its follower has not called C since then
+	c        chan struct{}
+	owner    *Watches
+	topic    *topic
+	position int                   // in topic.watches; -1 after Close
+	group    atomic.Pointer[group] // it was woken with this group, and its follower has not called C since then
 }
 
 // C returns a channel that gets a signal after an append to the run, its creation or deletion, and after a restore. A
-// follower calls C before each read. So this call also says that it is at work.
+// follower calls C before each read. So this call also says that the follower is running.
 func (w *Watch) C() <-chan struct{} {
 	w.leaveGroup()
 	return w.c
@@ -32,7 +32,7 @@ func (w *Watch) Version() uint64 { return w.topic.version.Load() }
 
 // Close ends the watch. The channel stays open and gets no more signals.
 func (w *Watch) Close() {
-	w.of.remove(w)
+	w.owner.remove(w)
 	w.leaveGroup()
 }
 
@@ -85,7 +85,7 @@ func (ws *Watches) Watch(name event.RunID) *Watch {
 		t.version.Store(ws.version)
 		ws.topics[name] = t
 	}
-	w := &Watch{c: make(chan struct{}, 1), of: ws, topic: t, place: len(t.watches)}
+	w := &Watch{c: make(chan struct{}, 1), owner: ws, topic: t, position: len(t.watches)}
 	t.watches = append(t.watches, w)
 	if isThread(name) {
 		ws.threads++
@@ -97,15 +97,15 @@ func (ws *Watches) remove(w *Watch) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	t := w.topic
-	if w.place < 0 {
+	if w.position < 0 {
 		return // it was already closed
 	}
 	last := len(t.watches) - 1
-	t.watches[w.place] = t.watches[last]
-	t.watches[w.place].place = w.place
+	t.watches[w.position] = t.watches[last]
+	t.watches[w.position].position = w.position
 	t.watches[last] = nil
 	t.watches = t.watches[:last]
-	w.place = -1
+	w.position = -1
 	if isThread(t.name) {
 		ws.threads--
 	}
@@ -212,7 +212,7 @@ func (ws *Watches) changed(t *topic) {
 }
 
 // A group is a limited number of followers that are woken at the same time. The next group is woken when all of them are
-// at work. Without groups, thousands of followers would be ready to run at once, and every other request would wait
+// running. Without groups, thousands of followers would be ready to run at once, and every other request would wait
 // behind them for a processor.
 type group struct {
 	busy atomic.Int32
