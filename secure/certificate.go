@@ -17,6 +17,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
+// Parsing of certificates and keys in PEM form, and the URI with which a certificate names its node.
+
 // nodeURI is the start of the URI that names a node in its certificate.
 const nodeURI = "runlog:node:"
 

@@ -24,7 +24,7 @@ func TestSilentConnections(t *testing.T) {
 	srv := &http.Server{Handler: http.NotFoundHandler()}
 	served := make(chan error, 1)
 	go func() {
-		served <- srv.Serve(greet(l, &tls.Config{Certificates: certified.TLS.Certificates}, false, handshakes, time.Hour, slog.New(slog.DiscardHandler)))
+		served <- srv.Serve(newHandshakeListener(l, &tls.Config{Certificates: certified.TLS.Certificates}, false, handshakes, time.Hour, slog.New(slog.DiscardHandler)))
 	}()
 	var silent []net.Conn
 	for range 2 * handshakes {

@@ -16,28 +16,30 @@ import (
 
 // Listen returns a listener for HTTPS on l. With plain, it also accepts plain HTTP.
 //
-// The handshake of an accepted connection has ended. So the server can treat HTTP/1.1 and HTTP/2 in different ways. At most the
-// given number of connections are in their handshake, or ready and not accepted. If there are more, the oldest handshake ends.
+// Accept returns a connection only after its handshake. So the server can treat HTTP/1.1 and HTTP/2 in different ways.
+// handshakes limits the connections that are in their handshake, or ready and not accepted. If there are more, the
+// connection with the oldest handshake is closed.
 func (f *Folder) Listen(l net.Listener, plain bool, handshakes int) net.Listener {
-	return greet(l, f.HTTPS(), plain, handshakes, greetingTimeout, f.logger)
+	return newHandshakeListener(l, f.HTTPS(), plain, handshakes, handshakeTimeout, f.logger)
 }
 
-func greet(l net.Listener, conf *tls.Config, plain bool, handshakes int, timeout time.Duration, logger *slog.Logger) *greeter {
-	g := &greeter{Listener: l, conf: conf, plain: plain, timeout: timeout, logger: logger, accepted: make(chan accepted), waiting: make(chan struct{}, handshakes)}
+func newHandshakeListener(l net.Listener, conf *tls.Config, plain bool, handshakes int, timeout time.Duration, logger *slog.Logger) *handshakeListener {
+	g := &handshakeListener{Listener: l, conf: conf, plain: plain, timeout: timeout, logger: logger, accepted: make(chan accepted), waiting: make(chan struct{}, handshakes)}
 	g.open, g.close = context.WithCancel(context.Background())
 	g.running.Go(g.run)
 	return g
 }
 
 const (
-	// greetingTimeout is the same as that of gateway.NewServer for a request's header.
-	greetingTimeout = 5 * time.Second
+	// handshakeTimeout is the same as that of gateway.NewServer for a request's header.
+	handshakeTimeout = 5 * time.Second
 	// logEvery limits how often the log says that handshakes were ended.
 	logEvery = 10 * time.Second
 )
 
-// greeter accepts connections and makes the TLS handshake with them. The first byte of a connection says whether it uses TLS.
-type greeter struct {
+// handshakeListener accepts connections and makes the TLS handshake with them. The first byte of a connection says whether
+// it uses TLS.
+type handshakeListener struct {
 	net.Listener
 	conf     *tls.Config
 	plain    bool // accept connections without TLS, too
@@ -45,10 +47,10 @@ type greeter struct {
 	logger   *slog.Logger
 	logged   time.Time // when the log last said that handshakes were ended; only run uses it
 	accepted chan accepted
-	waiting  chan struct{} // has an element for each connection that was not accepted here
+	waiting  chan struct{} // has an element for each connection that Accept has not returned yet
 
-	mu       sync.Mutex
-	greeting list.List // of net.Conn: those in their handshake, the oldest first
+	mu          sync.Mutex
+	handshaking list.List // of net.Conn: those in their handshake, the oldest first
 
 	open    context.Context // ends with Close
 	close   context.CancelFunc
@@ -60,11 +62,11 @@ type accepted struct {
 	err  error
 }
 
-func (g *greeter) run() {
+func (g *handshakeListener) run() {
 	for {
 		c, err := g.Listener.Accept()
 		if err != nil {
-			g.give(accepted{err: err})
+			g.deliver(accepted{err: err})
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
@@ -76,39 +78,39 @@ func (g *greeter) run() {
 		select {
 		case g.waiting <- struct{}{}:
 			g.mu.Lock()
-			place := g.greeting.PushBack(c)
+			element := g.handshaking.PushBack(c)
 			g.mu.Unlock()
-			g.running.Go(func() { g.greet(c, place) })
+			g.running.Go(func() { g.prepare(c, element) })
 		case <-g.open.Done():
 			c.Close()
 		}
 	}
 }
 
-// greet waits until a connection is ready for its first request. place is where it is in g.greeting.
-func (g *greeter) greet(c net.Conn, place *list.Element) {
+// prepare waits until a connection is ready for its first request. element is its entry in g.greeting.
+func (g *handshakeListener) prepare(c net.Conn, element *list.Element) {
 	defer func() { <-g.waiting }()
 	_ = c.SetDeadline(time.Now().Add(g.timeout))
 	stop := context.AfterFunc(g.open, func() { c.Close() })
 	ready, err := g.handshake(c)
 	g.mu.Lock()
-	g.greeting.Remove(place)
+	g.handshaking.Remove(element)
 	g.mu.Unlock()
 	if !stop() || err != nil {
 		c.Close()
 		return
 	}
 	_ = c.SetDeadline(time.Time{}) // the server sets its own
-	if !g.give(accepted{conn: ready}) {
+	if !g.deliver(accepted{conn: ready}) {
 		c.Close()
 	}
 }
 
 // closeOldest makes room for a new connection. A client needs some milliseconds for its handshake, so the oldest one is probably
 // a client that sends nothing.
-func (g *greeter) closeOldest() {
+func (g *handshakeListener) closeOldest() {
 	g.mu.Lock()
-	oldest := g.greeting.Front()
+	oldest := g.handshaking.Front()
 	if oldest != nil {
 		oldest.Value.(net.Conn).Close()
 	}
@@ -119,7 +121,7 @@ func (g *greeter) closeOldest() {
 	}
 }
 
-func (g *greeter) handshake(c net.Conn) (net.Conn, error) {
+func (g *handshakeListener) handshake(c net.Conn) (net.Conn, error) {
 	if g.plain {
 		again, isTLS, err := firstbyte.Peek(c)
 		if err != nil {
@@ -131,12 +133,13 @@ func (g *greeter) handshake(c net.Conn) (net.Conn, error) {
 		c = again
 	}
 	t := tls.Server(socket.Wrap(c), g.conf) // so that one goroutine can write to many readers
-	// The server gets the same error, and answers it: a client without TLS reads that this port needs it.
+	// The server gets the same error, and responds to it: a client without TLS reads that this port needs it.
 	_ = t.HandshakeContext(g.open)
 	return t, nil
 }
 
-func (g *greeter) give(a accepted) bool {
+// deliver passes a connection or an error to Accept. It returns false if the listener is closed.
+func (g *handshakeListener) deliver(a accepted) bool {
 	select {
 	case g.accepted <- a:
 		return true
@@ -146,7 +149,7 @@ func (g *greeter) give(a accepted) bool {
 }
 
 // Accept implements net.Listener.
-func (g *greeter) Accept() (net.Conn, error) {
+func (g *handshakeListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-g.accepted:
 		return a.conn, a.err
@@ -156,7 +159,7 @@ func (g *greeter) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (g *greeter) Close() error {
+func (g *handshakeListener) Close() error {
 	g.close()
 	err := g.Listener.Close()
 	g.running.Wait()

@@ -58,13 +58,13 @@ func (f *Folder) load(read contents, now time.Time) error {
 	return nil
 }
 
-// lookEvery is the time between two looks at the files. A change counts when two looks find the same, because files are
+// pollEvery is the time between two polls of the files. A change counts when two polls find the same, because files are
 // replaced one by one. So a change takes at most two of these times.
-const lookEvery = 3 * time.Second
+const pollEvery = 3 * time.Second
 
 // Watch loads changed files until ctx ends. If they are not valid, it logs this once and keeps the old ones.
 func (f *Folder) Watch(ctx context.Context) {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	last := f.read
 	var rejected contents
@@ -78,9 +78,9 @@ func (f *Folder) Watch(ctx context.Context) {
 		if err != nil {
 			found = contents{"": err.Error()} // a state of the folder like others: it is reported once
 		}
-		settled := maps.Equal(found, last)
+		stable := maps.Equal(found, last)
 		last = found
-		if !settled || maps.Equal(found, f.read) || maps.Equal(found, rejected) {
+		if !stable || maps.Equal(found, f.read) || maps.Equal(found, rejected) {
 			continue
 		}
 		if err == nil {

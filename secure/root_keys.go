@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// The format of root.pub. A root key is an access key that nodes know from this file instead of from the replicated
+// state.
+
 // RootKeyLine returns the line of root.pub for a root key.
 func RootKeyLine(key event.AccessKey) string {
 	public := key.Public()

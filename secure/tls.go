@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// The TLS configurations of a node: for HTTPS, and for both ends of the connections between nodes.
+
 // HTTPS returns the configuration of the HTTPS server. Each new connection uses the files of that moment.
 //
 // The server asks for a certificate, so that a node can show who it is when it joins. Clients without one are welcome.

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// The gateway declares the interfaces that it needs. The adapters in this file implement them with the node's
+// replicated log and its state machine.
+
 // apiConfig returns the configuration of a gateway that serves the node and its state, with every route. The
 // caller sets the other fields. State must be the one with which the node was opened.
 func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive, security Security) gateway.Config {
@@ -108,8 +111,8 @@ func (c claims) WatchCancels(holder event.HolderID) gateway.Watch {
 	return c.Machine.WatchCancels(holder)
 }
 
-// skips moves the node's time, and reads from the state what its runs do.
-type skips struct {
+// testClock moves the node's test clock, and reads from the state what its runs do.
+type testClock struct {
 	*raftlog.Skipper
 	*fsm.Machine
 }
@@ -145,7 +148,8 @@ func (s subscriptions) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bo
 	return s.node.Claims().Unclaimed(runs)
 }
 
-// Leads reports whether this node is the leader, and has applied the entries before its term. These can have a pause.
+// Leads reports whether this node is the leader, and has applied the entries before its term. One of these entries can
+// pause the agents.
 func (s subscriptions) Leads() bool {
 	status := s.node.Status()
 	return status.Role == raftlog.RoleLeader && s.LeaderTerm() == status.Term

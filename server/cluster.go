@@ -16,7 +16,7 @@ type cluster struct {
 	*raftlog.Node
 	state   *fsm.Machine
 	archive *archive.Archive
-	secure  *bool // what backups note
+	secure  *bool // whether the cluster is secure, which backups record. nil: unknown
 }
 
 // AddNode adds a node to the cluster, unless it sees another archive.

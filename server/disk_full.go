@@ -14,6 +14,8 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 )
 
+// While its disk is full, a node is suspended: it closes its files, and serves only the reason and its metrics.
+
 // errDiskFull closes a node. It is opened again when its disk has space.
 var errDiskFull = errors.New("the disk is full")
 
@@ -35,7 +37,7 @@ func reportDisk(ctx context.Context, disk *diskspace.Watch, log *slog.Logger) {
 	}
 }
 
-// suspend waits until the disk has space. In the meantime the node answers HTTP requests with the reason.
+// suspend waits until the disk has space. In the meantime the node responds to HTTP requests with the reason.
 func (c *Config) suspend(ctx context.Context) error {
 	disk, log := c.disk, c.log
 	why := func() string {

@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/gateway/admin"
 )
 
-// Erasure collects the answers of the members, the archive and the state.
+// Erasure reports whether the content that was deleted up to a log index has left all files. It collects this from the
+// members, the archive and the state.
 func (c cluster) Erasure(ctx context.Context, index uint64, start bool) (e event.Erasure, err error) {
 	applied := c.state.Applied()
 	if index > applied {

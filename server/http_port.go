@@ -89,7 +89,7 @@ func serveWhile(ctx context.Context, ports []port, f func(context.Context) error
 }
 
 // debugServer serves only pprof. It has no time limits, because a profile may take any time. Like the node
-// itself, it rejects requests from foreign web pages.
+// itself, it rejects requests from web pages of other origins.
 func debugServer(log *slog.Logger, origins []gateway.Origin) *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

@@ -16,11 +16,13 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
+// How a node with Config.Join gets added to an existing cluster.
+
 // joinEvery is the time between attempts to join a cluster.
 const joinEvery = time.Second
 
 // join asks the cluster at c.Join to add this node with its current addresses. It retries until it succeeds,
-// because a cluster that does not answer may start later. If the cluster rejects the node, the node stops: it
+// because a cluster that does not respond may start later. If the cluster rejects the node, the node stops: it
 // would never get any work.
 func (n *Node) join(ctx context.Context) {
 	c := n.cfg
@@ -34,7 +36,7 @@ func (n *Node) join(ctx context.Context) {
 		n.fail(fmt.Errorf("join: %w", err))
 		return
 	}
-	warnings := rate.Sometimes{First: 5, Interval: waitingEvery} // an outdated list can stay for ever
+	warnings := rate.Sometimes{First: 5, Interval: warnEvery} // an outdated list can stay for ever
 	for ctx.Err() == nil {
 		final, err := n.joinOnce(ctx, all, config)
 		if err == nil {
@@ -54,22 +56,22 @@ func (n *Node) join(ctx context.Context) {
 	}
 }
 
-// joinOnce makes one attempt. final says that the node must stop. The list can be out of date if the node has or had
-// other members. Then only its own cluster can stop it.
+// joinOnce makes one attempt. final says that the node must stop. If the node has or had other members, Config.Join can be
+// out of date. Then only a rejection by its own cluster is final.
 func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.Config) (final bool, err error) {
-	own, err := n.raft.Cluster(ctx) // after a restore, it has the new id before the state does
+	localView, err := n.raft.Cluster(ctx) // after a restore, it has the new id before the state does
 	if err != nil {
 		return false, err
 	}
-	c, mine, views := n.cfg, own.ClusterID, all.ClusterViews(ctx)
-	member := mine != "" && !datadir.Alone(c.Dir)
-	targets, foreign := sortTargets(views, mine)
+	c, clusterID, views := n.cfg, localView.ClusterID, all.ClusterViews(ctx)
+	member := clusterID != "" && !datadir.Alone(c.Dir)
+	targets, otherCluster := sortTargets(views, clusterID)
 	switch {
-	case foreign != nil && (!member || len(targets) == 0):
-		return !member && mine != "", foreign
+	case otherCluster != nil && (!member || len(targets) == 0):
+		return !member && clusterID != "", otherCluster
 	case len(targets) == 0:
 		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) { // it waits for a moment, and names the clearest cause
-			return !member && isRefusal(err), err
+			return !member && isRejection(err), err
 		}
 		return false, errors.New("no node has responded in time")
 	}
@@ -78,14 +80,14 @@ func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.C
 	if err == nil {
 		_, err = cl.AddNode(ctx, client.NewNode{ID: c.ID, Raft: c.AdvertiseRaft, HTTP: c.AdvertiseHTTP, Voter: !c.NonVoter})
 	}
-	atHome := slices.ContainsFunc(views, func(v client.ClusterView) bool { return v.Cluster.ClusterID == mine })
-	return isRefusal(err) && (!member || atHome), err
+	reachedOwnCluster := slices.ContainsFunc(views, func(v client.ClusterView) bool { return v.Cluster.ClusterID == clusterID })
+	return isRejection(err) && (!member || reachedOwnCluster), err
 }
 
-// sortTargets returns the servers through which a node of the cluster mine can join, first those that know a leader. An
-// empty node has no cluster. foreign describes a server of another cluster.
-func sortTargets(views []client.ClusterView, mine string) (targets []string, foreign error) {
-	wanted := mine
+// sortTargets returns the servers through which a node of the cluster clusterID can join, first those that know a leader.
+// An empty node has no cluster. otherCluster describes a server of another cluster.
+func sortTargets(views []client.ClusterView, clusterID string) (targets []string, otherCluster error) {
+	wanted := clusterID
 	for _, v := range views {
 		theirs := v.Cluster.ClusterID
 		wanted = cmp.Or(wanted, theirs)
@@ -93,18 +95,18 @@ func sortTargets(views []client.ClusterView, mine string) (targets []string, for
 		case isForbidden(v.Err):
 			targets = append(targets, v.Server)
 		case v.Err != nil:
-		case theirs != "" && theirs != wanted && mine == "":
-			foreign = fmt.Errorf("--join names nodes of two clusters, %s and %s: run runlog doctor with all addresses", wanted, theirs)
+		case theirs != "" && theirs != wanted && clusterID == "":
+			otherCluster = fmt.Errorf("--join names nodes of two clusters, %s and %s: run runlog doctor with all addresses", wanted, theirs)
 		case theirs != "" && theirs != wanted:
-			foreign = fmt.Errorf("this node's data is of cluster %s, but the cluster to join is %s. Clusters are never merged. To keep this node's cluster, correct or remove --join. "+
-				"To give up the writes of this node, keep its data directory as a backup, and start the node on an empty one", mine, theirs)
+			otherCluster = fmt.Errorf("this node's data is of cluster %s, but the cluster to join is %s. Clusters are never merged. To keep this node's cluster, correct or remove --join. "+
+				"To give up the writes of this node, keep its data directory as a backup, and start the node on an empty one", clusterID, theirs)
 		case v.Cluster.Leader != "":
 			targets = slices.Insert(targets, 0, v.Server)
 		default:
 			targets = append(targets, v.Server)
 		}
 	}
-	return targets, foreign
+	return targets, otherCluster
 }
 
 // isForbidden reports whether the cluster knows the key, but does not describe itself. A key with operate can still add nodes.
@@ -119,8 +121,8 @@ func isUnreachable(p *client.Problem) bool {
 	return json.Unmarshal(p.Raw, &fields) == nil && fields.Unreachable
 }
 
-// isRefusal reports whether a node has rejected a request, and would reject it again.
-func isRefusal(err error) bool {
+// isRejection reports whether a node has rejected a request, and would reject it again.
+func isRejection(err error) bool {
 	p, ok := errors.AsType[*client.Problem](err)
 	return ok && p.Status >= 400 && p.Status < 500 && p.Status != 429 && !isUnreachable(p) && !errors.Is(err, client.ErrUnavailable)
 }

@@ -15,14 +15,16 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
+// Warnings that help an operator whose cluster does not form: members that cannot be reached, and a changed address.
+
 // Times of the warnings about a missing leader.
 const (
-	waitingAfter = 5 * time.Second
-	waitingEvery = time.Minute
+	firstWarningAfter = 5 * time.Second
+	warnEvery         = time.Minute
 )
 
-// reportOtherAddress warns if the other members know this node at another address than at. It can then look healthy while
-// it leads, but no other leader reaches it. A node without other members stores its new address itself.
+// reportOtherAddress warns if the other members know this node at another address than its current one. It can then look
+// healthy while it leads, but no other leader reaches it. A node without other members stores its new address itself.
 func reportOtherAddress(self, at string, members []datadir.Member, log *slog.Logger) {
 	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == self })
 	if len(members) > 1 && i >= 0 && members[i].Raft != at && !address.Any(at) {
@@ -33,9 +35,9 @@ func reportOtherAddress(self, at string, members []datadir.Member, log *slog.Log
 
 // reportNoLeader logs which members cannot be reached while the node knows no leader. For example, the first
 // node of a new cluster waits for the others, and the operator should see for which ones.
-func reportNoLeader(ctx context.Context, self string, members []datadir.Member, led func() bool, log *slog.Logger) {
-	for wait := waitingAfter; ; wait = waitingEvery {
-		if sleep.For(ctx, wait) != nil || led() {
+func reportNoLeader(ctx context.Context, self string, members []datadir.Member, hasLeader func() bool, log *slog.Logger) {
+	for wait := firstWarningAfter; ; wait = warnEvery {
+		if sleep.For(ctx, wait) != nil || hasLeader() {
 			return
 		}
 		if silent := unreachable(ctx, self, members); len(silent) > 0 && ctx.Err() == nil {

@@ -48,7 +48,7 @@ const httpDrain = 5 * time.Second
 // fullDrain is the limit if the node stops because its disk is full.
 const fullDrain = time.Second
 
-// Open opens a node that answers requests until [Node.Close]. It is for tests that need the parts of a node. Unlike
+// Open opens a node that serves requests until [Node.Close]. It is for tests that need the parts of a node. Unlike
 // [Run], it does not watch the disk and the certificates, join a cluster or deliver webhooks.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.complete(); err != nil {
@@ -168,7 +168,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
 	api.Logger, api.Registry, api.Access = c.log, registry, c.access
 	if c.Skips {
-		api.Skips = skips{raftlog.NewSkipper(n.raft), n.state}
+		api.Skips = testClock{raftlog.NewSkipper(n.raft), n.state}
 	}
 	if err := n.exportRuns(registry); err != nil {
 		return nil, err

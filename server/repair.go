@@ -15,6 +15,9 @@ import (
 	"github.com/runlog/runlog/raftlog/repair"
 )
 
+// A node that finds damaged data records this in its directory, and stops. The next start replaces the data with that
+// of the other nodes.
+
 // ErrNoRepair is the error of a node with damaged data and [Config.NoRepair].
 var ErrNoRepair = errors.New("it must not be replaced with data of another node")
 
@@ -30,9 +33,9 @@ func openRepaired(ctx context.Context, c *Config) (n *Node, err error) {
 		if err == nil || ctx.Err() != nil {
 			return n, err
 		}
-		part, noting := damage.Condemn(c.Dir, err)
-		if part == damage.None || noting != nil {
-			return nil, errors.Join(err, noting)
+		part, markErr := damage.Condemn(c.Dir, err)
+		if part == damage.None || markErr != nil {
+			return nil, errors.Join(err, markErr)
 		}
 		c.log.Error("damage found at start", "part", part, "error", err)
 	}
@@ -41,14 +44,14 @@ func openRepaired(ctx context.Context, c *Config) (n *Node, err error) {
 
 // repair replaces damaged data, if there is any. The caller must have the lock of the directory.
 func (c *Config) repair(ctx context.Context) error {
-	noted, err := damage.Noted(c.Dir)
-	if err != nil || noted == nil {
+	damaged, err := damage.Noted(c.Dir)
+	if err != nil || damaged == nil {
 		return err
 	}
 	if c.NoRepair {
-		return fmt.Errorf("the %s of this node is damaged (%s), and %w", noted.Part, noted.Reason, ErrNoRepair)
+		return fmt.Errorf("the %s of this node is damaged (%s), and %w", damaged.Part, damaged.Reason, ErrNoRepair)
 	}
-	why := fmt.Sprintf("the %s is damaged and is being replaced: %s", noted.Part, noted.Reason)
+	why := fmt.Sprintf("the %s is damaged and is being replaced: %s", damaged.Part, damaged.Reason)
 	registry := c.registry(false)
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "runlog_repairing", Help: "1 while the node replaces damaged data and takes no part in the cluster.",
@@ -58,10 +61,10 @@ func (c *Config) repair(ctx context.Context) error {
 		return err
 	}
 	return serveWhile(ctx, ports, func(ctx context.Context) error {
-		lenders := raftlog.NewLenders(c.Dir, c.Level, c.Security.Between())
-		defer lenders.Close()
+		sources := raftlog.NewLenders(c.Dir, c.Level, c.Security.Between())
+		defer sources.Close()
 		return repair.Run(ctx, repair.Config{
-			Dir: c.Dir, NodeID: c.ID, LogStore: c.LogStore, Bootstrap: RaftMembers(c.Bootstrap), Lenders: lenders, Logger: c.Logger,
+			Dir: c.Dir, NodeID: c.ID, LogStore: c.LogStore, Bootstrap: RaftMembers(c.Bootstrap), Lenders: sources, Logger: c.Logger,
 			DropState:   func() error { return os.RemoveAll(c.stateDir()) },
 			VerifyState: c.VerifyState,
 		})
@@ -71,8 +74,8 @@ func (c *Config) repair(ctx context.Context) error {
 // failState is fail for errors of the state machine. It also records damage, which the state machine cannot do
 // itself.
 func (n *Node) failState(err error) {
-	if part, noting := damage.Condemn(n.cfg.Dir, err); part != damage.None {
-		n.cfg.log.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, noting))
+	if part, markErr := damage.Condemn(n.cfg.Dir, err); part != damage.None {
+		n.cfg.log.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, markErr))
 	}
 	n.fail(err)
 }

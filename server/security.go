@@ -30,8 +30,8 @@ type Security struct {
 	Insecure bool
 }
 
-// securedMark is an empty file in the data directory of a node that everybody needs a credential for. Without it, somebody who
-// forgets the folder once would open all data of the node.
+// securedMark is an empty file in the data directory of a node that requires credentials. Without this file, an operator who
+// forgets Security.Folder once would open all data of the node to everybody.
 const securedMark = "secured"
 
 // ErrWasSecure is the error of a secure node that is started without a Folder.
@@ -52,7 +52,7 @@ func (s Security) CheckDir(dir string) error {
 	return err
 }
 
-// MarkSecure notes in a data directory that its data is of a secure cluster. A node without a Folder then rejects it.
+// MarkSecure records in a data directory that its data is of a secure cluster. A node without a Folder then rejects it.
 func MarkSecure(dir string) error { return durable.WriteFile(filepath.Join(dir, securedMark), nil) }
 
 // required reports whether every request needs a credential. It returns nil in transition, when the nodes can differ.
@@ -63,7 +63,7 @@ func (s Security) required() *bool {
 	return new(s.Folder != nil)
 }
 
-// markDir notes whether the node needs a folder from now on. Transition ends this.
+// markDir records whether the node needs a folder from now on. Transition ends this.
 func (s Security) markDir(dir string) error {
 	path := filepath.Join(dir, securedMark)
 	_, err := os.Lstat(path)

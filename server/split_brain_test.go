@@ -14,8 +14,8 @@ import (
 	"github.com/runlog/runlog/server"
 )
 
-// TestNothingEndsBesideARival: a single node that takes no writes says why, serves reads, and keeps its runs and leases.
-func TestNothingEndsBesideARival(t *testing.T) {
+// TestNothingEndsInASplitBrain: a single node that takes no writes says why, serves reads, and keeps its runs and leases.
+func TestNothingEndsInASplitBrain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		wholeList := false

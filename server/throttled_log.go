@@ -43,20 +43,20 @@ func (c throttledLog) Handle(ctx context.Context, r slog.Record) error {
 			return peer == ""
 		})
 		if peer != "" {
-			left, write := c.peers.count(peer, r.Time)
+			suppressed, write := c.peers.count(peer, r.Time)
 			if !write {
 				return nil
 			}
-			if left > 0 {
+			if suppressed > 0 {
 				r = r.Clone()
-				r.AddAttrs(slog.Int("leftOut", left))
+				r.AddAttrs(slog.Int("leftOut", suppressed))
 			}
 		}
 	}
 	return c.Handler.Handle(ctx, r)
 }
 
-// peerWarnings remembers the last warning about each peer.
+// peerWarnings stores the last warning about each peer.
 type peerWarnings struct {
 	mu      sync.Mutex
 	last    map[string]*peerWarning // by address
@@ -64,12 +64,12 @@ type peerWarnings struct {
 }
 
 type peerWarning struct {
-	at   time.Time // time of the last line that was written
-	left int       // number of lines left out since then
+	at         time.Time // time of the last line that was written
+	suppressed int       // number of lines left out since then
 }
 
 // count counts a warning about a peer. It returns whether to write it, and how many were left out before it.
-func (p *peerWarnings) count(peer string, now time.Time) (left int, write bool) {
+func (p *peerWarnings) count(peer string, now time.Time) (suppressed int, write bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// The library names a peer by its address, by its id, or as {Suffrage:Voter ID:n3 Address:host:port}.
@@ -85,9 +85,9 @@ func (p *peerWarnings) count(peer string, now time.Time) (left int, write bool) 
 		p.last[peer] = s
 	}
 	if now.Sub(s.at) < warningInterval {
-		s.left++
+		s.suppressed++
 		return 0, false
 	}
-	left, s.at, s.left = s.left, now, 0
-	return left, true
+	suppressed, s.at, s.suppressed = s.suppressed, now, 0
+	return suppressed, true
 }

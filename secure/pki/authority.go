@@ -25,8 +25,8 @@ type authority struct {
 const (
 	authorityLife = 10 * 365 * 24 * time.Hour
 	nodeLife      = 365 * 24 * time.Hour
-	// early is the time before now at which certificates become valid, because clocks differ.
-	early = time.Hour
+	// clockSkew is the time before now at which certificates become valid, because clocks differ.
+	clockSkew = time.Hour
 )
 
 // newAuthority creates a CA that can sign only the certificates of nodes.
@@ -37,7 +37,7 @@ func newAuthority(now time.Time) (*authority, error) {
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "runlog nodes " + now.UTC().Format(time.DateOnly) + " " + rand.Text()[:6]},
-		NotBefore:             now.Add(-early),
+		NotBefore:             now.Add(-clockSkew),
 		NotAfter:              now.Add(authorityLife),
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
@@ -55,7 +55,8 @@ func newAuthority(now time.Time) (*authority, error) {
 // authorities are the trusted CAs. The first one signs.
 type authorities []*authority
 
-// replace does the next one of the three steps in which a new CA replaces the old one, and returns its number.
+// replace does the next one of the three steps in which a new CA replaces the old one, and returns its number. Step 1 adds
+// the new CA, step 2 lets it sign, and step 3 removes the old CA.
 func (list authorities) replace(now time.Time) (authorities, int, error) {
 	switch list.step() {
 	case 0:
@@ -172,7 +173,7 @@ func (a *authority) sign(n Node, now time.Time) (cert, key []byte, err error) {
 	}
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "runlog node " + n.ID},
-		NotBefore:   now.Add(-early),
+		NotBefore:   now.Add(-clockSkew),
 		NotAfter:    now.Add(nodeLife),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},

@@ -14,6 +14,8 @@ import (
 	"github.com/runlog/runlog/secure"
 )
 
+// [Create] reads the files of an earlier call, applies a [Request] to them, and writes all files again.
+
 // The names of the files beside the nodes' folders.
 const (
 	FileAuthority = "ca.key"
@@ -116,8 +118,8 @@ func (r *Request) read() (authorities, *operator, error) {
 }
 
 // checkUnused returns an error if the folder has files that another CA has signed. New ones would not fit to them.
-func (r *Request) checkUnused(operates bool) error {
-	used := operates
+func (r *Request) checkUnused(hasOperatorFile bool) error {
+	used := hasOperatorFile
 	for _, n := range r.Nodes {
 		cert, err := readFile(filepath.Join(r.Dir, n.ID), secure.FileCert)
 		if err != nil {

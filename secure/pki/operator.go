@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/secure"
 )
 
-// operator is the content of operator.json. Clients read the first three members, this package reads all.
+// operator is the content of operator.json. Clients read the first three fields, this package reads all.
 type operator struct {
 	Servers []string `json:"servers"` // URLs of the nodes
 	CA      string   `json:"ca"`      // the CAs in PEM form
@@ -85,7 +85,7 @@ func (o *operator) rootKeys() (string, error) {
 
 // setNodes replaces, adds and removes nodes. Servers that somebody added to the file stay.
 func (o *operator) setNodes(set []Node, remove []string) error {
-	own := slices.DeleteFunc(o.Servers, func(url string) bool {
+	addedServers := slices.DeleteFunc(o.Servers, func(url string) bool {
 		return slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.url() == url })
 	})
 	for _, id := range remove {
@@ -112,7 +112,7 @@ func (o *operator) setNodes(set []Node, remove []string) error {
 	for _, n := range o.Nodes {
 		o.Servers = append(o.Servers, n.url())
 	}
-	o.Servers = append(o.Servers, own...)
+	o.Servers = append(o.Servers, addedServers...)
 	return checkAddresses(o.Nodes)
 }
 

@@ -44,7 +44,7 @@ func open(t *testing.T, dir, id string) *secure.Folder {
 }
 
 // connect makes a TLS connection and returns the error of each end.
-func connect(client, server *tls.Config) (calling, answering error) {
+func connect(client, server *tls.Config) (clientErr, serverErr error) {
 	a, b := net.Pipe()
 	answered := make(chan error, 1)
 	go func() {
@@ -53,13 +53,13 @@ func connect(client, server *tls.Config) (calling, answering error) {
 		answered <- errors.Join(err, b.Close())
 	}()
 	c := tls.Client(a, client)
-	_, calling = c.Write([]byte("x"))
-	if calling != nil {
+	_, clientErr = c.Write([]byte("x"))
+	if clientErr != nil {
 		a.Close()
 	}
-	answering = <-answered
+	serverErr = <-answered
 	a.Close()
-	return calling, answering
+	return clientErr, serverErr
 }
 
 type operator struct {
@@ -138,8 +138,8 @@ func TestRunAgain(t *testing.T) {
 	if _, err := os.Stat(own); err != nil {
 		t.Error(err)
 	}
-	if calling, answering := connect(before.NodeClient(), open(t, dir, "n3").NodeServer()); calling != nil || answering != nil {
-		t.Errorf("the old certificate: %v, %v", calling, answering)
+	if clientErr, serverErr := connect(before.NodeClient(), open(t, dir, "n3").NodeServer()); clientErr != nil || serverErr != nil {
+		t.Errorf("the old certificate: %v, %v", clientErr, serverErr)
 	}
 	create(t, dir, pki.Request{Remove: []string{"n2"}})
 	if _, err := os.Stat(filepath.Join(dir, "n2")); err == nil || len(readOperator(t, dir).Servers) != 2 {
@@ -168,8 +168,8 @@ func TestReplaceInThreeRuns(t *testing.T) {
 		}
 		now := read()
 		for _, pair := range [][2]step{{last, now}, {now, last}, {now, now}} {
-			if calling, answering := connect(pair[0].nodes[0].NodeClient(), pair[1].nodes[1].NodeServer()); calling != nil || answering != nil {
-				t.Errorf("step %d: %v, %v", n, calling, answering)
+			if clientErr, serverErr := connect(pair[0].nodes[0].NodeClient(), pair[1].nodes[1].NodeServer()); clientErr != nil || serverErr != nil {
+				t.Errorf("step %d: %v, %v", n, clientErr, serverErr)
 			}
 			id := strings.Split(pair[0].access.Key, "_")[1]
 			if _, ok := pair[1].nodes[0].RootKey(id); !ok {
@@ -180,8 +180,8 @@ func TestReplaceInThreeRuns(t *testing.T) {
 				t.Fatal(err)
 			}
 			trust.ServerName = "n1.example"
-			if calling, answering := connect(trust, pair[1].nodes[0].HTTPS()); calling != nil || answering != nil {
-				t.Errorf("step %d, HTTPS: %v, %v", n, calling, answering)
+			if clientErr, serverErr := connect(trust, pair[1].nodes[0].HTTPS()); clientErr != nil || serverErr != nil {
+				t.Errorf("step %d, HTTPS: %v, %v", n, clientErr, serverErr)
 			}
 		}
 		// A run without these flags does not change the step, and tells it.
@@ -190,7 +190,7 @@ func TestReplaceInThreeRuns(t *testing.T) {
 		}
 		last = now
 	}
-	if _, answering := connect(first.nodes[0].NodeClient(), last.nodes[1].NodeServer()); answering == nil {
+	if _, serverErr := connect(first.nodes[0].NodeClient(), last.nodes[1].NodeServer()); serverErr == nil {
 		t.Error("the old CA still counts")
 	}
 	if _, ok := last.nodes[0].RootKey(strings.Split(first.access.Key, "_")[1]); ok {

@@ -41,7 +41,7 @@ var _ otlptrace.Client = (*collector)(nil)
 const (
 	// requestBytes is below 1 MiB, the default limit of nginx.
 	requestBytes = 1_000_000
-	// retryFor limits the attempts to send one request. The exporter of runs then looks again whether this node leads.
+	// retryFor limits the attempts to send one request. The exporter of runs then checks again whether this node leads.
 	retryFor = 30 * time.Second
 	// The pause between two attempts doubles from firstPause to longestPause.
 	firstPause   = 500 * time.Millisecond
@@ -89,20 +89,20 @@ func (c *collector) Stop(context.Context) error {
 }
 
 // UploadTraces implements otlptrace.Client. After an error, spans are lost.
-func (c *collector) UploadTraces(ctx context.Context, all []*otlp.ResourceSpans) (refusal error) {
+func (c *collector) UploadTraces(ctx context.Context, all []*otlp.ResourceSpans) (rejection error) {
 	for _, r := range all {
 		for _, scope := range r.ScopeSpans {
-			if err := c.upload(ctx, r.Resource, scope.Spans, func(_ []*otlp.Span, why error) { refusal = why }); err != nil {
+			if err := c.upload(ctx, r.Resource, scope.Spans, func(_ []*otlp.Span, why error) { rejection = why }); err != nil {
 				return err
 			}
 		}
 	}
-	return refusal
+	return rejection
 }
 
 // upload sends spans, and halves each request that is too large. refused gets the spans of each request of which the
 // collector will never take all. An error means that a later attempt can succeed.
-func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*otlp.Span, refused func([]*otlp.Span, error)) error {
+func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*otlp.Span, rejected func([]*otlp.Span, error)) error {
 	if len(spans) == 0 {
 		return nil
 	}
@@ -115,30 +115,30 @@ func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*
 	}
 	switch {
 	case errors.Is(err, errTooLarge) && half > 0:
-		if err := c.upload(ctx, of, spans[:half], refused); err != nil {
+		if err := c.upload(ctx, of, spans[:half], rejected); err != nil {
 			return err
 		}
-		return c.upload(ctx, of, spans[half:], refused)
-	case errors.Is(err, errRefused):
-		refused(spans, err)
+		return c.upload(ctx, of, spans[half:], rejected)
+	case errors.Is(err, errRejected):
+		rejected(spans, err)
 		return nil
 	}
 	return err
 }
 
-// deliver repeats one request while the collector cannot be reached or asks for patience.
+// deliver repeats one request while the collector cannot be reached or is busy.
 func (c *collector) deliver(ctx context.Context, data *otlp.TracesData) error {
 	body, err := c.encode(data)
 	if err != nil {
-		return errors.Join(errRefused, err)
+		return errors.Join(errRejected, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(retryFor, c.http.Timeout))
 	defer cancel()
 	defer context.AfterFunc(c.open, cancel)()
 	err = errors.New("the time of its Retry-After has not come")
-	for pause := time.Duration(0); !errors.Is(err, errRefused); pause = min(max(2*pause, firstPause), longestPause) {
-		asked := time.Until(time.UnixMilli(c.busyUntil.Load()))
-		if sleep.For(ctx, max(asked, pause+rand.N(pause/2+1))) != nil {
+	for pause := time.Duration(0); !errors.Is(err, errRejected); pause = min(max(2*pause, firstPause), longestPause) {
+		retryAfter := time.Until(time.UnixMilli(c.busyUntil.Load()))
+		if sleep.For(ctx, max(retryAfter, pause+rand.N(pause/2+1))) != nil {
 			break
 		}
 		if err = c.send(ctx, body); err == nil {
@@ -176,11 +176,11 @@ func (c *collector) send(ctx context.Context, body []byte) error {
 		return withoutURL(err)
 	}
 	defer resp.Body.Close()
-	warning, err := readAnswer(req, resp)
+	warning, err := readResponse(req, resp)
 	if warning != "" {
 		c.logger.Warn("the collector has accepted spans with a warning", "warning", warning)
 	}
-	if err != nil && !errors.Is(err, errRefused) {
+	if err != nil && !errors.Is(err, errRejected) {
 		c.busyUntil.Store(time.Now().Add(min(retryAfter(resp.Header.Get("Retry-After")), keepFor)).UnixMilli())
 	}
 	return err

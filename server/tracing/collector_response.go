@@ -16,18 +16,20 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// How the response of an OTLP collector is read: whether the spans are accepted, rejected, or must be sent again.
+
 var (
-	// errRefused means that it is useless to send the same request again.
-	errRefused = errors.New("the spans are refused")
-	// errTooLarge is a refusal that smaller requests can avoid.
-	errTooLarge = fmt.Errorf("%w as too large", errRefused)
+	// errRejected means that it is useless to send the same request again.
+	errRejected = errors.New("the spans are refused")
+	// errTooLarge is a rejection that smaller requests can avoid.
+	errTooLarge = fmt.Errorf("%w as too large", errRejected)
 )
 
-const maxAnswerBytes = 64 << 10
+const maxResponseBytes = 64 << 10
 
-// readAnswer returns no error if the collector has accepted all spans. It can still have a warning.
-func readAnswer(req *http.Request, resp *http.Response) (warning string, err error) {
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes)) // without a body, the status decides
+// readResponse returns no error if the collector has accepted all spans. It can still have a warning.
+func readResponse(req *http.Request, resp *http.Response) (warning string, err error) {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes)) // without a body, the status decides
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return "", errors.New(resp.Status) // OTLP calls these retryable
@@ -35,17 +37,17 @@ func readAnswer(req *http.Request, resp *http.Response) (warning string, err err
 		return "", errTooLarge
 	case http.StatusBadRequest: // the bodies of other errors often quote the URL or the credential
 		reason := reasonOf(resp.Header.Get("Content-Type"), body)
-		return "", fmt.Errorf("%s: %w: %.500s", resp.Status, errRefused, withoutSecrets(reason, req))
+		return "", fmt.Errorf("%s: %w: %.500s", resp.Status, errRejected, withoutSecrets(reason, req))
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
-		return "", fmt.Errorf("%s: %w. If the collector's path does not end with /v1/traces, put its whole URL into %s", resp.Status, errRefused, endpointVariable)
+		return "", fmt.Errorf("%s: %w. If the collector's path does not end with /v1/traces, put its whole URL into %s", resp.Status, errRejected, endpointVariable)
 	}
 	if resp.StatusCode/100 != 2 {
-		return "", fmt.Errorf("%s: %w", resp.Status, errRefused)
+		return "", fmt.Errorf("%s: %w", resp.Status, errRejected)
 	}
 	rejected, message := partialSuccess(resp.Header.Get("Content-Type"), body)
 	message = withoutSecrets(message, req)
 	if rejected > 0 {
-		return "", fmt.Errorf("%w, %d of the request: %.500s", errRefused, rejected, message)
+		return "", fmt.Errorf("%w, %d of the request: %.500s", errRejected, rejected, message)
 	}
 	return fmt.Sprintf("%.500s", message), nil
 }
@@ -73,7 +75,7 @@ func withoutSecrets(text string, req *http.Request) string {
 	return text
 }
 
-// reasonOf reads the message of a google.rpc.Status. Some collectors answer with other texts.
+// reasonOf reads the message of a google.rpc.Status. Some collectors respond with other texts.
 func reasonOf(contentType string, body []byte) string {
 	if strings.Contains(contentType, "protobuf") {
 		message, _ := protowire.ConsumeString(fieldOf(body, 2, protowire.BytesType))

@@ -35,8 +35,8 @@ func check(t *testing.T, err error) {
 }
 
 // sendRuns sends a run with one span of each size to a collector. It returns the counters and the log.
-func sendRuns(t *testing.T, answer http.HandlerFunc, sizes ...int) (exported, refused int, log string) {
-	server := httptest.NewServer(answer)
+func sendRuns(t *testing.T, respond http.HandlerFunc, sizes ...int) (exported, refused int, log string) {
+	server := httptest.NewServer(respond)
 	defer server.Close()
 	var logged bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&logged, nil))
@@ -116,7 +116,7 @@ func TestErrorsHaveNoSecrets(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			to, err := newCollector(t.Context(), "http://secret:secret@collector.invalid/secret?key=secret", nil)
 			check(t, err)
-			to.http.Transport = &answers{statuses: []int{status}}
+			to.http.Transport = &scriptedCollector{statuses: []int{status}}
 			if err := to.deliver(t.Context(), &otlp.TracesData{}); err == nil || strings.Contains(err.Error(), "secret") {
 				t.Errorf("%d: %v", status, err)
 			}
@@ -129,7 +129,7 @@ func TestRetryAfterOutlastsARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to, err := newCollector(t.Context(), "http://collector.invalid", nil)
 		check(t, err)
-		to.http.Transport = &answers{statuses: []int{429, 200}, retryAfter: "100"}
+		to.http.Transport = &scriptedCollector{statuses: []int{429, 200}, retryAfter: "100"}
 		began := time.Now()
 		for to.deliver(t.Context(), &otlp.TracesData{}) != nil {
 			continue

@@ -14,21 +14,21 @@ import (
 )
 
 // deliveries connects reads with the traced writes of the same events. A tail often reads an event before this node
-// learns that its write was traced, so both are remembered for a moment. Each pair meets once, when the second of the two
+// learns that its write was traced, so both are kept for a moment. Each pair meets once, when the second of the two
 // arrives.
 type deliveries struct {
 	spans api.Tracer
 
-	mu     sync.Mutex
-	writes [64]write  // the latest traced writes, in a ring
-	reads  [4096]read // the latest reads, in a ring
-	nw, nr int        // the next places
+	mu                    sync.Mutex
+	writes                [64]write  // the latest traced writes, in a ring
+	reads                 [4096]read // the latest reads, in a ring
+	writeCount, readCount int        // how many were added; modulo the ring's size, the next index
 }
 
-// write is a traced write. shown counts its reads, so that a run with many readers does not flood the collector.
+// write is a traced write. spanCount counts the spans of its reads, so that a run with many readers does not flood the collector.
 type write struct {
 	raftlog.Traced
-	shown int
+	spanCount int
 }
 
 type read struct {
@@ -38,19 +38,19 @@ type read struct {
 }
 
 const (
-	maxShown = 10              // reads of a write that get a span on each node
-	fresh    = 5 * time.Second // how long a read is remembered
+	maxSpansPerWrite = 10              // reads of a write that get a span on each node
+	readLifetime     = 5 * time.Second // how long a read is kept
 )
 
 // learn tells the tracer about a traced write on any node.
 func (d *deliveries) learn(t raftlog.Traced) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	w := &d.writes[d.nw%len(d.writes)]
+	w := &d.writes[d.writeCount%len(d.writes)]
 	*w = write{Traced: t}
-	d.nw++
-	for i := range min(d.nr, len(d.reads)) {
-		if r := &d.reads[i]; time.Since(r.ended) < fresh {
+	d.writeCount++
+	for i := range min(d.readCount, len(d.reads)) {
+		if r := &d.reads[i]; time.Since(r.ended) < readLifetime {
 			d.match(w, r)
 		}
 	}
@@ -60,20 +60,20 @@ func (d *deliveries) learn(t raftlog.Traced) {
 func (d *deliveries) read(run event.RunID, from, to event.Offset, began time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	r := &d.reads[d.nr%len(d.reads)]
+	r := &d.reads[d.readCount%len(d.reads)]
 	*r = read{run, from, to, began, time.Now()}
-	d.nr++
-	for i := range min(d.nw, len(d.writes)) {
+	d.readCount++
+	for i := range min(d.writeCount, len(d.writes)) {
 		d.match(&d.writes[i], r)
 	}
 }
 
 // match makes a span if r has events of w.
 func (d *deliveries) match(w *write, r *read) {
-	if w.Run != string(r.run) || uint64(r.from) >= w.To || uint64(r.to) <= w.From || w.shown == maxShown {
+	if w.Run != string(r.run) || uint64(r.from) >= w.To || uint64(r.to) <= w.From || w.spanCount == maxSpansPerWrite {
 		return
 	}
-	w.shown++
+	w.spanCount++
 	ctx := header.Extract(context.Background(), propagation.MapCarrier{"traceparent": w.Parent})
 	_, span := d.spans.Start(ctx, "deliver", api.WithSpanKind(api.SpanKindConsumer), api.WithTimestamp(r.began), api.WithAttributes(
 		attribute.String("runlog.run", w.Run), attribute.Int64("runlog.offset", int64(max(uint64(r.from), w.From)))))

@@ -17,6 +17,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
+// The standard environment variables of OpenTelemetry that configure the exporter.
+
 // Disabled reports whether the standard variables of OpenTelemetry switch traces off.
 func Disabled() bool {
 	return strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") || strings.EqualFold(os.Getenv("OTEL_TRACES_EXPORTER"), "none")

@@ -18,6 +18,8 @@ import (
 	"github.com/runlog/runlog/projection/runtrace"
 )
 
+// The leader exports each run that ends as a tree of spans. It finds these runs in the stream of changes.
+
 // State is the part of a node's own state from which runs are exported. fsm.Machine implements it.
 type State interface {
 	heads
@@ -48,12 +50,12 @@ const (
 // exporter follows the stream of changes on the leader, and sends the spans of each run that has ended. No write waits for it.
 type exporter struct {
 	Runs
-	reader   runReader
-	place    *place
-	to       *collector
-	resource *resource.Resource
-	share    func(next event.Offset)
-	logger   *slog.Logger
+	reader     runReader
+	checkpoint *exportCheckpoint
+	to         *collector
+	resource   *resource.Resource
+	share      func(next event.Offset)
+	logger     *slog.Logger
 
 	exported prometheus.Counter
 	dropped  *prometheus.CounterVec
@@ -73,7 +75,7 @@ func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 		service = append(service, runtrace.Attribute{Key: string(a.Key), Value: a.Value.String()})
 	}
 	e := &exporter{
-		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, place: &t.place, to: t.collector,
+		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, checkpoint: &t.checkpoint, to: t.collector,
 		resource: &resource.Resource{Attributes: encodeAttributes(service)}, share: t.shareExported, logger: t.logger,
 		exported: prometheus.NewCounter(prometheus.CounterOpts{Name: "runlog_traces_exported_runs_total", Help: "Runs whose spans the collector has accepted."}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -95,19 +97,19 @@ func (e *exporter) run(ctx context.Context) {
 		leads := e.Leads()
 		page, err := e.State.Changes(ctx, 0, 0)
 		if err == nil {
-			if e.place.settle(page.Tail, leads); leads {
+			if e.checkpoint.initialize(page.Tail, leads); leads {
 				err = e.exportUntil(ctx, min(tail, page.Tail))
 			}
 			tail = page.Tail
 		}
-		if leads && time.Since(shared) >= saveEvery { // a node that has just started must learn the place, too
-			e.share(e.place.get())
+		if leads && time.Since(shared) >= saveEvery { // a node that has just started must learn the checkpoint, too
+			e.share(e.checkpoint.get())
 			shared = time.Now()
 		}
 		if err == nil {
 			e.behind.Set(0)
 		}
-		if err = errors.Join(err, e.place.save()); err != nil && ctx.Err() == nil {
+		if err = errors.Join(err, e.checkpoint.save()); err != nil && ctx.Err() == nil {
 			e.logger.Warn("cannot export runs", "error", err)
 			_ = sleep.For(ctx, longestPause) // the loop notices the end
 		}
@@ -116,7 +118,7 @@ func (e *exporter) run(ctx context.Context) {
 
 // exportUntil exports the runs that have ended before an offset of the stream of changes.
 func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
-	for from := e.place.get(); from < until && e.Leads(); from = e.place.get() {
+	for from := e.checkpoint.get(); from < until && e.Leads(); from = e.checkpoint.get() {
 		page, err := e.State.Changes(ctx, from, int(min(until-from, pageChanges)))
 		switch {
 		case err != nil:
@@ -135,7 +137,7 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 	return nil
 }
 
-// exportSome exports the first of the changes, until a request is full. After an error, the place is before the runs that
+// exportSome exports the first of the changes, until a request is full. After an error, the checkpoint is before the runs that
 // were not sent.
 func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []event.Change) error {
 	var runs [][]*otlp.Span
@@ -147,7 +149,7 @@ func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []
 		case c.Change != event.ChangeEnded && c.Change != event.ChangeWaiting:
 		case now-c.Time > event.Time(keepFor.Milliseconds()): // the changes before it are older, so they have no spans
 			e.dropped.WithLabelValues(droppedLate).Inc()
-			e.place.set(from + 1)
+			e.checkpoint.set(from + 1)
 		default:
 			some, err := e.reader.spans(ctx, c.RunID)
 			if err != nil {
@@ -166,17 +168,17 @@ func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []
 }
 
 func (e *exporter) advance(to event.Offset) {
-	e.place.set(to)
+	e.checkpoint.set(to)
 	e.share(to)
 }
 
 // send sends the spans of runs, and counts the runs. OTLP does not say which spans of a request were rejected, so all runs of
-// that request count as refused.
+// that request count as rejected.
 func (e *exporter) send(ctx context.Context, runs [][]*otlp.Span) error {
-	var refusal error
+	var rejection error
 	lost := map[*otlp.Span]bool{}
 	err := e.to.upload(ctx, e.resource, slices.Concat(runs...), func(spans []*otlp.Span, why error) {
-		refusal = why
+		rejection = why
 		for _, s := range spans {
 			lost[s] = true
 		}
@@ -184,16 +186,16 @@ func (e *exporter) send(ctx context.Context, runs [][]*otlp.Span) error {
 	if err != nil {
 		return err
 	}
-	refused := 0
+	rejected := 0
 	for _, spans := range runs {
 		if slices.ContainsFunc(spans, func(s *otlp.Span) bool { return lost[s] }) {
-			refused++
+			rejected++
 		}
 	}
-	if refused > 0 {
-		e.logger.Warn("runs were not exported", "runs", refused, "error", refusal)
+	if rejected > 0 {
+		e.logger.Warn("runs were not exported", "runs", rejected, "error", rejection)
 	}
-	e.exported.Add(float64(len(runs) - refused))
-	e.dropped.WithLabelValues(droppedRefused).Add(float64(refused))
+	e.exported.Add(float64(len(runs) - rejected))
+	e.dropped.WithLabelValues(droppedRefused).Add(float64(rejected))
 	return nil
 }

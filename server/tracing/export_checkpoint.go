@@ -9,13 +9,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// saveEvery is how old the file of a place can be.
+// saveEvery is how old the file of a checkpoint can be.
 const saveEvery = time.Second
 
-// place is the offset in the stream of changes before which all ended runs are exported or counted as dropped. The leader tells
-// it to the other nodes, and each node keeps it in a file. So a new leader can be behind, and export some runs again with the same
-// ids. It is never ahead.
-type place struct {
+// exportCheckpoint is the offset in the stream of changes before which all ended runs are exported or counted as dropped. The
+// leader sends it to the other nodes, and each node keeps it in a file. So the checkpoint of a new leader can be behind, and
+// some runs are exported again with the same ids. The checkpoint is never ahead.
+type exportCheckpoint struct {
 	file string
 
 	mu      sync.Mutex
@@ -25,8 +25,8 @@ type place struct {
 	savedAt time.Time
 }
 
-// load reads the file. The file is not synced, so an empty or damaged one means that all runs must be looked at.
-func (p *place) load(file string) {
+// load reads the file. The file is not synced, so an empty or damaged one means that all runs must be checked.
+func (p *exportCheckpoint) load(file string) {
 	content, err := os.ReadFile(file)
 	next, _ := strconv.ParseUint(string(content), 10, 63)
 	p.mu.Lock()
@@ -34,20 +34,21 @@ func (p *place) load(file string) {
 	p.file, p.next, p.known, p.saved = file, event.Offset(next), err == nil, string(content)
 }
 
-func (p *place) get() event.Offset {
+func (p *exportCheckpoint) get() event.Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.next
 }
 
-func (p *place) set(next event.Offset) {
+func (p *exportCheckpoint) set(next event.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.next, p.known = next, true
 }
 
-// settle begins at the tail if the export is new. A leader has all changes, unless the cluster was recovered without some.
-func (p *place) settle(tail event.Offset, leads bool) {
+// initialize moves the checkpoint to the tail of the changes if the export is new. It also does so if a leader's checkpoint is
+// beyond the tail. A leader has all changes, so this happens only if the cluster was recovered without some.
+func (p *exportCheckpoint) initialize(tail event.Offset, leads bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.known || leads && p.next > tail {
@@ -56,15 +57,15 @@ func (p *place) settle(tail event.Offset, leads bool) {
 }
 
 // save is flush, but not more often than [saveEvery].
-func (p *place) save() error {
+func (p *exportCheckpoint) save() error {
 	if time.Since(p.savedAt) < saveEvery {
 		return nil
 	}
 	return p.flush()
 }
 
-// flush writes the file if the place has moved. Only one goroutine at a time may call it.
-func (p *place) flush() error {
+// flush writes the file if the checkpoint has moved. Only one goroutine at a time may call it.
+func (p *exportCheckpoint) flush() error {
 	content := strconv.FormatUint(uint64(p.get()), 10)
 	if content == p.saved {
 		return nil

@@ -17,9 +17,9 @@ import (
 // Wrap makes the gateway of a configuration trace its writes and the reads of written events.
 func (t *Tracer) Wrap(c *gateway.Config) {
 	if t.endExport != nil {
-		c.Log, c.Reader = rememberingLog{c.Log, c.Reader, t.sampler}, rememberingReader{c.Reader, t.sampler}
+		c.Log, c.Reader = parentSettingLog{c.Log, c.Reader, t.sampler}, parentAddingReader{c.Reader, t.sampler}
 	}
-	c.OnAnswer = answered
+	c.OnAnswer = recordResponse
 	c.Log = tracedLog{c.Log, t}
 	c.Reader = tracedReader{c.Reader, t}
 	if c.Threads != nil {
@@ -65,7 +65,7 @@ func (t *Tracer) wrote(ctx context.Context, run event.RunID, a event.Appended) {
 	t.share(w)
 }
 
-// tracedReader notes which events were read.
+// tracedReader records which events were read.
 type tracedReader struct {
 	gateway.Reader
 	t *Tracer
@@ -81,7 +81,7 @@ func (r tracedReader) Records(ctx context.Context, id event.RunID, from event.Of
 	return page, err
 }
 
-// tracedThreads notes which events of a thread were read.
+// tracedThreads records which events of a thread were read.
 type tracedThreads struct {
 	threadSource
 	t *Tracer

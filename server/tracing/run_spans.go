@@ -12,13 +12,15 @@ import (
 	"github.com/runlog/runlog/projection/runtrace"
 )
 
+// How the exporter reads an ended run, and converts it to OTLP spans.
+
 // The size of one read.
 const (
 	pageRecords = 1000
 	pageBytes   = 1 << 20
 )
 
-// maxCallers is the number of runs whose steps are remembered for their children.
+// maxCallers is the number of runs whose steps are cached for their children.
 const maxCallers = 256
 
 // runReader reads the spans of runs. Only one goroutine may use it.
@@ -92,16 +94,16 @@ func (r *runReader) each(ctx context.Context, id event.RunID, f func(event.Recor
 	}
 }
 
-// continued returns the runs that a run retries and answers, as far as they can be read.
-func (r *runReader) continued(ctx context.Context, run *event.Run, question string) (earlier []event.Run) {
+// continued returns the runs that a run retries and resumes, as far as they can be read.
+func (r *runReader) continued(ctx context.Context, run *event.Run, interruptID string) (earlier []event.Run) {
 	if run.RetryOf != "" {
 		if failed, err := r.state.RunHead(ctx, run.RetryOf); err == nil {
 			earlier = append(earlier, failed)
 		}
 	}
-	if question != "" { // a later run can have asked with the same id
-		if asker, _ := r.state.Asker(ctx, run.ThreadID, question); asker != nil && asker.RunID != run.RunID && asker.StartedAt <= run.StartedAt {
-			earlier = append(earlier, *asker)
+	if interruptID != "" { // a later run can have raised an interrupt with the same id
+		if interrupted, _ := r.state.Asker(ctx, run.ThreadID, interruptID); interrupted != nil && interrupted.RunID != run.RunID && interrupted.StartedAt <= run.StartedAt {
+			earlier = append(earlier, *interrupted)
 		}
 	}
 	return earlier

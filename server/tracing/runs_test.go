@@ -47,7 +47,7 @@ type stage struct {
 	*testcluster.Cluster
 	t      *testing.T
 	client *client.Client
-	status atomic.Int32 // of the collector's answers. 0: it accepts the spans
+	status atomic.Int32 // of the collector's responses. 0: it accepts the spans
 
 	mu    sync.Mutex
 	spans []span
@@ -132,7 +132,7 @@ func (s *stage) run(id event.RunID) (found span) {
 	return found
 }
 
-// send returns the answer to a request that must succeed.
+// send returns the response to a request that must succeed.
 func (s *stage) send(node, method, path, header, body string) string {
 	s.t.Helper()
 	req := must(http.NewRequestWithContext(s.t.Context(), method, "http://"+node+".http"+path, strings.NewReader(body)))

@@ -24,7 +24,7 @@ func (s sampler) samples(ctx context.Context, p traceparent.Parent) bool {
 	return span.SpanContext().IsSampled()
 }
 
-// root returns the place of a run that begins a trace. Its children and hosts inherit the decision.
+// root returns the parent span of a run that begins a trace. Its children and hosts inherit the decision.
 func (s sampler) root(ctx context.Context, id event.RunID) traceparent.Parent {
 	p := traceparent.Root(string(id))
 	p.Sampled = s.samples(ctx, traceparent.Parent{Trace: p.Trace})

@@ -13,15 +13,15 @@ import (
 	"github.com/runlog/runlog/internal/traceparent"
 )
 
-// A run remembers its place in a trace as a member of its metadata. Nodes of all versions store that, a retry inherits it, and
-// hosts get it with the run.
+// A run stores its parent span as a field of its metadata, in the form of a traceparent header. Nodes of all versions store
+// that field, a retry inherits it, and hosts get it with the run.
 
 // heads reads runs without their events.
 type heads interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 }
 
-// parentOf returns the span below which a run belongs. Schedules and Apply create runs that remember nothing.
+// parentOf returns the span below which a run belongs. Schedules and Apply create runs that store no parent.
 func (s sampler) parentOf(ctx context.Context, runs heads, run *event.Run) traceparent.Parent {
 	if p, ok := traceparent.In(run.Metadata); ok {
 		return p
@@ -44,11 +44,11 @@ func (s sampler) belowCaller(ctx context.Context, runs heads, id event.RunID) (t
 	return s.parentOf(ctx, runs, &caller).Below(traceparent.OfRun(string(id))), true
 }
 
-// withParent returns metadata that has p. The other members keep their bytes. Metadata without room for it stays as it is.
+// withParent returns metadata that has p. The other fields keep their bytes. Metadata without room for it stays as it is.
 func withParent(metadata []byte, p traceparent.Parent) []byte {
 	with := []byte{'{'}
-	members := scan.Members(metadata)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	fields := scan.Members(metadata)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if string(scan.Text(name)) != traceparent.Key {
 			with = append(append(append(append(append(with, '"'), name...), `":`...), value...), ',')
 		}
@@ -69,35 +69,35 @@ func withSender(ctx context.Context) context.Context {
 	return context.WithValue(ctx, senderKey{}, traceparent.Parent{Trace: s.TraceID(), Span: traceparent.SpanID(s.SpanID()), Sampled: s.IsSampled()})
 }
 
-// rememberingLog gives each new run its place in a trace.
-type rememberingLog struct {
+// parentSettingLog gives each new run its parent span.
+type parentSettingLog struct {
 	gateway.Log
 	runs    gateway.Reader
 	sampler sampler
 }
 
 // Propose implements gateway.Log.
-func (l rememberingLog) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (l parentSettingLog) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
 	if c, ok := cmd.(event.CreateRun); ok && !c.Retry {
 		c.Metadata = withParent(c.Metadata, l.parentFor(ctx, &c))
 		cmd = c
 	}
 	result, err := l.Log.Propose(ctx, cmd)
 	if a, ok := cmd.(*event.Append); ok && a.Epoch == nil && err == nil && result.Refusal == nil && result.Appended.FirstOffset == 0 && !result.Appended.Duplicate {
-		l.rememberLater(ctx, a.Run, result.Index)
+		l.setParentLater(ctx, a.Run, result.Index)
 	}
 	return result, err
 }
 
-// parentFor chooses the parent of a new run. A child stays in the trace of its caller, also after a question. Other runs
-// belong to their request. If that has no trace, an answer continues the one of its question.
-func (l rememberingLog) parentFor(ctx context.Context, c *event.CreateRun) traceparent.Parent {
+// parentFor chooses the parent of a new run. A child stays in the trace of its caller, also after an interrupt. Other runs
+// belong to their request. If that has no trace, a resuming run continues the trace of the interrupted run.
+func (l parentSettingLog) parentFor(ctx context.Context, c *event.CreateRun) traceparent.Parent {
 	if p, ok := l.sampler.belowCaller(ctx, l.runs, c.Caller); ok {
 		return p
 	}
 	sender, traced := ctx.Value(senderKey{}).(traceparent.Parent)
-	if asker := l.asker(ctx, c); asker != nil && (asker.CallerRunID != "" || !traced) {
-		return l.sampler.parentOf(ctx, l.runs, asker)
+	if interruptedRun := l.interruptedRun(ctx, c); interruptedRun != nil && (interruptedRun.CallerRunID != "" || !traced) {
+		return l.sampler.parentOf(ctx, l.runs, interruptedRun)
 	}
 	if traced {
 		return sender
@@ -108,21 +108,21 @@ func (l rememberingLog) parentFor(ctx context.Context, c *event.CreateRun) trace
 	return l.sampler.root(ctx, c.Run)
 }
 
-// asker returns the run whose question a new run answers. After an error it is nil, because a trace must not fail a request.
-func (l rememberingLog) asker(ctx context.Context, c *event.CreateRun) *event.Run {
+// interruptedRun returns the run that a new run resumes. After an error it is nil, because a trace must not fail a request.
+func (l parentSettingLog) interruptedRun(ctx context.Context, c *event.CreateRun) *event.Run {
 	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Answers) == 0 {
 		return nil
 	}
-	question := c.Started.Header.Dialogue.Answers[0].InterruptID
-	asker, _ := l.runs.Asker(ctx, c.Thread, question)
-	if asker == nil && l.ReadIndex(ctx) == nil { // the run can have asked a moment ago
-		asker, _ = l.runs.Asker(ctx, c.Thread, question)
+	interruptID := c.Started.Header.Dialogue.Answers[0].InterruptID
+	interruptedRun, _ := l.runs.Asker(ctx, c.Thread, interruptID)
+	if interruptedRun == nil && l.ReadIndex(ctx) == nil { // the run can have raised the interrupt a moment ago
+		interruptedRun, _ = l.runs.Asker(ctx, c.Thread, interruptID)
 	}
-	return asker
+	return interruptedRun
 }
 
-// rememberLater gives the trace of the request to a run that an append has created. That command has no metadata.
-func (l rememberingLog) rememberLater(ctx context.Context, id event.RunID, index uint64) {
+// setParentLater gives the trace of the request to a run that an append has created. That command has no metadata.
+func (l parentSettingLog) setParentLater(ctx context.Context, id event.RunID, index uint64) {
 	sender, traced := ctx.Value(senderKey{}).(traceparent.Parent)
 	if !traced || l.WaitApplied(ctx, index) != nil {
 		return
@@ -133,14 +133,15 @@ func (l rememberingLog) rememberLater(ctx context.Context, id event.RunID, index
 	}
 }
 
-// rememberingReader tells claims the place of the runs that hosts did not create through this API.
-type rememberingReader struct {
+// parentAddingReader adds the parent span to the metadata that claims get, for scheduled and deferred runs. Apply can create
+// such runs itself, without a parent.
+type parentAddingReader struct {
 	gateway.Reader
 	sampler sampler
 }
 
 // RunHead implements gateway.Reader.
-func (r rememberingReader) RunHead(ctx context.Context, id event.RunID) (event.Run, error) {
+func (r parentAddingReader) RunHead(ctx context.Context, id event.RunID) (event.Run, error) {
 	run, err := r.Reader.RunHead(ctx, id)
 	if err == nil && !run.Ended && (run.ScheduledAt != 0 || run.DeferOn != 0) {
 		run.Metadata = withParent(run.Metadata, r.sampler.parentOf(ctx, r.Reader, &run))

@@ -32,13 +32,13 @@ type Tracer struct {
 	sharing sync.WaitGroup
 	giveUp  func() // ends the attempts to reach the collector
 
-	resource  *resource.Resource
-	sampler   sampler
-	collector *collector
-	logger    *slog.Logger
-	place     place
-	exporting sync.WaitGroup
-	endExport func() // nil: runs are not exported
+	resource   *resource.Resource
+	sampler    sampler
+	collector  *collector
+	logger     *slog.Logger
+	checkpoint exportCheckpoint
+	exporting  sync.WaitGroup
+	endExport  func() // nil: runs are not exported
 }
 
 const scopeName = "github.com/runlog/runlog"
@@ -94,7 +94,7 @@ func (t *Tracer) ShareWith(share func(raftlog.Traced)) {
 // Learn tells the tracer what another node has shared.
 func (t *Tracer) Learn(w raftlog.Traced) {
 	if w.Run == "" {
-		t.place.set(event.Offset(w.Exported))
+		t.checkpoint.set(event.Offset(w.Exported))
 	} else {
 		t.deliveries.learn(w)
 	}
@@ -116,14 +116,14 @@ func (t *Tracer) ExportRuns(runs Runs, file string) error {
 	if err != nil {
 		return err
 	}
-	t.place.load(file)
+	t.checkpoint.load(file)
 	ctx, cancel := context.WithCancel(context.Background())
 	t.endExport = cancel
 	page, err := runs.State.Changes(ctx, 0, 0)
 	if err != nil {
 		return err
 	}
-	t.place.settle(page.Tail, false) // before the first request
+	t.checkpoint.initialize(page.Tail, false) // before the first request
 	t.exporting.Go(func() { e.run(ctx) })
 	return nil
 }
@@ -137,7 +137,7 @@ func (t *Tracer) Close() error {
 	if t.endExport != nil {
 		t.endExport()
 		t.exporting.Wait()
-		saveErr = t.place.flush()
+		saveErr = t.checkpoint.flush()
 	}
 	close(t.shares)
 	t.sharing.Wait()
@@ -166,8 +166,8 @@ func (t *Tracer) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// answered gives the span of a request its route and status. route is empty if no route has matched.
-func answered(r *http.Request, route string, status int) {
+// recordResponse gives the span of a request its route and status. route is empty if no route has matched.
+func recordResponse(r *http.Request, route string, status int) {
 	span := api.SpanFromContext(r.Context())
 	if !span.IsRecording() {
 		return

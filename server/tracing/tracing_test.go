@@ -185,14 +185,14 @@ func TestServiceOfEnvironment(t *testing.T) {
 	}
 }
 
-// answers is a collector that answers with one status after the other, and repeats the last one. 0 is a broken connection.
-type answers struct {
+// scriptedCollector is a collector that responds with one status after the other, and repeats the last one. 0 is a broken connection.
+type scriptedCollector struct {
 	statuses   []int
 	retryAfter string
 	requests   int
 }
 
-func (a *answers) RoundTrip(*http.Request) (*http.Response, error) {
+func (a *scriptedCollector) RoundTrip(*http.Request) (*http.Response, error) {
 	status := a.statuses[min(a.requests, len(a.statuses)-1)]
 	a.requests++
 	if status == 0 {
@@ -201,22 +201,22 @@ func (a *answers) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {a.retryAfter}}, Body: http.NoBody}, nil
 }
 
-// TestRetry: a batch is sent again after the answers that OTLP calls retryable, not earlier than the collector asks, and
+// TestRetry: a batch is sent again after the responses that OTLP calls retryable, not earlier than the collector asks, and
 // only until the tracer is closed.
 func TestRetry(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		answers
+		scriptedCollector
 		requests int
 		least    time.Duration
 		arrives  bool
 	}{
-		{answers{statuses: []int{503, 429, 502, 504, 0, 200}}, 6, 0, true},
-		{answers{statuses: []int{503, 200}, retryAfter: "7"}, 2, 7 * time.Second, true},
-		{answers{statuses: []int{429, 200}, retryAfter: "Sat, 01 Jan 2000 00:00:09 GMT"}, 2, 9 * time.Second, true},
-		{answers{statuses: []int{400}}, 1, 0, false},
-		{answers{statuses: []int{500}}, 1, 0, false},
-		{answers{statuses: []int{503}, retryAfter: "3600"}, 1, 25 * time.Second, false},
+		{scriptedCollector{statuses: []int{503, 429, 502, 504, 0, 200}}, 6, 0, true},
+		{scriptedCollector{statuses: []int{503, 200}, retryAfter: "7"}, 2, 7 * time.Second, true},
+		{scriptedCollector{statuses: []int{429, 200}, retryAfter: "Sat, 01 Jan 2000 00:00:09 GMT"}, 2, 9 * time.Second, true},
+		{scriptedCollector{statuses: []int{400}}, 1, 0, false},
+		{scriptedCollector{statuses: []int{500}}, 1, 0, false},
+		{scriptedCollector{statuses: []int{503}, retryAfter: "3600"}, 1, 25 * time.Second, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			open, cancel := context.WithTimeout(t.Context(), 25*time.Second)
@@ -225,11 +225,11 @@ func TestRetry(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			to.http.Transport = &c.answers
+			to.http.Transport = &c.scriptedCollector
 			began := time.Now()
 			err = to.deliver(t.Context(), &otlp.TracesData{})
-			if (err == nil) != c.arrives || c.answers.requests != c.requests || time.Since(began) < c.least {
-				t.Errorf("%v: %d requests in %s: %v", c.statuses, c.answers.requests, time.Since(began), err)
+			if (err == nil) != c.arrives || c.scriptedCollector.requests != c.requests || time.Since(began) < c.least {
+				t.Errorf("%v: %d requests in %s: %v", c.statuses, c.scriptedCollector.requests, time.Since(began), err)
 			}
 		})
 	}
