@@ -83,7 +83,8 @@ func (l parentSettingLog) Propose(ctx context.Context, cmd event.Command) (event
 		cmd = c
 	}
 	result, err := l.Log.Propose(ctx, cmd)
-	if a, ok := cmd.(*event.Append); ok && a.Epoch == nil && err == nil && result.Refusal == nil && result.Appended.FirstOffset == 0 && !result.Appended.Duplicate {
+	wroteFirstEvent := err == nil && result.Refusal == nil && result.Appended.FirstOffset == 0 && !result.Appended.Duplicate
+	if a, ok := cmd.(*event.Append); ok && a.Epoch == nil && wroteFirstEvent {
 		l.setParentLater(ctx, a.Run, result.Index)
 	}
 	return result, err

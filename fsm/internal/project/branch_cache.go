@@ -106,7 +106,9 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 		return false, nil // the parents form a circle, which each head cuts at another run
 	}
 	chain, _ := chainTo(later, run.ID, true)
-	if chain = runsInHistory(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {
+	chain = runsInHistory(chain, run.ID)
+	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]
+	if !beginsAtCachedHead || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {
 		return false, nil
 	}
 	state.PauseTogether(later...)

@@ -162,14 +162,18 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 			return err
 		}
 		r, ended, err := state.FindCall(rd.state, thread)
-		if child = event.RunID(thread); r != nil && err == nil {
-			child = r.ID
-		}
+		child = event.RunID(thread)
 		if r != nil && err == nil {
-			cleaning = r.Failed() && r.Dispatch.Cleanups > 0 || !r.Ended() && r.Dispatch.TimedOut() && rd.state.OpenRuns.CleansUpAfterFailure(r.ID)
+			child = r.ID
+			hasCleanups := r.Failed() && r.Dispatch.Cleanups > 0
+			willCleanUp := !r.Ended() && r.Dispatch.TimedOut() && rd.state.OpenRuns.CleansUpAfterFailure(r.ID)
+			cleaning = hasCleanups || willCleanUp
 		}
-		if isFinal = ended && (r == nil || !r.Failed()); !ended && !cleaning || r != nil && r.Status == event.StatusCompleted {
-			child = ""
+		isFinal = ended && (r == nil || !r.Failed())
+		stillRuns := !ended && !cleaning
+		completed := r != nil && r.Status == event.StatusCompleted
+		if stillRuns || completed {
+			child = "" // it is no obstacle to the retry
 		}
 		return err
 	})

@@ -102,7 +102,10 @@ type foundSequence = iter.Seq2[*foundRun, error]
 func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
 	return func(yield func(*foundRun, error) bool) {
 		w := rowWalk{scan: sc, may: may, filter: f, yield: yield}
-		if !slices.Contains(may.Prefixes, "") || f.Prefix != "" || f.ThreadPrefix != "" || f.ThreadID != "" || f.Agent != "" || !f.Metadata.IsZero() || f.Status == event.StatusRunning {
+		mayReadAll := slices.Contains(may.Prefixes, "")
+		filtersByID := f.Prefix != "" || f.ThreadPrefix != "" || f.ThreadID != ""
+		filtersByLabel := f.Agent != "" || !f.Metadata.IsZero()
+		if !mayReadAll || filtersByID || filtersByLabel || f.Status == event.StatusRunning {
 			w.heads(ctx, after, event.SID{})
 			return
 		}
