@@ -15,7 +15,7 @@ var readerFolders = []string{"fsm/internal/read", "fsm/internal/project", "fsm/i
 
 // changingMethods are those of the state that only the rules or the machine may call.
 var changingMethods = strings.Fields(`Adopt Change CountUsed Cut Drop ForgetRecent ForgetRun ForgetStream ForgetUsed
-	InterruptsOf ProducersOf QuestionsThatNeed ResetCaches StopLocked TouchIndex UsedIDs WrittenNames`)
+	InterruptsOf ProducersOf InterruptsThatNeed ResetCaches StopLocked TouchIndex UsedIDs WrittenNames`)
 
 // replicatedData matches an expression that goes through a replicated field of the state. Its group begins with that field.
 var replicatedData = regexp.MustCompile(`\b(?:s|[sS]tate)\.((?:AccessKeys|Active|Agents|Archive|Expiries|Frozen|Locks|OpenRuns|Roster|Schedules|Sources|StreamNames|Subs)\b.*)`)
