@@ -19,7 +19,7 @@ import (
 var levelCheck = regexp.MustCompile(`(<|>=) (event\.Level\w+)`)
 
 // outsideApply has the files of fsm whose checks of the level decide no command.
-var outsideApply = []string{"pack_writer.go", "label_index.go"}
+var outsideApply = []string{"fsm/internal/read/pack_writer.go", "fsm/upkeep/label_index.go"}
 
 // pinning selects the tests of fsm that pin old rules. None of them draws its cases.
 const pinning = "^(TestRecordedLogs|TestRareSituations|TestLimitsBelongToATenant|TestProgressClearsSuspicion|" +
@@ -53,7 +53,7 @@ func TestOldRulesArePinned(t *testing.T) {
 func withLevelSwitches(t *testing.T) (sources map[string]string, checks []string) {
 	sources = map[string]string{}
 	err := fs.WalkDir(os.DirFS(root), "fsm", func(file string, _ fs.DirEntry, err error) error {
-		if err != nil || path.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") || slices.Contains(outsideApply, path.Base(file)) {
+		if err != nil || path.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") || slices.Contains(outsideApply, file) {
 			return err
 		}
 		source, err := os.ReadFile(filepath.Join(root, file))

@@ -4,23 +4,10 @@ With `background: true`, OpenAI first responds with the status "queued". The pro
 it has ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
 """
 
-from typing import TypedDict
-
 from .._api_types import JsonObject
 from .._steps._execution import Execution
+from ._request import BackgroundResponse
 from ._step_names import earlier_replies
-
-
-class _Started(TypedDict):
-    id: str
-    model: str
-    isSilent: bool
-
-
-class BackgroundResponse(_Started, total=False):
-    """The field `background` of a stored reply. `hasEnded` says that a retrieval has found the end."""
-
-    hasEnded: bool
 
 
 class BackgroundResponses:

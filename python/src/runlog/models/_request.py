@@ -4,7 +4,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple, TypedDict
 
 from .._api_types import JsonObject
 from .._events import dicts_in, parse_object
@@ -14,9 +14,6 @@ from ._gemini import Gemini
 from ._openai_responses import Responses
 from ._request_digests import hash_forms
 from ._wire import WireFormat
-
-if TYPE_CHECKING:  # that module imports this one
-    from ._background_responses import BackgroundResponse
 
 # The wire formats by the end of a path. The body must have one of the fields.
 _WIRES: dict[str, tuple[type[WireFormat], tuple[str, ...]]] = {
@@ -34,6 +31,18 @@ _BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-r
 _RETRIEVAL = re.compile(r"/responses/([^/]+)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
 _SHORTEST_SECRET = 8
+
+
+class _Started(TypedDict):
+    id: str
+    model: str
+    isSilent: bool
+
+
+class BackgroundResponse(_Started, total=False):
+    """The field `background` of a stored reply. `hasEnded` says that a retrieval has found the end."""
+
+    hasEnded: bool
 
 
 class Digests(NamedTuple):
@@ -87,7 +96,7 @@ def retrieved_id(request: Any) -> str | None:
     return found[1] if found else None
 
 
-def retrieval(request: Any, background: "BackgroundResponse") -> ModelRequest:
+def retrieval(request: Any, background: BackgroundResponse) -> ModelRequest:
     """Returns the request for a response that the run has begun in the background."""
     body = {"model": background["model"], "previous_response_id": background["id"], "background": True}
     parsed = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
