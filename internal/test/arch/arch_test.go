@@ -44,6 +44,9 @@ var parts = map[string][]string{
 	"archive/bucket": {"internal/durable"},
 	"archive/tables": {"event", "event/scan", "projection", "internal/rawjson"},
 
+	"client/internal/inflight":  {},
+	"client/internal/ssereader": {"event"},
+
 	"event/alignment": {"event", "event/scan"},
 	"event/encoding":  {},
 	"event/places":    {"event"},

@@ -22,14 +22,14 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from .._steps._scope import current_framework
 from ._anthropic import Anthropic
-from ._background_responses import BackgroundResponse, BackgroundResponses
+from ._background_responses import BackgroundResponses
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE, run_of_caller
 from ._failures import SdkResponse
 from ._live_events import LiveEvents
 from ._pending_tool_calls import EarlierCall, EarlierCalls
 from ._reply_record import ResponseReader, StoredReply, calls_in, response_of
-from ._request import ModelRequest
+from ._request import BackgroundResponse, ModelRequest
 from ._result_pairing import ResultPairing, position_of
 from ._scopes import ExpectedCall, Scopes
 from ._signed_thinking import EarlierThinking, setup_of
