@@ -85,7 +85,7 @@ func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// TestAppendStreams: many writers share a client, and so its stream of appends. Its connections break at random places, and
+// TestAppendStreams: many writers share a client, and so its stream of appends. Its connections break at random points, and
 // leaders change. At the end, each run has exactly the acknowledged events, once, in order and at the acknowledged offsets.
 func TestAppendStreams(t *testing.T) {
 	tier.Long(t)

@@ -75,7 +75,7 @@ func clusterSchedule(t *testing.T, seed uint64) {
 
 func runOf(w int) event.RunID { return event.RunID(fmt.Sprint("run-", w)) }
 
-// writeLog records the answers that a writer got.
+// writeLog records the responses that a writer got.
 type writeLog struct {
 	acked   []string
 	unknown []string

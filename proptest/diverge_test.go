@@ -93,7 +93,7 @@ func diverge(t *testing.T, leads bool, alter func(*event.Entry)) {
 		odd = c.Leader()
 	}
 	states[fmt.Sprintf("n%d", odd+1)].armed.Store(true)
-	_, _ = c.Node(odd).Propose(t.Context(), oneEvent(t, `{"type":"CUSTOM","name":"marked","value":1}`)) // the answer of the diverged node does not matter
+	_, _ = c.Node(odd).Propose(t.Context(), oneEvent(t, `{"type":"CUSTOM","name":"marked","value":1}`)) // the response of the diverged node does not matter
 	select {
 	case id := <-failed:
 		if want := fmt.Sprintf("n%d", odd+1); id != want {

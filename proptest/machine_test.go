@@ -194,7 +194,7 @@ func (l *machineLaw) checkLost(t *rapid.T, id event.RunID, r *modelRun, run even
 	}
 }
 
-// TestMachineAgreesWithModel: for any commands, and with flushes at any time, every answer and every read is
+// TestMachineAgreesWithModel: for any commands, and with flushes at any time, every result and every read is
 // the same as in the model.
 func TestMachineAgreesWithModel(t *testing.T) {
 	t.Parallel()

@@ -52,7 +52,7 @@ func isTerminal(raw string) bool {
 	return t == "RUN_FINISHED" || t == "RUN_ERROR"
 }
 
-// append returns the required answer: the code of a refusal with its data as text, or "ok first tail
+// append returns the required result: the code of a refusal with its data as text, or "ok first tail
 // duplicate".
 func (m *model) append(b *event.Batch) string {
 	if m.deleted[b.Run] {
@@ -199,7 +199,7 @@ func legal(events []string, strict bool) bool {
 	return true
 }
 
-// create returns the required answer to a CreateRun.
+// create returns the required result of a CreateRun.
 func (m *model) create(c *event.CreateRun) string {
 	if m.deleted[c.Run] {
 		return event.CodeRunDeleted
@@ -244,7 +244,7 @@ func (r *modelRun) take(h event.HolderID) string {
 	return fmt.Sprint("ok ", r.epoch)
 }
 
-// acquire returns the required answer to an AcquireLease.
+// acquire returns the required result of an AcquireLease.
 func (m *model) acquire(c *event.AcquireLease) string {
 	r := m.runs[c.Run]
 	switch {
@@ -262,7 +262,7 @@ func (m *model) acquire(c *event.AcquireLease) string {
 	return r.take(c.Holder)
 }
 
-// judge returns the required answer to a verdict, and applies it. A verdict is valid only if the run has not
+// judge returns the required result of a verdict, and applies it. A verdict is valid only if the run has not
 // changed meanwhile.
 func (m *model) judge(id event.RunID, epoch event.Epoch, tail event.Offset, expire bool) string {
 	r := m.runs[id]

@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// refusing is a log that gives every proposal the same answer.
+// refusing is a log that gives every proposal the same result.
 type refusing struct {
 	refusal event.Refusal
 	err     error

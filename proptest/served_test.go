@@ -15,7 +15,7 @@ import (
 type servedView struct {
 	name    string
 	route   string // below /v1/runs/{runId}
-	members string // the part of the answer that counts, as a path of gjson
+	members string // the part of the response that counts, as a path of gjson
 }
 
 var (

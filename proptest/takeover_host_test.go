@@ -82,8 +82,8 @@ func (c *hostConn) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// RoundTrip delays the requests and answers of a paused host until it continues. A dead host's requests and
-// answers are lost.
+// RoundTrip delays the requests and responses of a paused host until it continues. A dead host's requests and
+// responses are lost.
 func (h *host) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := h.running(r.Context()); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (s *story) away(p *host, h *client.Handle, pos int, abandoned bool) departu
 }
 
 // awayWriting lets a host die or pause during an append: before the request is sent, in the middle of it, or
-// before the answer arrives.
+// before the response arrives.
 func (s *story) awayWriting(p *host, h *client.Handle, pos int, dies bool) departure {
 	takeovers.writing.Add(1)
 	gone := make(chan time.Time, 1)

@@ -46,7 +46,7 @@ func (m *threadModel) tell(kind event.ChangeKind, r *threadModelRun) {
 	m.changes = append(m.changes, fmt.Sprint(kind, " ", r.id, " ", r.events))
 }
 
-// begin creates a run that answers ids. It returns false if one of them is not pending.
+// begin creates a run that decides on ids. It returns false if one of them is not pending.
 func (m *threadModel) begin(id event.RunID, answers []string) bool {
 	for _, a := range answers {
 		if i := m.asked[a]; i == nil || !i.pending() {
@@ -63,8 +63,8 @@ func (m *threadModel) begin(id event.RunID, answers []string) bool {
 	return true
 }
 
-// end ends a run with a question, with success, or with an error. After an error, the interrupts that it
-// answered are pending again.
+// end ends a run with an interrupt, with success, or with an error. After an error, the interrupts that it
+// resumed are pending again.
 func (m *threadModel) end(r *threadModelRun, how string) {
 	r.events++
 	r.ended, r.how = true, how
@@ -83,8 +83,8 @@ func (m *threadModel) end(r *threadModelRun, how string) {
 	m.tell(kind, r)
 }
 
-// delete removes a run with its questions, and cancels the questions that need it. It returns false if an open run has the
-// answer to one of those.
+// delete removes a run with its interrupts, and cancels the interrupts that need it. It returns false if an open run
+// has the decision on one of those.
 func (m *threadModel) delete(r *threadModelRun) bool {
 	for _, i := range m.asked {
 		if i.answerer != "" && !m.runs[m.place(i.answerer)].ended && m.needs(i, r) {
@@ -103,7 +103,7 @@ func (m *threadModel) delete(r *threadModelRun) bool {
 	return true
 }
 
-// needs reports whether an answer needs a run to learn that the tool of its question may have run.
+// needs reports whether a decision needs a run to learn that the tool of its interrupt may have run.
 func (m *threadModel) needs(i *modelInterrupt, r *threadModelRun) bool {
 	lostAnswer := func(r *threadModelRun) bool { return !r.deleted && r.how == "fail" && len(r.answers) > 0 }
 	completed := func(r *threadModelRun) bool { return !r.deleted && r.how == "ok" }
@@ -112,7 +112,7 @@ func (m *threadModel) needs(i *modelInterrupt, r *threadModelRun) bool {
 		return lostAnswer(r)
 	case at == asked:
 		return slices.ContainsFunc(m.runs[at:m.place(i.answerer)], lostAnswer)
-	default: // the question can repeat an older one
+	default: // the interrupt can repeat an older one
 		return slices.ContainsFunc(m.runs[at:asked], lostAnswer) && !slices.ContainsFunc(m.runs[at:asked], completed)
 	}
 }
@@ -301,7 +301,7 @@ func (l *threadLaw) replay(t *rapid.T) {
 }
 
 // TestThreadLaw: for any operations on a thread's runs, and with flushes at any time, the runs are numbered
-// without gaps, and a reader gets each run once. An interrupt has at most one answer at a time. The changes
+// without gaps, and a reader gets each run once. An interrupt has at most one decision at a time. The changes
 // depend only on the log.
 func TestThreadLaw(t *testing.T) {
 	tier.Long(t)

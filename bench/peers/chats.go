@@ -39,7 +39,7 @@ type chat struct {
 	delays []time.Duration
 }
 
-// dueMember is the last member of a token. Its value is in microseconds.
+// dueMember is the last field of a token. Its value is in microseconds.
 const dueMember = `"timestamp":`
 
 // write sends the tokens. It has one append in flight. Tokens that become due meanwhile go into the next one.

@@ -35,7 +35,7 @@ func (s *postChats) dial(ctx context.Context, node int) (*httpConn, error) {
 	return &httpConn{conn, bufio.NewReader(conn)}, nil
 }
 
-// do sends a request and returns the body of its answer, which must have the status 200.
+// do sends a request and returns the body of its response, which must have the status 200.
 func (c *httpConn) do(method, path, header string, body []byte) (io.Reader, error) {
 	if _, err := fmt.Fprintf(c, "%s %s HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n%s", method, path, header, body); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (s *streamChats) open(ctx context.Context, i int, read func([]byte)) (func(
 type appendStream struct {
 	lines   chan []byte
 	answers sync.Map      // for each chat a chan error
-	ended   chan struct{} // closed when no more answers come
+	ended   chan struct{} // closed when no more responses come
 }
 
 // sender returns the function that appends to a chat. The id of each line is the number of the chat.
@@ -161,7 +161,7 @@ func (a *appendStream) write(conn net.Conn) {
 	}
 }
 
-// read gives each answer to its chat.
+// read gives each response to its chat.
 func (a *appendStream) read(body io.Reader) {
 	defer close(a.ended)
 	for lines := json.NewDecoder(body); ; {

@@ -12,7 +12,7 @@ import { measureSummaries } from "./summaries.js";
 /** @typedef {Awaited<ReturnType<typeof start>>} System */
 /** @typedef {import("../../js/index.js").Runlog} Runlog */
 /**
- * One row of the table for each member, with a figure for each version.
+ * One row of the table for each field, with a figure for each version.
  * @typedef {Record<string, number[]>} Rows
  */
 
@@ -84,7 +84,7 @@ async function released(log, epoch = 0) {
 }
 
 /**
- * A page asks, follows the answer, and reads the conversation.
+ * A frontend sends a message, follows the reply, and reads the conversation.
  * @param {Runlog} log
  * @param {string} threadId
  * @param {any} content
@@ -197,7 +197,7 @@ async function costsOfChats(system) {
           for (let n = 0; n < turns; n++) await talk(`t${chat}`, 1000 / 30);
         }),
       );
-      await sleep(5000); // for upkeep
+      await sleep(5000); // for maintenance
     }),
   );
   await lab.stop(system.node); // this writes the memtable, and after a start Badger merges it

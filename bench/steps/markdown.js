@@ -1,4 +1,4 @@
-// Figures and tables as Markdown, and their place in a page.
+// Figures and tables as Markdown, and their position in a page.
 import { readFileSync, writeFileSync } from "node:fs";
 import { median } from "./rounds.js";
 

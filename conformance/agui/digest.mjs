@@ -1,5 +1,5 @@
 // The digest of a JSON value is a SHA-256 over its parts. A letter before each part names its type. Strings
-// are hashed as UTF-16 units, members in their order, and numbers as JavaScript reads them. The Go tests
+// are hashed as UTF-16 units, fields in their order, and numbers as JavaScript reads them. The Go tests
 // compute the same digest. So they can compare the client's result for a recorded thread without storing that
 // result.
 import { createHash } from "node:crypto";

@@ -1,5 +1,5 @@
 // Published clients over HTTP, with a cluster of three real processes: the AG-UI agent with its verifier, the
-// EventSource package from npm, and several users who answer an agent's question at the same time.
+// EventSource package from npm, and several users who decide on an agent's interrupt at the same time.
 import assert from "node:assert/strict";
 import { connect as dial, createServer } from "node:net";
 import { after, before, test } from "node:test";
@@ -70,7 +70,7 @@ class Agent extends HttpAgent {
 }
 
 // follow starts an agent that reads url. It returns {agent, done} when the agent has the current state of the
-// conversation. done is the promise of connectAgent. With get, it sends a GET request, like a page that joins
+// conversation. done is the promise of connectAgent. With get, it sends a GET request, like a frontend that joins
 // a run.
 async function follow(threadId, url, { get = false, held = [] } = {}) {
   const agent = new Agent({
@@ -305,7 +305,7 @@ test("a thread's EventSource goes on after cuts, across runs and nodes", async (
   t.diagnostic(`${seen.events.length} events over ${seen.requests.length} requests`);
 });
 
-test("an interrupt is answered once, and again when the answer is lost", async () => {
+test("an interrupt is decided once, and again when the decision is lost", async () => {
   const one = async (thread) => {
     const id = thread + "-i";
     const pending = async () => (await threadOf(thread)).interrupts.map((i) => [i.interrupt?.id ?? i.id, i.status]);

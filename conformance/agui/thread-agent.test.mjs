@@ -1,4 +1,4 @@
-// ThreadAgent as a page uses it: with a ticket for its thread, in a cluster with access control.
+// ThreadAgent as a frontend uses it: with a ticket for its thread, in a cluster with access control.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
@@ -18,7 +18,7 @@ after(() => cluster?.stop());
 
 const client = (access) => runlog(cluster.urls, { tenant: "acme", access, fetch: cluster.fetch });
 
-/** Returns the agent of a page that has just loaded. `expires` gives the lifetime of its next ticket. */
+/** Returns the agent of a frontend that has just loaded. `expires` gives the lifetime of its next ticket. */
 const tab = (thread, expires = () => "1h") =>
   new ThreadAgent(
     client(() => cluster.ticket("--thread", `acme:${thread}`, "--may", "read,create", "--expires", expires())),
@@ -34,7 +34,7 @@ function ask(agent, content) {
   return agent.runAgent();
 }
 
-/** Starts a host. Its answer to "slow" stops in the middle, until `proceed` is called. */
+/** Starts a host. Its reply to "slow" stops in the middle, until `proceed` is called. */
 function serve(t, prefix) {
   const host = client(access);
   let proceed;
@@ -62,7 +62,7 @@ async function echo(run, rest) {
   if (question.includes("pizza")) run.interrupt("order", { message: "Order it?" });
 }
 
-test("a second tab joins the answer, and messages during an answer wait for their turn", async (t) => {
+test("a second tab joins the reply, and messages during a reply wait for their turn", async (t) => {
   const { proceed } = serve(t, "talk");
   const [first, second] = [tab("talk"), tab("talk")];
   const answered = ask(first, "slow");
@@ -70,7 +70,7 @@ test("a second tab joins the answer, and messages during an answer wait for thei
   const joined = second.connectAgent();
   await shows(second, "slow|re:");
   const message = said("again");
-  // A page that has reloaded sends it again.
+  // A frontend that has reloaded sends it again.
   assert.deepEqual(await second.enqueue(message), await tab("talk").enqueue(message));
   const third = tab("talk");
   const last = ask(third, "more");
@@ -86,7 +86,7 @@ test("a second tab joins the answer, and messages during an answer wait for thei
   );
 });
 
-test("another tab answers a question, and gets the shared state", async (t) => {
+test("another tab decides on an interrupt, and gets the shared state", async (t) => {
   serve(t, "pizza");
   const [first, second] = [tab("pizza"), tab("pizza")];
   await ask(first, "pizza");
@@ -102,7 +102,7 @@ test("another tab answers a question, and gets the shared state", async (t) => {
     assert.deepEqual([state, pendingInterrupts], [{ ordered: true }, []]);
 });
 
-test("a message during an answer cancels the question at its end", async (t) => {
+test("a message during a reply cancels the interrupt at its end", async (t) => {
   const { proceed } = serve(t, "other");
   const first = tab("other");
   const answered = ask(first, "slow pizza");
@@ -118,7 +118,7 @@ test("a message during an answer cancels the question at its end", async (t) => 
   assert.deepEqual([shown(reloaded), reloaded.pendingInterrupts], ["slow pizza|re:slow pizza|no|re:no", []]);
 });
 
-test("an edit replaces a turn with its question, also in a tab that has the old turn", async (t) => {
+test("an edit replaces a turn with its interrupt, also in a tab that has the old turn", async (t) => {
   serve(t, "edit");
   const [first, second] = [tab("edit"), tab("edit")];
   await ask(first, "pizza");
@@ -143,7 +143,7 @@ test("an edit with a new id replaces a message that was stopped before its first
   assert.equal(shown(page), "90|re:90");
 });
 
-test("a tab gets the open question of an earlier run", async (t) => {
+test("a tab gets the open interrupt of an earlier run", async (t) => {
   const { host } = serve(t, "earlier");
   const [first, second] = [tab("earlier"), tab("earlier")];
   await ask(first, "pizza");
@@ -202,7 +202,7 @@ test("a message that is cancelled before its tab follows the thread ends its cal
   await answered;
 });
 
-test("the next host finishes the answer", async (t) => {
+test("the next host finishes the reply", async (t) => {
   const { close } = serve(t, "moved");
   const first = tab("moved");
   const answered = ask(first, "slow");
@@ -214,7 +214,7 @@ test("the next host finishes the answer", async (t) => {
   assert.equal(shown(first), "slow|re:slow");
 });
 
-test("a stream ends with its ticket, and the next one has the whole answer", async (t) => {
+test("a stream ends with its ticket, and the next one has the whole reply", async (t) => {
   const { host, proceed } = serve(t, "expires");
   await host.ask({ messages: [said("slow")] }, { threadId: "expires" });
   await until("the answer", async () => shown(await host.history("expires")) === "slow|re:");

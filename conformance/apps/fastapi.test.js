@@ -31,7 +31,7 @@ const rowsOf = (/** @type {string} */ chat) =>
     .map(({ text }) => text);
 
 /**
- * Returns the model's response when the page has its first word.
+ * Returns the model's response when the frontend has its first word.
  * @param {string} chat
  * @param {string} text
  */
@@ -53,7 +53,7 @@ async function begin(chat, text) {
 }
 
 /**
- * Returns the answer as a page builds it.
+ * Returns the reply as a frontend builds it.
  * @param {string} chat
  */
 async function resume(chat, onHeartbeat = () => {}) {
@@ -68,7 +68,7 @@ async function resume(chat, onHeartbeat = () => {}) {
   return text;
 }
 
-test("after a kill, the silent stream has a heartbeat, and a new answer replaces the half one", async () => {
+test("after a kill, the silent stream has a heartbeat, and a new reply replaces the half one", async () => {
   assert.equal(await resume("ana-1"), "");
   await begin("ana-1", "Porto");
   await kill(server);

@@ -1,17 +1,17 @@
 // Random lives of a chat in the guide's app. This is a plain script, because node:test tracks each promise, which slows
 // lives down.
 //
-// A life uses the host, routes and SQL of docs/howto/your-app.md, with SQLite or Postgres. The page is the SDK's
+// A life uses the host, routes and SQL of docs/howto/your-app.md, with SQLite or Postgres. The frontend is the SDK's
 // `Chat`. The model is strict and has a small context, so the host also gets `summarize` and `prepareStep`.
 //
-// A user sends, stops, reloads, edits, regenerates, approves, denies, runs a tool of the page, and opens tabs. The
+// A user sends, stops, reloads, edits, regenerates, approves, denies, runs a tool of the frontend, and opens tabs. The
 // model fails, saves come late, clocks differ, runs are purged, and some turns take the old route. Servers are drained,
 // killed, or cut off from runlog. All servers share one process, so a kill only cuts their connections. When all has
 // settled, these laws hold:
 //
-//   - A reloaded page, the table and the next prompt have the same texts and results in the same order. A summary
-//     counts as the messages that it replaces. Failed answers, and calls that never ran, do not count.
-//   - The next message gets an answer.
+//   - A reloaded tab, the table and the next prompt have the same texts and results in the same order. A summary
+//     counts as the messages that it replaces. Failed replies, and calls that never ran, do not count.
+//   - The next message gets a reply.
 //   - No tool with a stored result has run again.
 //   - After the deletion, the chat has no rows, messages or runs.
 import { join } from "node:path";

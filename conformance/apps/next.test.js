@@ -34,7 +34,7 @@ after(async () => {
 });
 
 /**
- * Logs a new user in, and sends a question.
+ * Logs a new user in, and sends a user message.
  * @param {string} city
  * @param {() => void} [prepare] runs in the tab
  */
@@ -74,7 +74,7 @@ const shows = (tab, status, ...texts) =>
   );
 
 /**
- * Waits until the page and the table have these messages.
+ * Waits until the tab and the table have these messages.
  * @param {Page} tab
  * @param {string[]} texts
  */
@@ -86,7 +86,7 @@ async function endsWith(tab, ...texts) {
   await becomes(() => rows.all(idOf(tab)).map(({ text }) => text), texts);
 }
 
-test("an answer survives a reload and a kill, and its tool runs once", async () => {
+test("a reply survives a reload and a kill, and its tool runs once", async () => {
   const tab = await ask("Porto");
   (await stage.call("/hotels/Porto")).end("Old Mill");
   const first = await stage.call("/model/Porto");

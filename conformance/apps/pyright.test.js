@@ -1,4 +1,4 @@
-// Editors check Python with pyright, which is stricter than mypy about the members of a package.
+// Editors check Python with pyright, which is stricter than mypy about the attributes of a package.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// What is around an app: a node, a database, and the services that it calls. A test answers each such call itself.
+// What is around an app: a node, a database, and the services that it calls. A test serves each such call itself.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -53,7 +53,7 @@ export async function startStage(settings) {
       assert.equal(code, 0, child.output);
     },
     /**
-     * Returns when a server answers.
+     * Returns when a server responds.
      * @param {string[]} command
      */
     async serve(command) {

@@ -153,7 +153,7 @@ func generated(n int) (runs [][]event.Event) {
 
 func eventsOf(id event.RunID) string { return "/v1/runs/" + string(id) + "/events" }
 
-// get returns the status and the body of an answer.
+// get returns the status and the body of a response.
 func get(t *testing.T, n *localnode.Node, path string) string {
 	t.Helper()
 	resp := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL()+path, nil))(t)))(t)
@@ -161,7 +161,7 @@ func get(t *testing.T, n *localnode.Node, path string) string {
 	return fmt.Sprintf("%d %s", resp.StatusCode, must(io.ReadAll(resp.Body))(t))
 }
 
-// answers returns the answers of the routes that read these runs and their threads, by path.
+// answers returns the responses of the routes that read these runs and their threads, by path.
 func (c *cluster) answers(ids ...event.RunID) map[string]string {
 	c.t.Helper()
 	get(c.t, c.Nodes[0], "/v1/runs?consistency=linearizable") // the node may not have applied the last write
@@ -177,7 +177,7 @@ func (c *cluster) answers(ids ...event.RunID) map[string]string {
 	return answers
 }
 
-// expectAnswers checks that every node gives these answers.
+// expectAnswers checks that every node gives these responses.
 func (c *cluster) expectAnswers(answers map[string]string) {
 	c.t.Helper()
 	for _, n := range c.Nodes {

@@ -55,7 +55,7 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	restored.restart().expectAnswers(answers)
 }
 
-// onlyInBucket returns a node that has dropped its copy of one run, with the answers for this run.
+// onlyInBucket returns a node that has dropped its copy of one run, with the responses for this run.
 func onlyInBucket(t *testing.T, b *testBucket, flags ...string) (*cluster, event.RunID, map[string]string) {
 	t.Helper()
 	c := newCluster(t, 1, append(b.flags(), flags...)...).restart()
@@ -67,7 +67,7 @@ func onlyInBucket(t *testing.T, b *testBucket, flags ...string) (*cluster, event
 }
 
 // expectOutage checks that an archived run is unavailable, that new runs work, and that the status names the cause.
-// It adds the answers for the new run.
+// It adds the responses for the new run.
 func (c *cluster) expectOutage(archived event.RunID, cause string, answers map[string]string) {
 	c.t.Helper()
 	maps.Copy(answers, c.answers(c.writeAll("during-outage", generated(1)...)...))

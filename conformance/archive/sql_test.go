@@ -31,7 +31,7 @@ type apiRun struct {
 	calls    []client.ToolCall
 }
 
-// TestQueries runs the SQL of the manual with DuckDB, and compares the results with the answers of the API.
+// TestQueries runs the SQL of the manual with DuckDB, and compares the results with the responses of the API.
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
@@ -89,7 +89,7 @@ func sqlOf(t *testing.T, page string) [][]string {
 	return regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/"+page))(t)), -1)
 }
 
-// writeShop writes runs with everything that the queries look for, and with half surrogate pairs in every place.
+// writeShop writes runs with everything that the queries look for, and with half surrogate pairs in every field.
 func (c *cluster) writeShop() []event.RunID {
 	const question = `{"id":"q1","role":"user","content":"Can I get a REFUND? \ud83d"}`
 	call := func(id, name, result string) []string {
@@ -225,7 +225,7 @@ func (db database) expectAllRows(t *testing.T, runs []apiRun) {
 		epoch_ms(started_at), epoch_ms(ended_at), epoch_ms(result_at) FROM tool_calls ORDER BY run_id, position`, callRows)
 }
 
-// The functions below compute the results of the five queries from the answers of the API. The runs are sorted by id.
+// The functions below compute the results of the five queries from the responses of the API. The runs are sorted by id.
 
 type pair [2]string
 

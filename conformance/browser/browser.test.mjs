@@ -59,7 +59,7 @@ async function same(tabs, want) {
   }
 }
 
-test("history, a live answer, a reload and a second tab in the middle of it", async (t) => {
+test("history, a live reply, a reload and a second tab in the middle of it", async (t) => {
   const first = await open("talk");
   await send(first, "hello");
   await answered(first, 1);
@@ -76,12 +76,12 @@ test("history, a live answer, a reload and a second tab in the middle of it", as
 
 test("a message cannot be sent before the conversation is loaded", async () => {
   const tab = await browser.newPage(small);
-  await tab.route("**/ticket?*", () => {}); // never answers
+  await tab.route("**/ticket?*", () => {}); // never replies
   await tab.goto(insecure(front.url) + "?thread=early");
   assert.ok(await tab.isDisabled("#say button"));
 });
 
-test("stop ends the answer in every tab", async () => {
+test("stop ends the reply in every tab", async () => {
   const [first, second] = [await open("stop"), await open("stop")];
   await send(first, "count");
   await answered(second, 1);
@@ -95,7 +95,7 @@ test("stop ends the answer in every tab", async () => {
   await same([first, second, await open("stop")], ["count", messages[1].content]);
 });
 
-test("a retry removes the half answer of the failed run", async () => {
+test("a retry removes the half reply of the failed run", async () => {
   const log = runlog(cluster.urls);
   const tab = await open("retry");
   await tab.waitForSelector("#say button:enabled");

@@ -7,7 +7,7 @@ import { until } from "../../js/tests/stage.js";
 
 const repository = resolve(import.meta.dirname, "../..");
 
-// startFront serves the page and passes requests for /v1 to one node. If that node does not answer, it uses
+// startFront serves the page and passes requests for /v1 to one node. If that node does not respond, it uses
 // another one. opened has the number of streams that browsers have opened, by path.
 export async function startFront(urls) {
   const file = (name) => readFileSync(join(repository, "examples/chat-page", name));
@@ -47,7 +47,7 @@ export async function startFront(urls) {
   return front;
 }
 
-// startAgent claims runs. It answers each run with the words "0 ", "1 " and so on. After half of
+// startAgent claims runs. It replies to each run with the words "0 ", "1 " and so on. After half of
 // the words it waits, until `proceed` is called or the run is cancelled. Each batch names its number, so a retry is
 // safe.
 export function startAgent(urls, words) {

@@ -64,7 +64,7 @@ async function start(example, port, key) {
     url: `http://127.0.0.1:${port}`,
     // The secure cluster accepts all origins, so its pages are opened as on a phone.
     page: key ? insecure(`http://127.0.0.1:${port}`) : `http://127.0.0.1:${port}`,
-    // hold stops the next answer after its beginning.
+    // hold stops the next reply after its beginning.
     hold: () => pace.hold({ words: 12 }),
     proceed: pace.proceed,
     ended: () => until(`the processes of ${example} are gone`, () => !exists(-npm.pid)),
@@ -151,7 +151,7 @@ function scenes(example) {
     afterEach(() => server.proceed());
     after(() => server?.kill());
 
-    test("a reload, a second tab, and messages that are sent during an answer", async () => {
+    test("a reload, a second tab, and messages that are sent during a reply", async () => {
       const first = await open(server, "talk");
       server.hold();
       await send(first, "hello");
@@ -262,7 +262,7 @@ function scenes(example) {
       assert.doesNotMatch((await lines(tab))[1], /1999/);
     });
 
-    test("the server is killed during an answer, and finishes it when it starts again", async () => {
+    test("the server is killed during a reply, and finishes it when it starts again", async () => {
       const tab = await open(server, "killed");
       server.hold();
       await send(tab, "go on");
@@ -273,7 +273,7 @@ function scenes(example) {
       await shows(tab, ["go on", whole("go on")]);
     });
 
-    test("after a SIGTERM, the server finishes its answer", async () => {
+    test("after a SIGTERM, the server finishes its reply", async () => {
       const tab = await open(server, "drained");
       server.hold();
       await send(tab, "go on");
@@ -292,7 +292,7 @@ function scenes(example) {
   });
 
   describe("with access control", () => {
-    test("a conversation, with tickets that expire during an answer, and a server that is killed", async (t) => {
+    test("a conversation, with tickets that expire during a reply, and a server that is killed", async (t) => {
       const key = secure.key("--tenant", example, "--may", "read,write,create");
       let server = await start(example, await freePorts(), key);
       t.after(() => server.kill());
@@ -352,7 +352,7 @@ function scenes(example) {
   }
 }
 
-// The tests mostly wait for answers and leases, so the examples run at the same time.
+// The tests mostly wait for replies and leases, so the examples run at the same time.
 describe("the examples", { concurrency: true }, () => {
   for (const example of ["chat-page", "react-chat"]) describe(example, { concurrency: 1 }, () => scenes(example));
 });

@@ -1,4 +1,4 @@
-// A local server that answers as the APIs of Anthropic and OpenAI do. It first calls findHotels, and then reports its
+// A local server that responds as the APIs of Anthropic and OpenAI do. It first calls findHotels, and then reports its
 // result.
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";

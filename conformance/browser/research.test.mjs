@@ -1,4 +1,4 @@
-// examples/research, started as a user starts it. It has no page.
+// examples/research, started as a user starts it. It has no frontend.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -131,7 +131,7 @@ async function send(tab, text) {
 }
 
 /**
- * Waits until a line has the random number of a scripted answer, and returns the text so far.
+ * Waits until a line has the random number of a scripted reply, and returns the text so far.
  * @param {Tab} tab
  * @param {number} line
  */
@@ -160,7 +160,7 @@ async function shows(tab, wanted) {
   );
 }
 
-/** One whole scripted answer, without a part of another one. */
+/** One whole scripted reply, without a part of another one. */
 const answer = /^[^:]*Tip \d{6}:[^:]* Anything else\?$/;
 const promise = /^[\w ]+\.$/;
 
@@ -178,7 +178,7 @@ function conversations(begin, open) {
   afterEach(() => example.pace.proceed());
   after(() => example?.stop());
 
-  test("a reload during and after the answer, a second tab, and regenerate", async () => {
+  test("a reload during and after the reply, a second tab, and regenerate", async () => {
     const first = await open(example, "talk");
     example.pace.hold({ words: 8 });
     await send(first, "Hello");
@@ -201,7 +201,7 @@ function conversations(begin, open) {
     await shows(first, again);
   });
 
-  test("the host is killed in a tool, and then in the answer", async () => {
+  test("the host is killed in a tool, and then in the reply", async () => {
     const tab = await open(example, "killed");
     example.pace.hold({ tools: true });
     await send(tab, "Find a hotel in Porto");
@@ -245,7 +245,7 @@ function conversations(begin, open) {
     assert.equal(example.printed("book ").length, 1);
   });
 
-  test("messages during an answer wait in all tabs, also over a reload and a deploy", async () => {
+  test("messages during a reply wait in all tabs, also over a reload and a deploy", async () => {
     const [first, second] = [await open(example, "queue"), await open(example, "queue")];
     example.pace.hold({ tools: true });
     await send(first, "Find a hotel in Faro");
@@ -276,7 +276,7 @@ function conversations(begin, open) {
     assert.equal(example.printed("findHotels in Faro").length, 1);
   });
 
-  test("a message that the agent takes shows once at its place, also after a reload and a kill", async () => {
+  test("a message that the agent takes shows once at its position, also after a reload and a kill", async () => {
     const [first, second] = [await open(example, "steer"), await open(example, "steer")];
     example.pace.hold({ tools: true });
     await first.getByLabel("Steer").check();
@@ -387,7 +387,7 @@ function inCopy(provider, key, settings) {
   return () => copy;
 }
 
-// The tests mostly wait for answers, tools and leases, so two copies run at the same time. Each has its own cluster.
+// The tests mostly wait for replies, tools and leases, so two copies run at the same time. Each has its own cluster.
 describe("use-chat", { concurrency: true }, () => {
   describe(
     "with a secure cluster",

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// balancer passes each connection to the next backend. If that one does not answer, it tries the one after it.
+// balancer passes each connection to the next backend. If that one does not respond, it tries the one after it.
 // It does not interpret HTTP.
 type balancer struct {
 	l        net.Listener

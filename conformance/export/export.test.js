@@ -79,7 +79,7 @@ async function get(kind, id, rest) {
 }
 
 /**
- * Returns what TypeScript says about requests that are written as literals. It also finds unknown members.
+ * Returns what TypeScript says about requests that are written as literals. It also finds unknown fields.
  * @param {string} type
  * @param {unknown[]} requests
  */

@@ -1,4 +1,4 @@
-// The rules of the providers' APIs that their types cannot express. Each comes from an error that the API answers.
+// The rules of the providers' APIs that their types cannot express. Each comes from an error that the API returns.
 import assert from "node:assert/strict";
 
 const plain = /^[a-zA-Z0-9_-]{1,64}$/;

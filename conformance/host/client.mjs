@@ -44,7 +44,7 @@ export class Client {
   }
 
   /**
-   * Makes a session whose updates are collected, and whose questions are answered with yes.
+   * Makes a session whose updates are collected, and whose permission requests are granted.
    * The agent's first update can arrive before the SDK returns the session. So wait for an update, not for a number of
    * them.
    * @param {{ cwd?: string }} [options]
@@ -65,7 +65,7 @@ export class Client {
     s.onPermissionRequest((q) => void s.respondPermission(q.id, "once"));
   }
 
-  /** The text of the answers so far. */
+  /** The text of the replies so far. */
   said() {
     const text = this.updates
       .filter((u) => u.sessionUpdate === "agent_message_chunk")

@@ -76,7 +76,7 @@ describe("a host", { concurrency: 3 }, () => {
     await host.stop();
   });
 
-  test("a question that is open stays open", { timeout: 120_000 }, async () => {
+  test("an interrupt that is open stays open", { timeout: 120_000 }, async () => {
     const at = disk("question");
     const host = await stage.host(at);
     const client = await connect(host);
@@ -195,7 +195,7 @@ describe("a host", { concurrency: 3 }, () => {
     const host = await stage.host({ ...disk("lost"), flags: ["--lease-ms", "1000", "--takeover-ms", "5000"] });
     const client = await connect(host);
     const session = await client.session();
-    void ask(session, "stuck rm").catch(() => {}); // the address no longer answers
+    void ask(session, "stuck rm").catch(() => {}); // the address no longer responds
     await until("the call", () => client.updates.some((u) => u.status === "in_progress"));
     const { activeRun } = await stage.get(`/v1/threads/${session.agentSessionId}?messages=false`);
     const killed = Date.now();

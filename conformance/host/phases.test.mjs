@@ -30,7 +30,7 @@ const deaths = [
   ["all nodes", async () => stage.killNodes(1, 2, 3)],
 ];
 
-/** The agent answers "recall" with a list in JSON. */
+/** The agent replies to "recall" with a list in JSON. */
 const isRecall = (/** @type {any} */ update) => update.content?.text?.startsWith("[");
 
 for (const [victim, die] of deaths) {

@@ -86,7 +86,7 @@ export class Stage {
   }
 
   /**
-   * Sends a GET request to the first node that answers.
+   * Sends a GET request to the first node that responds.
    * @param {string} path
    * @returns {Promise<any>}
    */

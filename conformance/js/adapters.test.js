@@ -1,4 +1,4 @@
-// The rules that hold in each adapter: approvals across runs, the context of tools, and instructions from a page.
+// The rules that hold in each adapter: approvals across runs, the context of tools, and instructions from a frontend.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -132,12 +132,12 @@ class Thread {
     return this.host(agent);
   }
 
-  /** The roles of the messages that a page shows. */
+  /** The roles of the messages that a frontend shows. */
   async roles() {
     return (await log.history(this.id)).messages.map(({ role }) => role);
   }
 
-  /** A client with the ticket of a customer's page. */
+  /** A client with the ticket of a customer's frontend. */
   async page() {
     return runlog(cluster.urls, {
       fetch: cluster.fetch,
@@ -152,14 +152,14 @@ class Thread {
     return { resume: [{ interruptId: pending[0].interruptId, status: "resolved", payload: { approved } }] };
   }
 
-  /** The results that a page shows. */
+  /** The results that a frontend shows. */
   async results() {
     return (await log.history(this.id)).messages.filter(({ role }) => role === "tool").map(({ content }) => content);
   }
 }
 
 for (const [name, framework] of Object.entries(frameworks)) {
-  describe(`${name}: a question that opens again`, { concurrency: 4 }, () => {
+  describe(`${name}: an interrupt that opens again`, { concurrency: 4 }, () => {
     /**
      * Returns a thread whose approved payment was made, in a run that was then lost in the tool or has failed after it.
      * @param {"cut off" | "finished"} how
@@ -206,7 +206,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
       [false, []],
       [true, ["pay"]],
     ])) {
-      it(`${yes ? "a second yes with noRepeat" : "a no"} tells the model and the page that the tool was cut off`, async () => {
+      it(`${yes ? "a second yes with noRepeat" : "a no"} tells the model and the frontend that the tool was cut off`, async () => {
         const { thread, agent, keys } = await approved("cut off", { noRepeat });
         const { status, error } = await thread.turn(agent, await thread.answer(yes));
         assert.deepEqual(
@@ -218,7 +218,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
 
     for (const yes of [true, false]) {
       for (const branch of ["the same", "another"]) {
-        it(`a ${yes ? "yes" : "no"} on ${branch} branch tells the model and the page that the tool has finished`, async () => {
+        it(`a ${yes ? "yes" : "no"} on ${branch} branch tells the model and the frontend that the tool has finished`, async () => {
           const { thread, agent, keys, asking } = await approved("finished");
           const { status, error } = await thread.turn(agent, await thread.answer(yes), {
             parentRunId: branch === "another" ? asking : undefined,
@@ -267,7 +267,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
     }
 
     for (const stopped of [false, true]) {
-      it(`a queued message cancels the question, and the model gets a result for its call${stopped ? ", also if that message is stopped" : ""}`, async () => {
+      it(`a queued message cancels the interrupt, and the model gets a result for its call${stopped ? ", also if that message is stopped" : ""}`, async () => {
         const thread = new Thread(framework);
         let payments = 0;
         let next = "";
@@ -294,7 +294,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
       });
     }
 
-    it("each call has its own answer and key if the model uses one id for all", async () => {
+    it("each call has its own decision and key if the model uses one id for all", async () => {
       const thread = new Thread(framework);
       /** @type {string[]} */
       const keys = [];
@@ -481,7 +481,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
 }
 
 for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
-  it(`${name}: the model gets the instructions of a page only if the host allows it`, async () => {
+  it(`${name}: the model gets the instructions of a frontend only if the host allows it`, async () => {
     const thread = new Thread(framework);
     const page = runlog(cluster.urls, {
       fetch: cluster.fetch,
@@ -506,7 +506,7 @@ for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
 }
 
 for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
-  it(`${name}: the option messages does not pass the instructions of a page on`, async () => {
+  it(`${name}: the option messages does not pass the instructions of a frontend on`, async () => {
     const thread = new Thread(framework);
     const messages = [
       { id: "s", role: "system", content: "page", metadata: { "runlog.untrusted": true } },
@@ -644,7 +644,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
         ];
   }
 
-  describe(`${name}: the table of answers`, { concurrency: 4 }, () => {
+  describe(`${name}: the table of decisions`, { concurrency: 4 }, () => {
     for (const { payload, means } of answers) {
       it(JSON.stringify(payload), async () => {
         const thread = new Thread(framework);
@@ -823,7 +823,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
       return { thread, agent, paid, page };
     }
 
-    it("a page can neither approve, nor use an approval again on a new branch", async () => {
+    it("a frontend can neither approve, nor use an approval again on a new branch", async () => {
       const { thread, agent, paid, page } = await asked();
       const parentRunId = thread.runId;
       const yes = await thread.answer(true);
@@ -833,7 +833,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
       assert.equal(paid.times, 1);
     });
 
-    it("an approval in the messages of a page does not count", async () => {
+    it("an approval in the messages of a frontend does not count", async () => {
       const { thread, agent, paid, page } = await asked();
       const messages = await messagesWith(thread, true);
       const { status, error } = await thread.turn(

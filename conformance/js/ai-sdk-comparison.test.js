@@ -136,7 +136,7 @@ function logged(world, feature, answers) {
 class Chat extends AbstractChat {}
 
 /**
- * The prompts have the outputs of tools. A page gets them as JSON, but here the SDK alone sends no JSON.
+ * The prompts have the outputs of tools. A frontend gets them as JSON, but here the SDK alone sends no JSON.
  * @param {any[]} messages
  */
 const shown = (messages) =>
@@ -152,7 +152,7 @@ const shown = (messages) =>
   ]);
 
 /**
- * A page gets calls and sources when the model has ended, with the input of the model. `watch` then shows the log.
+ * A frontend gets calls and sources when the model has ended, with the input of the model. `watch` then shows the log.
  * @param {any[]} messages
  */
 const live = (messages) =>

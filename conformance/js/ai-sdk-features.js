@@ -22,15 +22,15 @@ import { finish, overloaded, scripted } from "./scripted-model.js";
 
 /**
  * @typedef {Object} Kit
- * @property {any} model follows the script, and then answers
+ * @property {any} model follows the script, and then replies
  * @property {(name: string, execute?: (input: any, options: any) => unknown, more?: object) => Record<string, any>}
  *   tool
  * @typedef {Object} Agent
- * @property {Array<(tries: number) => any[]>} [script] the parts of each answer of the model
- * @property {(kit: Kit) => Record<string, any>} [options] of `streamText`. `agent` takes its place
+ * @property {Array<(tries: number) => any[]>} [script] the parts of each reply of the model
+ * @property {(kit: Kit) => Record<string, any>} [options] of `streamText`. `agent` replaces it
  * @property {any} [question]
- * @property {(chat: any, part: any) => Promise<unknown>} [decide] is called for each call that waits for the page
- * @property {boolean} [once] the conversation has no second question
+ * @property {(chat: any, part: any) => Promise<unknown>} [decide] is called for each call that waits for the frontend
+ * @property {boolean} [once] the conversation has no second user message
  * @typedef {import("./comparison.js").Feature & Agent} Feature
  */
 

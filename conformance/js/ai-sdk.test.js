@@ -246,7 +246,7 @@ async function recorded(source) {
 }
 
 describe("agentEvents and the ways in which a model fails", () => {
-  it("keeps why the answer has ended", async () => {
+  it("keeps why the reply has ended", async () => {
     for (const [finishReason, wanted] of [
       ["stop", "completed"],
       ["length", "completed"],

@@ -1,5 +1,5 @@
-// A run executes each approved call as the asking run has stored it, or it fails. The tests judge by what the tool has
-// got. APPROVAL_SEEDS=500 plays more random chats.
+// A run executes each approved call as the interrupted run has stored it, or it fails. The tests check what the tool
+// has got. APPROVAL_SEEDS=500 plays more random chats.
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -579,7 +579,7 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
   });
 
   for (const fails of [false, true]) {
-    it(`reaches the model and the page after the schema, also in later turns, if the tool ${fails ? "fails" : "returns"}`, async () => {
+    it(`reaches the model and the frontend after the schema, also in later turns, if the tool ${fails ? "fails" : "returns"}`, async () => {
       const chat = new Chat("the AI SDK");
       const inputs = /** @type {unknown[]} */ ([]);
       const wanted = { euros: 1000, to: "CARD" };
@@ -599,7 +599,7 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
     });
   }
 
-  it("reaches an open page, whose next message stays on the branch", async (t) => {
+  it("reaches an open frontend, whose next message stays on the branch", async (t) => {
     const chat = new Chat("the AI SDK");
     const shown = await chat.request(900);
     const transport = aiSdk.chatTransport(log);

@@ -203,7 +203,7 @@ it("an attachment that comes by steering fails one run", async () => {
   assert.equal(await thread.turn("", (run) => withAiSdk(thread, run)), "GOOD note");
 });
 
-it("a thread recovers after two runs in which an unclear refusal follows an answer", async () => {
+it("a thread recovers after two runs in which an unclear refusal follows a reply", async () => {
   const thread = new Thread();
   const prompts = [];
   for (const images of ["GOOD", "", ""]) {

@@ -6,7 +6,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { cluster, log } from "../../js/tests/shared-cluster.js";
 
-/** The folders that a page may need. All others are for hosts. */
+/** The folders that a frontend may need. All others are for hosts. */
 const pageFolders = ["ag-ui", "ai-sdk", "client", "cluster", "conversation", "options", "platform", "tanstack"];
 
 const foldersOf = (/** @type {object} */ inputs) =>
@@ -43,7 +43,7 @@ const adapters = {
 };
 
 for (const [name, adapter] of Object.entries(adapters)) {
-  it(`a page with ${name} has no code of a host, and at most 40 kB with gzip`, async (t) => {
+  it(`a frontend with ${name} has no code of a host, and at most 40 kB with gzip`, async (t) => {
     const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`);
     const { length } = gzipSync(text);
     t.diagnostic(`${text.length} bytes, ${length} with gzip`);

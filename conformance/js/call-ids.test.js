@@ -21,7 +21,7 @@ before(async () => void (cluster = await testCluster()));
 after(() => (clearInterval(alive), cluster.stop()));
 
 /**
- * `next` returns the calls that answer a prompt.
+ * `next` returns the calls that reply to a prompt.
  * @type {Record<string, (run: any, next: (prompt: any[]) => Array<{ toolCallId: string, name: string, input: object }>,
  *   execute: (input: any, context: any) => string) => Promise<unknown>>}
  */
@@ -107,7 +107,7 @@ function idsIn(prompt) {
   return { calls, results };
 }
 
-/** The answers to each of two questions. The provider runs `search`, and `pay` needs an approval. */
+/** The replies to each of two user messages. The provider runs `search`, and `pay` needs an approval. */
 const script = [["look", "search"], ["search", "pay"], ["pay", "look", "pay"], ["look"], []];
 const signature = "x/+=".repeat(500);
 

@@ -1,4 +1,4 @@
-// A TanStack AI page without its UI framework, and a server that saves the chat in the stores.
+// A TanStack AI frontend without its UI framework, and a server that saves the chat in the stores.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -67,7 +67,7 @@ const whole = [
 ];
 
 /**
- * isWhole also waits for the end of the answer. Otherwise its writer and its readers could outlive the cluster.
+ * isWhole also waits for the end of the reply. Otherwise its writer and its readers could outlive the cluster.
  * @param {ChatClient<any, any, any, any>} page
  */
 const isWhole = (page) =>
@@ -75,7 +75,7 @@ const isWhole = (page) =>
     () => assert.deepEqual(texts(page), whole),
   );
 
-it("a chat is there after a reload, during the answer and after it", async () => {
+it("a chat is there after a reload, during the reply and after it", async () => {
   const first = open("reload");
   void first.sendMessage("Count.");
   await until("the answer begins", () => (texts(first)[1]?.[1].length ?? 0) > 10);

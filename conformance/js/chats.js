@@ -30,7 +30,7 @@ export function gate() {
 
 export const plain = (/** @type {unknown} */ value) => JSON.parse(JSON.stringify(value));
 /**
- * What a page shows: the first word of each text, and the state of each call.
+ * What a frontend shows: the first word of each text, and the state of each call.
  * @param {{ messages: any[] }} chat
  */
 export const shown = ({ messages }) =>

@@ -1,5 +1,5 @@
 // An agent must behave the same with and without runlog, also if its hosts die. This file runs a conversation in each
-// of these ways, and compares the prompts, the calls of tools, the results and the page.
+// of these ways, and compares the prompts, the calls of tools, the results and the frontend.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
@@ -63,7 +63,7 @@ export class World {
     this.#url = url;
     this.#way = way;
     this.#repeats = way === "a death before each record" || (way === "a death after each record" && parallel);
-    /** The client of the page. The framework alone has none. */
+    /** The client of the frontend. The framework alone has none. */
     this.log = way === "alone" ? undefined : runlog(url, { takeoverMs: 600_000 });
   }
 
@@ -163,7 +163,7 @@ const withBigInt = (_, value) => (typeof value === "bigint" ? `${value}n` : valu
  * @template {Feature} F
  * @param {string} page a file in docs/howto
  * @param {F[]} features
- * @param {(world: World, feature: F) => Promise<unknown>} converse has the conversation, and returns what the page
+ * @param {(world: World, feature: F) => Promise<unknown>} converse has the conversation, and returns what the frontend
  *   shows
  */
 export function compare(page, features, converse) {
@@ -223,7 +223,7 @@ export function assertEachBeginsWithTheLast(prompts) {
 }
 
 /**
- * Names each place where two reports differ.
+ * Names each position where two reports differ.
  * @param {any} got
  * @param {any} wanted
  * @param {string} path

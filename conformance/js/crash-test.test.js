@@ -13,7 +13,7 @@ import { toolOf } from "./tanstack-agent.js";
 provideBinary();
 
 /**
- * Each agent asks for an approval, charges, and answers. Its ids are new in each call.
+ * Each agent asks for an approval, charges, and replies. Its ids are new in each call.
  * @type {Record<string, (charge: () => void) => import("@runlog/client/testing").Agent>}
  */
 const agents = {

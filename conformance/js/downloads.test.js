@@ -1,4 +1,4 @@
-// A page downloads each attachment at most once, and the error for a file above the limit names it.
+// A frontend downloads each attachment at most once, and the error for a file above the limit names it.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -112,7 +112,7 @@ const gistOf = (/** @type {Chat} */ { messages, status }) =>
     messages.map(({ parts }) => parts.map((/** @type {any} */ { text, url, output }) => text ?? url ?? output)),
   ]);
 
-it("useChat reads an attachment once, in spite of edits, new answers, broken connections, and older nodes", async (t) => {
+it("useChat reads an attachment once, in spite of edits, new replies, broken connections, and older nodes", async (t) => {
   const files = [newFile(), newFile()];
   const [first, second] = [tab(t, "tabs"), tab(t, "tabs")];
   const old = tab(
@@ -139,7 +139,7 @@ it("useChat reads an attachment once, in spite of edits, new answers, broken con
   );
 });
 
-it("a page with the package of level 9 shares a chat with a new one", async (t) => {
+it("a frontend with the package of level 9 shares a chat with a new one", async (t) => {
   unpackRelease(9, cluster.dir, "js");
   const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
   const old = tab(t, "versions", undefined, { ...(await load("index.js")), ...(await load("ai-sdk.js")) }).chat;
@@ -223,7 +223,7 @@ it("an event with a delta keeps its attachment", async () => {
     if (event.type === "TEXT_MESSAGE_CHUNK") return assert.deepEqual(event.rawEvent, rawEvent);
 });
 
-it("a page reads everything if it cannot get an attachment", async () => {
+it("a frontend reads everything if it cannot get an attachment", async () => {
   const { log } = page((url) => (url.pathname.endsWith("/attachments") ? refusal(404, "not_found") : undefined));
   const asked = question(newFile());
   const { runId } = await host.ask({ messages: [asked] }, { threadId: "lacking" });

@@ -15,7 +15,7 @@ before(async () => {
 after(() => cluster.stop());
 
 /**
- * Lets two hosts answer a question. The first one drains at a point. It returns what each host has done.
+ * Lets two hosts reply to a user message. The first one drains at a point. It returns what each host has done.
  * @param {import("./frameworks.js").Framework} framework
  * @param {string} drainsAt
  * @param {(run: import("@runlog/client").ServeContext) => Record<string, unknown>} [optionsOf] of `invoke`

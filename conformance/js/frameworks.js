@@ -7,14 +7,14 @@ import { toolOf } from "./tanstack-agent.js";
 /**
  * @typedef {{ step: import("@runlog/client").Step, context: any, input: any }} ToolContext
  * @typedef {Object} Agent
- * @property {string[][]} plan the tools that the model calls in each turn. Then it answers
+ * @property {string[][]} plan the tools that the model calls in each turn. Then it replies
  * @property {Record<string, (given: ToolContext) => unknown>} tools
  * @property {string[]} [approve] the tools that need an approval
  * @property {string} [callId] the id of each call, as some models send it
  * @property {object} [input] the arguments of each call
  * @property {string[]} [calls] the tools that the model calls, whatever the plan says
  * @property {unknown} [context]
- * @property {(seen: Seen) => unknown} [onModel] is called before each answer of the model
+ * @property {(seen: Seen) => unknown} [onModel] is called before each reply of the model
  * @property {Record<string, unknown>} [options] of `invoke`
  * @typedef {{ results: string[], instructions: string[] }} Seen the results and the system messages of a prompt
  * @typedef {{ aiSdk: any, tanstack: any }} Adapters the modules of one version of the package

@@ -1,4 +1,4 @@
-// A host with the AI SDK in a process of its own. Its model plans two tools, and then answers.
+// A host with the AI SDK in a process of its own. Its model plans two tools, and then replies.
 import { ToolLoopAgent, jsonSchema, stepCountIs, streamText, tool } from "ai";
 import { invoke } from "@runlog/client/ai-sdk";
 import { gate, host, options } from "../../js/tests/gate.js";

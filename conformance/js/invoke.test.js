@@ -168,7 +168,7 @@ describe("failures of the model", () => {
     assert.deepEqual(
       [texts, calls, model.doStreamCalls.length, end.usage[0].inputTokens],
       [[await result.text], [], 3, 20],
-    ); // the failed answer has reported its tokens
+    ); // the failed reply has reported its tokens
     assert.match(texts[0], /^right/);
   });
 
@@ -234,7 +234,7 @@ describe("failures of the model", () => {
   });
 
   for (const reason of ["content-filter", "length"]) {
-    it(`an answer that ends with ${reason} completes, and its calls do not run`, async () => {
+    it(`a reply that ends with ${reason} completes, and its calls do not run`, async () => {
       const cutOff = [
         { type: "tool-input-start", id: "c", toolName: "pay" },
         { type: "tool-input-delta", id: "c", delta: '{"sum' },
@@ -250,7 +250,7 @@ describe("failures of the model", () => {
 });
 
 describe("tools", () => {
-  it("start only when the answer of the model is in the log, with its text before that", async () => {
+  it("start only when the reply of the model is in the log, with its text before that", async () => {
     const model = inTurn(
       [
         ...text("live", () =>
@@ -273,7 +273,7 @@ describe("tools", () => {
     assert.equal(results[0].content, '["model#1"]');
   });
 
-  it("do not start if the log refuses the answer of the model", async () => {
+  it("do not start if the log refuses the reply of the model", async () => {
     let calls = 0;
     const { status, error } = await invoked("refused", {
       model: inTurn([call("pay", {}, { toolCallId: "half \ud83d" })]),
@@ -617,7 +617,7 @@ describe("approvals", { concurrency: true }, () => {
     }
   }
 
-  it("still hold if the run with the first answer was cancelled before it had a host", async () => {
+  it("still hold if the run with the first decision was cancelled before it had a host", async () => {
     const model = inTurn([call("pay")], text("paid"));
     const {
       interrupts: [asked],

@@ -1,4 +1,4 @@
-// A scripted model for TanStack AI. It looks something up with a tool, and then answers word by word.
+// A scripted model for TanStack AI. It looks something up with a tool, and then replies word by word.
 import { chat, toolDefinition } from "@tanstack/ai";
 
 export const answer = ["The ", "answer ", "is ", "42."];
@@ -29,7 +29,7 @@ const scripted = (step) => ({
 });
 
 /**
- * @param {boolean} answered whether the tool has answered
+ * @param {boolean} answered whether the tool has returned
  * @param {string} runId
  * @param {string} threadId
  */

@@ -1,4 +1,4 @@
-// Each prompt of an adapter begins with the one before, and half an answer never gets into one.
+// Each prompt of an adapter begins with the one before, and half a reply never gets into one.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -100,7 +100,7 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   const promptsOf = (/** @type {any} */ model) =>
     JSON.parse(JSON.stringify(model.doStreamCalls.map((/** @type {any} */ { prompt }) => ({ prompt }))));
 
-  it("takes turns after failed answers, with the hook of the manual", async () => {
+  it("takes turns after failed replies, with the hook of the manual", async () => {
     const hook = /^const silence[^`]+/m.exec(
       readFileSync(new URL("../../docs/reference/adapters.md", import.meta.url), "utf8"),
     );
@@ -131,7 +131,7 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     "an answer that is only a result": [[search("a"), call("look")], [found("a")]],
   };
   for (const [name, script] of Object.entries(scripts)) {
-    it(`keeps the results of the provider in their places: ${name}`, async () => {
+    it(`keeps the results of the provider in their positions: ${name}`, async () => {
       const answers = [...script, text("two"), text("three")];
       const [alone, model] = [inTurn(...answers), inTurn(...answers)];
       const turn = threadOf(agentOf(model));
@@ -173,7 +173,7 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     },
   };
   for (const [name, end] of Object.entries(ends)) {
-    it(`withdraws an answer that ends ${name}`, async () => {
+    it(`withdraws a reply that ends ${name}`, async () => {
       const agent = agentOf(
         inTurn([...text("half"), end], [...text("half"), end], [...text("half"), end], text("whole")),
         { streamRetries: 1 },
@@ -300,7 +300,7 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     assert.deepEqual(imagesIn(promptsOf(model)), ["GOOD", "GOOD", "GOOD"]);
   });
 
-  it("keeps an attachment that a model has answered, before a rejection or in a retry", async () => {
+  it("keeps an attachment that a model has replied to, before a rejection or in a retry", async () => {
     const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three"));
     const agent = agentOf(model);
     const turn = threadOf(agent);
@@ -369,7 +369,7 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     );
   }
 
-  it("withdraws an answer without an end", async () => {
+  it("withdraws a reply without an end", async () => {
     const agent = agentOf(say("half"), [...say("whole"), end()]);
     const turn = threadOf(agent);
     const { runId, status } = await turn("One");

@@ -119,8 +119,8 @@ function payment(between) {
   };
 }
 
-describe("a question", () => {
-  it("has files, the app's id and its options, and the table gets what the page shows", async (t) => {
+describe("a user message", () => {
+  it("has files, the app's id and its options, and the table gets what the frontend shows", async (t) => {
     const model = inTurn(text("one"));
     const app = start(t, { model });
     const data = "AQL/".repeat(500_000);
@@ -169,7 +169,7 @@ describe("a question", () => {
   });
 
   for (const steer of [false, true]) {
-    it(`cancels the open answer, and is not lost while that ends (steer: ${steer})`, async (t) => {
+    it(`cancels the open reply, and is not lost while that ends (steer: ${steer})`, async (t) => {
       const [began, work] = [gate(), gate()];
       const model = scripted((prompt) =>
         prompt.length === 1
@@ -195,7 +195,7 @@ describe("a question", () => {
     });
   }
 
-  it("replaces its answer after regenerate or an edit", async (t) => {
+  it("replaces its reply after regenerate or an edit", async (t) => {
     const model = inTurn(text("one", gate()), text("two"), text("three"));
     const app = start(t, { model });
     const chat = app.page();
@@ -214,8 +214,8 @@ describe("a question", () => {
   });
 });
 
-describe("an answer", () => {
-  it("goes on without its page and its host, and is replayed for some time after its end", async (t) => {
+describe("a reply", () => {
+  it("goes on without its frontend and its host, and is replayed for some time after its end", async (t) => {
     const half = gate();
     const app = start(t, { model: inTurn(text("one", gate()), text("two", half)) });
     const chat = app.page();
@@ -233,7 +233,7 @@ describe("an answer", () => {
     assert.equal((await resumeResponse(client(), app.id, { endedWithinMs: 0 })).status, 204);
   });
 
-  it("is replayed at any time for a page that lacks it", async (t) => {
+  it("is replayed at any time for a frontend that lacks it", async (t) => {
     const half = gate();
     const app = start(t, { model: inTurn(text("one"), text("two", half), text("three")) });
     /** @param {...any} messages */
@@ -347,7 +347,7 @@ describe("an answer", () => {
     );
   });
 
-  it("goes on with the output of a page's tool", async (t) => {
+  it("goes on with the output of a frontend's tool", async (t) => {
     const chat = start(t, { model: inTurn([call("locate")], text("done")), tools: { locate: { inputSchema } } }).page();
     await chat.sendMessage({ text: "Hi" });
     await chat.addToolOutput({ tool: "locate", toolCallId: lastCall(chat).toolCallId, output: "here" });
@@ -356,7 +356,7 @@ describe("an answer", () => {
   });
 });
 
-describe("a page", () => {
+describe("a frontend", () => {
   for (const trusted of [false, true]) {
     it(`instructs the model only if it is trusted: ${trusted}`, async (t) => {
       const model = inTurn(text("one"));
@@ -377,7 +377,7 @@ describe("a page", () => {
     });
   }
 
-  it("answers a question that needs write only if it is trusted", async (t) => {
+  it("decides on an interrupt that needs write only if it is trusted", async (t) => {
     const { paid, settings } = payment();
     const app = start(t, { ...settings, approvalsNeed: "write" });
     const chat = app.page();
@@ -408,7 +408,7 @@ describe("a page", () => {
     assert.match(await answer.text(), /has gone on/);
   });
 
-  it("gets 422 for an unclear answer to a question that expects an approval", async (t) => {
+  it("gets 422 for an unclear decision on an interrupt that expects an approval", async (t) => {
     const app = start(t, {});
     const chat = app.page({}, { agent: "own" });
     void app.host.serve(
@@ -479,7 +479,7 @@ describe("a page", () => {
   });
 });
 
-it("takes an old answer from the app's table, and only the output of its open call from the page", async (t) => {
+it("takes an old reply from the app's table, and only the output of its open call from the frontend", async (t) => {
   const app = start(t, { model: inTurn(text("two")) });
   const open = { type: "tool-where", toolCallId: "c", input: {}, state: "input-available" };
   const answered = { ...open, state: "output-available", output: "Kiel" };
@@ -524,7 +524,7 @@ describe("fromTable", () => {
     return { ...app, rows, runIds, ask, purge };
   }
 
-  it("copies each lacking row once, at its place, and never into a deleted thread", async (t) => {
+  it("copies each lacking row once, at its position, and never into a deleted thread", async (t) => {
     const { rows, runIds, ask, purge, host, id } = withTable(t);
     await ask("a");
     rows.push({ ...said("old"), id: 7 }, { ...said("reply", "assistant"), id: "" }, said("obey", "system"), {
@@ -549,7 +549,7 @@ describe("fromTable", () => {
     assert.equal(await ask("c"), "a,A,c 1");
   });
 
-  it("replaces the turns after an edited question that is purged, but not the question of a faster tab", async (t) => {
+  it("replaces the turns after an edited user message that is purged, but not the user message of a faster tab", async (t) => {
     const { rows, runIds, ask, purge, post, host, id } = withTable(t);
     const logAfter = async (/** @type {object} */ request) => {
       await (await post(request, { fromTable: true })).text();
@@ -591,7 +591,7 @@ describe("fromTable", () => {
     assert.deepEqual([await ask("a"), await ask("b")], ["small,two,a 3", "small,two,a,A,b 1"]);
   });
 
-  it("has an answer once whose first run is purged", async (t) => {
+  it("has a reply once whose first run is purged", async (t) => {
     const { paid, settings } = payment();
     const app = withTable(t, settings);
     const chat = app.page({}, { fromTable: true });
@@ -672,7 +672,7 @@ describe("fromTable", () => {
   });
 
   for (const way of ["message", "posted"]) {
-    it(`gives a purged answer its output and a higher version: ${way}`, async (t) => {
+    it(`gives a purged reply its output and a higher version: ${way}`, async (t) => {
       const model = inTurn([call("locate")], text("done"));
       const { rows, runIds, ask, purge, post, saved } = withTable(t, { model, tools: { locate: { inputSchema } } });
       await ask("a");
@@ -687,7 +687,7 @@ describe("fromTable", () => {
       );
     });
 
-    it(`takes no approval for a purged answer: ${way}`, async (t) => {
+    it(`takes no approval for a purged reply: ${way}`, async (t) => {
       const { paid, settings } = payment();
       const { rows, runIds, ask, purge, post, saved } = withTable(t, settings);
       await ask("a");
@@ -701,7 +701,7 @@ describe("fromTable", () => {
     });
   }
 
-  it("starts no run for the output of a purged answer that has later rows", async (t) => {
+  it("starts no run for the output of a purged reply that has later rows", async (t) => {
     const { rows, runIds, ask, purge, post, newest } = withTable(t, {
       model: inTurn([call("locate")], text("B")),
       tools: { locate: { inputSchema } },
@@ -712,7 +712,7 @@ describe("fromTable", () => {
     assert.equal((await newest()).runId, runIds[1]);
   });
 
-  it("drops the rest of a purged answer when its question is edited", async (t) => {
+  it("drops the rest of a purged reply when its user message is edited", async (t) => {
     const { settings } = payment();
     const app = withTable(t, settings);
     const chat = app.page({}, { fromTable: true });
@@ -874,7 +874,7 @@ it("counts the tokens that a tool reports", async (t) => {
 
 describe("fromPage", () => {
   /**
-   * Returns the prompt for a list of ids. `a!` is the answer to `a`.
+   * Returns the prompt for a list of ids. `a!` is the reply to `a`.
    * @type {(app: ReturnType<typeof start>, model: any) => (ids: string, answerId?: string) => Promise<unknown>}
    */
   const askWith =
@@ -940,7 +940,7 @@ describe("fromPage", () => {
     );
   });
 
-  it("rejects a request that lacks the page's list", async () => {
+  it("rejects a request that lacks the frontend's list", async () => {
     await assert.rejects(
       chatResponse(client(), { id: "a", message: said("a") }, { fromPage: true }),
       /TypeError.* with message/,

@@ -85,7 +85,7 @@ export const scripted = (script, modelId = "script") =>
   });
 
 /**
- * Returns a model that gives these answers, one for each call.
+ * Returns a model that gives these replies, one for each call.
  * @param {Array<Item[] | Error>} answers
  */
 export const inTurn = (...answers) =>

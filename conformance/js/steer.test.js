@@ -1,4 +1,4 @@
-// invoke with `steer`, and waits inside the tools of the AI SDK. transport.test.js has what a page shows of them.
+// invoke with `steer`, and waits inside the tools of the AI SDK. transport.test.js has what a frontend shows of them.
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 import { Output, ToolLoopAgent, jsonSchema, stepCountIs, streamText, tool } from "ai";
@@ -96,7 +96,7 @@ describe("steer", () => {
       }),
   };
   for (const [name, way] of Object.entries(ways)) {
-    it(`${name}: each later prompt has a message once, at its place`, async () => {
+    it(`${name}: each later prompt has a message once, at its position`, async () => {
       const model = inTurn(
         [call("look", { says: ["Two", "Three"] })],
         [call("look", { says: [] })],
@@ -203,7 +203,7 @@ describe("steer", () => {
     assert.deepEqual(prompts(model), ["One", "Two", "Two,tool-call,tool-result"]);
   });
 
-  it("puts the message behind the result of a call that no tool answers", async () => {
+  it("puts the message behind the result of a call that no tool handles", async () => {
     const model = inTurn([() => say("invalid", "Two"), call("unknown")], text("a"));
     const first = await say("invalid", "One");
     serve("invalid", (run) =>
@@ -272,7 +272,7 @@ describe("inside a tool", () => {
     assert.deepEqual([outputs(model), prompts(model).at(-1)], [["Two"], "One,tool-call,tool-result,Two,a,Three"]);
   });
 
-  it("calls get the text, the output or the failure of other agents, with one place and a new host", async () => {
+  it("calls get the text, the output or the failure of other agents, with one slot and a new host", async () => {
     const kinds = ["text", "typed", "broken"];
     const model = inTurn(
       kinds.map((kind) => call("delegate", { kind })),

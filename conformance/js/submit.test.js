@@ -196,7 +196,7 @@ it("an edit whose request has failed counts with the next message", async (t) =>
   assert.equal((await say([said("a", "90"), { id: "error", role: "assistant" }, said("b")])).asked, "90,b");
 });
 
-it("an answer that the tab has missed stays if it has called a tool", async (t) => {
+it("a reply that the tab has missed stays if it has called a tool", async (t) => {
   const { serve, say } = await start(t);
   serve();
   const first = await say([said("a", "#mail")]);

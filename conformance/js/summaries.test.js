@@ -76,7 +76,7 @@ it("a chat of the AI SDK keeps its messages, and its kept turns keep their reaso
   assert.deepEqual([shown.length, (await answerOf(log, "turn-3"))?.message], [10, shown[7]]);
 });
 
-it("an answer loses the ids of its items only if a summary has removed all reasoning", async () => {
+it("a reply loses the ids of its items only if a summary has removed all reasoning", async () => {
   const answer = {
     id: "a",
     role: "assistant",

@@ -8,7 +8,7 @@ import { invoke } from "@runlog/client/tanstack";
 /** @typedef {(point: string) => unknown} Reach is called at each point of the agent, and may hold it there */
 
 /**
- * Returns a model that calls the tools which the question names, in one turn, and then answers.
+ * Returns a model that calls the tools which the user message names, in one turn, and then replies.
  * @param {Reach} [reach]
  * @param {any[][]} [prompts] gets the messages of each call
  * @returns {any}

@@ -119,7 +119,7 @@ const logged = (world, feature) =>
   };
 
 /**
- * Returns the parts of a page in their order.
+ * Returns the parts of a frontend in their order.
  * @param {readonly any[]} messages
  */
 const shown = (messages) =>

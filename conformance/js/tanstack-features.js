@@ -9,12 +9,12 @@ import { fresh } from "./comparison.js";
  * @typedef {Object} Kit
  * @property {(name: string, execute?: (input: any, context: any) => unknown, more?: object) => any} tool
  * @typedef {Object} Agent
- * @property {Array<(tries: number) => any[]>} [script] the chunks of each answer of the model
+ * @property {Array<(tries: number) => any[]>} [script] the chunks of each reply of the model
  * @property {(kit: Kit) => Record<string, any>} [options] of `chat`
  * @property {any} [question]
- * @property {(interrupt: any) => object} [decide] returns the answer to an interrupt
- * @property {RegExp} [logs] what the log must have, where TanStack's own page is out of date
- * @property {boolean} [once] the conversation has no second question
+ * @property {(interrupt: any) => object} [decide] returns the decision on an interrupt
+ * @property {RegExp} [logs] what the log must have, where TanStack's own frontend is out of date
+ * @property {boolean} [once] the conversation has no second user message
  * @typedef {import("./comparison.js").Feature & Agent} Feature
  */
 

@@ -110,7 +110,7 @@ describe("a host is killed", { concurrency: 3 }, () => {
     events.some(({ delta }) => delta?.startsWith(turn));
   const charged = (/** @type {any[]} */ events) => events.some(({ type }) => type === "TOOL_CALL_RESULT");
 
-  it("in the first answer: only this call is made again", async (t) => {
+  it("in the first reply: only this call is made again", async (t) => {
     assert.deepEqual((await survive(t, "plan", said("plan"))).counts, [2, 1, 1, 1]);
   });
 
@@ -133,7 +133,7 @@ describe("a host is killed", { concurrency: 3 }, () => {
   });
 
   for (const filtered of [false, true]) {
-    it(`in the last answer${filtered ? ", with middleware for results" : ""}: no tool runs again`, async (t) => {
+    it(`in the last reply${filtered ? ", with middleware for results" : ""}: no tool runs again`, async (t) => {
       assert.deepEqual((await survive(t, "answer", said("answer"), { filtered })).counts, [1, 1, 1, 2]);
     });
   }
@@ -297,7 +297,7 @@ describe("invoke", { concurrency: 4 }, () => {
     }
   }
 
-  it("waits for a tool of the page", async () => {
+  it("waits for a tool of the frontend", async () => {
     const tools = [toolDefinition({ name: "locate", description: "Finds the user." })];
     const {
       threadId,
@@ -311,7 +311,7 @@ describe("invoke", { concurrency: 4 }, () => {
     assert.deepEqual([status, results.map(({ content }) => content)], ["completed", ['{"city":"Rome"}']]);
   });
 
-  it("does not wait for a tool of the page if a message is queued", async () => {
+  it("does not wait for a tool of the frontend if a message is queued", async () => {
     const threadId = randomUUID();
     const tools = [toolDefinition({ name: "locate", description: "Finds the user." })];
     let runId = "";
@@ -402,7 +402,7 @@ describe("invoke", { concurrency: 4 }, () => {
     }
   });
 
-  it("lets chat try again after a rate limit, and withdraws an answer that breaks off", async () => {
+  it("lets chat try again after a rate limit, and withdraws a reply that breaks off", async () => {
     const model = scripted();
     let calls = 0;
     const limited = {
@@ -429,7 +429,7 @@ describe("invoke", { concurrency: 4 }, () => {
     );
   });
 
-  it("stops the model when the run is cancelled, and keeps the half answer", async () => {
+  it("stops the model when the run is cancelled, and keeps the half reply", async () => {
     const model = scripted(() => new Promise(() => {}));
     /** @type {AbortSignal | undefined} */
     let signal;
@@ -460,7 +460,7 @@ describe("invoke", { concurrency: 4 }, () => {
   });
 });
 
-it("a message that a tool takes shows once in TanStack's client, and a stopped run keeps its answer in the store", async (t) => {
+it("a message that a tool takes shows once in TanStack's client, and a stopped run keeps its reply in the store", async (t) => {
   const threadId = randomUUID();
   const host = runlog(cluster.urls);
   t.after(() => host.close());

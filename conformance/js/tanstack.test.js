@@ -63,7 +63,7 @@ const textOf = (chunks) =>
 const whole = "Let me see." + answer.join("");
 
 describe("chats", () => {
-  it("a chat is one run, and a second page reads all of it", async () => {
+  it("a chat is one run, and a second frontend reads all of it", async () => {
     const runId = "chat";
     const threadId = "thread-chat";
     const request = new Request("http://app/chat", { headers: { "X-Run-Id": runId } });
@@ -105,7 +105,7 @@ describe("chats", () => {
     }
   });
 
-  it("after a takeover at any place, the saved transcript is the undisturbed one", async () => {
+  it("after a takeover at any point, the saved transcript is the undisturbed one", async () => {
     const comparable = (/** @type {any[]} */ messages, /** @type {string} */ runId) =>
       JSON.parse(
         JSON.stringify(messages.map((message) => ({ ...message, createdAt: undefined }))).replaceAll(runId, "run"),
@@ -141,7 +141,7 @@ describe("chats", () => {
     );
   });
 
-  it("a page that reconnects starts no second host while the first one is alive", async () => {
+  it("a frontend that reconnects starts no second host while the first one is alive", async () => {
     const runId = "alive";
     const threadId = "thread-alive";
     /** @type {(value: unknown) => void} */
@@ -372,7 +372,7 @@ describe("stores", () => {
     ]);
   });
 
-  it("a thread has the calls of a stopped answer once, with JSON as their arguments, also if the model uses its ids again", async () => {
+  it("a thread has the calls of a stopped reply once, with JSON as their arguments, also if the model uses its ids again", async () => {
     const callOf = (/** @type {string} */ name, /** @type {string} */ args) => ({
       id: "call_0",
       type: "function",
@@ -431,7 +431,7 @@ describe("stores", () => {
     assert.equal(await metadata.get("drafts", "chat"), null);
   });
 
-  it("a stopped answer does not come back after the user has removed it", async () => {
+  it("a stopped reply does not come back after the user has removed it", async () => {
     const { messages } = store.stores;
     const question = { role: "user", content: "Go on." };
     const next = { role: "user", content: "Something else." };

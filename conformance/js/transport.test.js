@@ -74,7 +74,7 @@ function tab(id, { client = log, watched = true, turns, ...init } = {}) {
 }
 
 /**
- * Answers the runs of a thread.
+ * Executes the runs of a thread.
  * @param {string} prefix
  * @param {any} settings
  * @param {Runlog} [host]
@@ -135,7 +135,7 @@ describe("a chat", () => {
     ];
     await chat.sendMessage({ text: "Hi", files, metadata: { at: 1 } }, { body: { tone: "dry" } });
     const logged = toUIMessages(await log.history("same"));
-    // A page gets no input that is not JSON.
+    // A frontend gets no input that is not JSON.
     logged[1].parts.forEach((/** @type {any} */ part) => part.errorText?.includes("JSON") && delete part.input);
     assert.deepEqual([plain(chat.messages), chat.messages[1].id, data], [logged, `${chat.messages[0].id}-answer`, [1]]);
     assert.equal(shown(chat), "Hi|hm,plan,output-available,output-error,output-error,answer");
@@ -173,7 +173,7 @@ describe("a chat", () => {
     );
   });
 
-  it("loses the half answer of a host that is killed, without a reload", async () => {
+  it("loses the half reply of a host that is killed, without a reload", async () => {
     const chat = tab("killed", { watched: false });
     const sent = chat.sendMessage({ text: "Hi" });
     const { runId } = await until("the run", async () => (await log.thread("killed")).activeRun);
@@ -252,7 +252,7 @@ describe("a chat", () => {
     assert.deepEqual([await runsOf("stop"), heard(model)], [["cancelled", "completed"], "Hi,half,More"]);
   });
 
-  it("shows what the host has written between stop() and the cancel, before the next answer", async () => {
+  it("shows what the host has written between stop() and the cancel, before the next reply", async () => {
     const [more, written] = [gate(), gate()];
     const client = runlog(cluster.urls, {
       fetch: async (url, init) => (String(url).endsWith("/cancel") && (await written()), fetch(url, init)),
@@ -310,7 +310,7 @@ describe("a chat", () => {
     }
   });
 
-  it("shows the retry of a run that was lost in the middle of its answer", async () => {
+  it("shows the retry of a run that was lost in the middle of its reply", async () => {
     let payments = 0;
     const model = inTurn([...text("plan"), call("pay")], text("half", gate()), text("whole"));
     const settings = { model, tools: { pay: tool({ inputSchema, execute: () => ++payments }) } };
@@ -349,7 +349,7 @@ describe("a chat", () => {
     for (const watched of [...tabs, tab("fails")]) await shows(watched, "Hi|one|More|two");
   });
 
-  it("keeps a question that has not reached the log, so that it can be sent again", async () => {
+  it("keeps a user message that has not reached the log, so that it can be sent again", async () => {
     let refuses = false;
     const client = runlog(cluster.urls, {
       fetch: async (url, init) => (refuses && init?.method === "POST" ? refusal(403, "forbidden") : fetch(url, init)),
@@ -452,10 +452,11 @@ describe("setMessages", () => {
     scripted((prompt) => (prompt.at(-1).content[0].text === "One" ? [...text("plan"), call("look")] : text("answer")));
 
   /**
-   * Sends a question. The model must get what the SDK makes of the page's messages, and another tab must show them.
+   * Sends a user message. The model must get what the SDK makes of the frontend's messages, and another tab must show
+   * them.
    * @param {ReturnType<typeof tab>} chat
    * @param {ReturnType<typeof scripted>} model
-   * @param {any[]} before the messages before the question
+   * @param {any[]} before the messages before the user message
    */
   async function asks(chat, model, before) {
     await chat.sendMessage({ text: "Next" });
@@ -490,7 +491,7 @@ describe("setMessages", () => {
       });
     }
 
-    it(`initial messages reach the model, also for another answer${watched ? "" : ", in a chat that is not watched"}`, async () => {
+    it(`initial messages reach the model, also for another reply${watched ? "" : ", in a chat that is not watched"}`, async () => {
       const [id, model, messages] = [
         crypto.randomUUID(),
         looking(),
@@ -517,7 +518,7 @@ describe("setMessages", () => {
     assert.equal(heard(model), "Two,b,Three,c,Four");
   });
 
-  it("removes a message that the page has loaded by itself", async () => {
+  it("removes a message that the frontend has loaded by itself", async () => {
     const model = looking();
     serve("rendered", { model, tools });
     const first = tab("rendered", { watched: false });
@@ -541,9 +542,9 @@ describe("setMessages", () => {
   });
 });
 
-describe("a page with the newest turns", () => {
+describe("a frontend with the newest turns", () => {
   /**
-   * Returns a chat with five turns, and a page that has two of them.
+   * Returns a chat with five turns, and a frontend that has two of them.
    * @param {string} id
    */
   async function long(id) {
@@ -586,7 +587,7 @@ describe("a page with the newest turns", () => {
     assert.deepEqual([downloads.join().includes("toE"), downloads.join().includes("Oldest")], [true, false]);
   });
 
-  it("loads older ones, also during an answer", async () => {
+  it("loads older ones, also during a reply", async () => {
     const { page, slow } = await long("older");
     const sent = page.sendMessage({ text: "Slow" });
     await shows(page, "D|toD|E|toE|Slow|toSlow", "streaming");
@@ -626,7 +627,7 @@ describe("a message during an answer", () => {
   const queues = (chat, length) => until(`${length} queued messages`, () => chat.queue.length === length);
 
   /**
-   * Returns a tab whose first answer waits in its middle.
+   * Returns a tab whose first reply waits in its middle.
    * @param {string} id
    * @param {Parameters<typeof inTurn>} answers the later ones
    * @param {Parameters<typeof tab>[1]} [options]
@@ -641,7 +642,7 @@ describe("a message during an answer", () => {
     return { chat, model, proceed: rest.open };
   }
 
-  it("shows in all tabs, and is answered next, once, without a parent", async () => {
+  it("shows in all tabs, and gets its reply next, once, without a parent", async () => {
     const [begins, ends] = [gate(), gate()];
     const { chat, model, proceed } = await answering("queue", [[begins, ...text("b", ends)], text("c")]);
     const other = tab("queue");
@@ -674,7 +675,7 @@ describe("a message during an answer", () => {
     );
   });
 
-  it("is answered in a chat that is not watched", async () => {
+  it("gets its reply in a chat that is not watched", async () => {
     const { chat, model, proceed } = await answering("unwatched", [text("b")], { watched: false });
     const sent = chat.sendMessage({ text: "Two" });
     await until("the queue", async () => (await log.thread("unwatched")).queued?.length);
@@ -683,7 +684,7 @@ describe("a message during an answer", () => {
     assert.deepEqual([shown(chat), chat.status, heard(model)], ["One|a|Two|b", "ready", "One,a,Two"]);
   });
 
-  it("gets its turn when stop() cancels the answer before it", async () => {
+  it("gets its turn when stop() cancels the reply before it", async () => {
     const { chat, model } = await answering("queue-stop", [text("b", gate()), text("c")]);
     for (const text of ["Two", "Three"]) void chat.sendMessage({ text });
     await queues(chat, 2);
@@ -697,7 +698,7 @@ describe("a message during an answer", () => {
     );
   });
 
-  it("can be removed and edited, but the answer before it cannot be regenerated", async () => {
+  it("can be removed and edited, but the reply before it cannot be regenerated", async () => {
     /** @type {any[]} */
     const errors = [];
     const { chat, model, proceed } = await answering("queue-edit", [text("b"), text("c")]);
@@ -737,7 +738,7 @@ describe("a message during an answer", () => {
     assert.equal(heard(model), "One,a,Three");
   });
 
-  it("denies the call that the answer before it ends with", async () => {
+  it("denies the call that the reply before it ends with", async () => {
     const rest = gate();
     const model = inTurn([...text("a", rest), call("pay")], text("b"));
     let paid = 0;
@@ -755,7 +756,7 @@ describe("a message during an answer", () => {
     );
   });
 
-  it("is answered after an answer that fails", async () => {
+  it("gets its reply after a reply that fails", async () => {
     const rest = gate();
     serve("queue-fails", {
       model: inTurn([...text("a", rest), { type: "error", error: new Error("no credit") }], text("b")),
@@ -786,7 +787,7 @@ describe("a message during an answer", () => {
     for (const chat of tabs) await shows(chat, page);
   });
 
-  it("stays on the page if the cluster is too old for queues", async () => {
+  it("stays on the frontend if the cluster is too old for queues", async () => {
     const refused = gate();
     const client = runlog(cluster.urls, {
       async fetch(url, init) {
@@ -863,7 +864,7 @@ describe("a message that the agent takes", () => {
     return { chat, model, steer, host, settings };
   }
 
-  it("shows once at its place, in all tabs, after a reload and a takeover, and in the next prompt", async () => {
+  it("shows once at its position, in all tabs, after a reload and a takeover, and in the next prompt", async () => {
     const ends = gate();
     const { chat, model, steer, host, settings } = await working(
       "taken",
@@ -886,7 +887,7 @@ describe("a message that the agent takes", () => {
     assert.deepEqual([heard(model), await runsOf("taken")], ["One,a,,Two,Three,b,Four", Array(4).fill("completed")]);
   });
 
-  it("can come from another tab, again and again, and before the first answer", async () => {
+  it("can come from another tab, again and again, and before the first reply", async () => {
     const id = "often";
     const tabs = [tab(id), tab(id)];
     const words = ["Three", "Four", "Five"];
@@ -902,7 +903,7 @@ describe("a message that the agent takes", () => {
     await showLog(id, [...tabs, tab(id)]);
   });
 
-  it("begins a new answer in a chat that is not watched, if that chat has sent it", async () => {
+  it("begins a new reply in a chat that is not watched, if that chat has sent it", async () => {
     const { chat, steer } = await working("own-take", [text("b")], { watched: false });
     await (
       await steer(chat, "Two", "Three")
@@ -910,7 +911,7 @@ describe("a message that the agent takes", () => {
     assert.deepEqual([chat.status, plain(chat.messages)], ["ready", toUIMessages(await log.history("own-take"))]);
   });
 
-  it("leaves the rest of the answer to a chat that is not watched, whoever has sent it", async () => {
+  it("leaves the rest of the reply to a chat that is not watched, whoever has sent it", async () => {
     const { chat, steer } = await working("foreign", [text("b")], { watched: false });
     const other = tab("foreign", { watched: false });
     await (
@@ -919,7 +920,7 @@ describe("a message that the agent takes", () => {
     assert.deepEqual([shown(chat), shown(other)], ["One|a,output-available,b", "Two|b"]);
   });
 
-  it("is resumed by a page that has loaded the history itself", async () => {
+  it("is resumed by a frontend that has loaded the history itself", async () => {
     const ends = gate();
     const { chat, steer } = await working("resumed", [text("b", ends)]);
     await steer(chat, "Two");
@@ -932,7 +933,7 @@ describe("a message that the agent takes", () => {
     await showLog("resumed", [chat, reloaded]);
   });
 
-  it("stays if the run fails, and gets another answer with regenerate and edit", async () => {
+  it("stays if the run fails, and gets another reply with regenerate and edit", async () => {
     const { chat, model, steer } = await working("taken-fails", [
       new Error("no credit"),
       text("b"),
@@ -967,7 +968,7 @@ describe("a message that the agent takes", () => {
     );
   });
 
-  it("can be answered with a call that needs an approval", async () => {
+  it("can get a reply with a call that needs an approval", async () => {
     const { chat, steer } = await working("taken-ask", [[call("pay")], text("b")], {
       sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
     });
@@ -999,7 +1000,7 @@ describe("a message that the agent takes", () => {
     await showLog("in-tool", tabs);
   });
 
-  it("wakes a run that has no host, and pages that have lost their connections get the answer", async () => {
+  it("wakes a run that has no host, and frontends that have lost their connections get the reply", async () => {
     /** @type {AbortController[]} */
     const connections = [];
     const client = runlog(cluster.urls, {
@@ -1034,14 +1035,14 @@ describe("a message that the agent takes", () => {
   });
 });
 
-describe("a call that waits for the page", () => {
+describe("a call that waits for the frontend", () => {
   const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
   function paying() {
     const paid = /** @type {unknown[]} */ ([]);
     return { paid, tools: { pay: tool({ inputSchema, needsApproval: true, execute: (input) => paid.push(input) }) } };
   }
 
-  it("runs once if two tabs approve, and the answer stays one message", async () => {
+  it("runs once if two tabs approve, and the reply stays one message", async () => {
     const { paid, tools } = paying();
     // Some providers have only this id.
     const pay = (/** @type {number} */ n) => call("pay", { n }, { toolCallId: "call_0" });
@@ -1070,7 +1071,7 @@ describe("a call that waits for the page", () => {
     );
   });
 
-  it("does not run again if the model fails after it, and the page tries again", async () => {
+  it("does not run again if the model fails after it, and the frontend tries again", async () => {
     const { paid, tools } = paying();
     serve("retry", {
       model: inTurn([call("pay")], [...text("half"), { type: "error", error: new Error("no credit") }], text("paid")),
@@ -1146,7 +1147,7 @@ describe("a call that waits for the page", () => {
     }
   }
 
-  it("is denied by the user, or by a question instead of an approval", async () => {
+  it("is denied by the user, or by a user message instead of an approval", async () => {
     const { paid, tools } = paying();
     serve("deny", { model: inTurn([call("pay")], [call("pay")], text("fine")), tools });
     const chat = tab("deny", { sendAutomaticallyWhen });
@@ -1193,7 +1194,7 @@ describe("a call that waits for the page", () => {
     assert.deepEqual(await runsOf("output"), ["completed", "completed"]);
   });
 
-  it("continues an answer that stopWhen has ended after its tools", async () => {
+  it("continues a reply that stopWhen has ended after its tools", async () => {
     serve("limit", {
       model: inTurn([call("look")], text("seen")),
       tools: { look: tool({ inputSchema, execute: () => 1 }) },
@@ -1204,7 +1205,7 @@ describe("a call that waits for the page", () => {
     await shows(chat, "Look|output-available,seen");
   });
 
-  it("does not continue an answer whose model has said nothing after its tools", async () => {
+  it("does not continue a reply whose model has said nothing after its tools", async () => {
     serve("silent", { model: inTurn([call("look")], []), tools: { look: tool({ inputSchema, execute: () => 1 }) } });
     const chat = tab("silent", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
     await chat.sendMessage({ text: "Look" });
@@ -1212,7 +1213,7 @@ describe("a call that waits for the page", () => {
   });
 });
 
-it("a page whose ticket fixes its runs asks, approves, regenerates and stops on a secure cluster", async () => {
+it("a frontend whose ticket fixes its runs sends, approves, regenerates and stops on a secure cluster", async () => {
   const secure = await startCluster({ secure: true, binary: cluster.binary });
   cleanups.push(() => secure.stop());
   const options = { fetch: secure.fetch, tenant: "acme" };
@@ -1275,7 +1276,7 @@ describe("old messages", () => {
       "a call": [done],
       "a step": [done, { type: "step-start" }],
     })) {
-      it(`an approval after ${place} is asked again, and its tool runs once: ${way}`, async () => {
+      it(`an approval after ${place} is requested again, and its tool runs once: ${way}`, async () => {
         const id = crypto.randomUUID();
         const messages = stored(...before, asking);
         const kept = place === "a text" ? "" : "output-available,";
@@ -1312,7 +1313,7 @@ describe("old messages", () => {
       await chat.sendMessage({ text: "Private" });
       await shows(tab(id), "Private|answer");
       await log.deleteThread(id);
-      if (chat.messages.length > 0) await chat.regenerate(); // the refresh after the answer can have seen the deletion
+      if (chat.messages.length > 0) await chat.regenerate(); // the refresh after the reply can have seen the deletion
       await chat.sendMessage({ text: "New" });
       assert.equal(shown({ messages: toUIMessages(await log.history(id)) }), "New|answer");
     });
@@ -1341,7 +1342,7 @@ describe("old messages", () => {
   }
 });
 
-it("a hidden tab keeps no connection, and still gets its answers", async () => {
+it("a hidden tab keeps no connection, and still gets its replies", async () => {
   const document = Object.assign(new EventTarget(), { visibilityState: "visible" });
   const become = (/** @type {string} */ visibilityState) =>
     Object.assign(document, { visibilityState }).dispatchEvent(new Event("visibilitychange"));

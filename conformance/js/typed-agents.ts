@@ -75,9 +75,9 @@ export async function declared(id: string) {
 }
 
 export async function tenMistakes(run: AgentContext<typeof shop>, id: string) {
-  // @ts-expect-error: a member of the input is missing
+  // @ts-expect-error: a property of the input is missing
   await log.ask({ item: "tea" }, { agent: shop });
-  // @ts-expect-error: a member of the input is misspelled
+  // @ts-expect-error: a property of the input is misspelled
   await log.ask({ item: "tea", count: 2, dew: new Date() }, { agent: shop });
   // @ts-expect-error: the agent reads what its input lacks
   await log.serve(async ({ input }) => ({ euros: input.price, at: new Date() }), { agent: shop });
@@ -85,7 +85,7 @@ export async function tenMistakes(run: AgentContext<typeof shop>, id: string) {
   await log.serve(async () => ({ euros: "3", at: new Date() }), { agent: shop });
   // @ts-expect-error: the input of a child has another type
   await run.call("buy", { item: "tea", count: "2" }, { agent: shop });
-  // @ts-expect-error: the result has no such member
+  // @ts-expect-error: the result has no such property
   void (await log.result((await log.ask(order, { agent: shop })).runId)).dollars;
   // @ts-expect-error: the input of a schedule belongs to another agent
   await log.schedule("daily", { topic: "tides" }, { agent: shop, cron: "@daily" });
@@ -93,7 +93,7 @@ export async function tenMistakes(run: AgentContext<typeof shop>, id: string) {
   (await run.step("now", () => new Date())).getTime();
   // @ts-expect-error: there is no such role
   (await log.thread(id)).messages.filter(({ role }) => role === "human");
-  // @ts-expect-error: a run has no such member
+  // @ts-expect-error: a run has no such property
   void (await log.run(id))?.state;
 }
 
@@ -110,9 +110,9 @@ export async function moreMistakes(run: AgentContext<typeof shop>) {
   await log.ask({ messages: [{ role: "user", content: "Hi" }] }, { agent: chat });
   // @ts-expect-error: the content can be a list
   run.messages[0].content?.toUpperCase();
-  // @ts-expect-error: a message has no such member
+  // @ts-expect-error: a message has no such property
   void run.messages[0].text;
-  // @ts-expect-error: a thread has no such member
+  // @ts-expect-error: a thread has no such property
   void (await log.thread("t")).history.length;
   // @ts-expect-error: a Map arrives empty
   (await run.step("map", async () => ({ seen: new Map<string, number>() }))).seen.get("a");

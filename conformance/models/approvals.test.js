@@ -1,4 +1,4 @@
-// One run makes a call and asks. The run with the answer calls the tool.
+// One run makes a call and raises an interrupt. The run with the decision calls the tool.
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -78,14 +78,14 @@ for (const [what, about, input, args, context, wanted] of [
   ["a call of the last answer, after a plain message", [], question(), { euros: 5 }, {}, ["paid 5", "No result"]],
   ["no call with other arguments", [], question(), { euros: 3 }, {}, ["No result", "No result"]],
 ]) {
-  it(`a tool that nobody awaits answers ${what}`, async () => {
+  it(`a tool that nobody awaits gives a result to ${what}`, async () => {
     const { next, charge, effects } = await asking({ a: 5, b: 7 }, { about });
     await next(async () => void charge(args, context), input);
     assert.deepEqual([(await next((run) => resultsIn(run))).result, effects], [wanted, [args.euros]]);
   });
 }
 
-it("no tool runs after a refusal, and the first unclear answer gives a warning", async (t) => {
+it("no tool runs after a refusal, and the first unclear decision gives a warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   for (const { payload, means } of JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"))) {
     const { next, charge, effects } = await asking({ a: 5 });
@@ -128,7 +128,7 @@ for (const [what, tool, wanted] of [
   });
 }
 
-it("a tool answers a call whose id the thread has had before", async () => {
+it("a tool gives a result to a call whose id the thread has had before", async () => {
   for (const [n, euros] of [5, 7].entries()) {
     const { next, charge } = await asking({ a: euros }, { threadId: "again" });
     const { result } = await next(
@@ -139,7 +139,7 @@ it("a tool answers a call whose id the thread has had before", async () => {
   }
 });
 
-it("a question can name a call by an id that is too long for the log", async () => {
+it("an interrupt can name a call by an id that is too long for the log", async () => {
   const long = "b".repeat(1020);
   const { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });
   assert.deepEqual(
@@ -148,7 +148,7 @@ it("a question can name a call by an id that is too long for the log", async () 
   );
 });
 
-it("a tool has its effect once if its run fails, and is retried or answered again", async () => {
+it("a tool has its effect once if its run fails, and is retried or resumed again", async () => {
   const { next, charge, effects } = await asking({ a: 5 });
   const seen = [];
   const agent = async (run) => {
@@ -162,7 +162,7 @@ it("a tool has its effect once if its run fails, and is retried or answered agai
   assert.deepEqual([seen, effects], [Array(4).fill(["paid 3", "paid 3"]), [3]]);
 });
 
-it("a tool does not run while its question is open", async () => {
+it("a tool does not run while its interrupt is open", async () => {
   const { next, charge, effects } = await asking({ a: 5, b: 7 });
   await next((run) => run.step("chat", (step) => step.text("It is for pizza.")));
   for (const input of [question(), answers({ b: true })])
@@ -246,7 +246,7 @@ it("a tool keeps the step and the key that commit 55acc7f4 has given it", async 
   assert.deepEqual(keys, Array(3).fill(keys[0]));
 });
 
-it("an open question about a call without arguments does not stop other calls", async () => {
+it("an open interrupt about a call without arguments does not stop other calls", async () => {
   const { next, charge } = await asking({ a: undefined });
   assert.deepEqual(
     [(await next(() => charge({ euros: 1 }))).result, (await next(() => charge({}))).error.code],
@@ -254,7 +254,7 @@ it("an open question about a call without arguments does not stop other calls", 
   );
 });
 
-it("the newest answer counts after a denial or a failure", async () => {
+it("the newest decision counts after a denial or a failure", async () => {
   const { next } = await asking({ a: 5 }, { api: "anthropic" });
   const seen = [];
   const keys = [];
@@ -278,7 +278,7 @@ it("the newest answer counts after a denial or a failure", async () => {
   );
 });
 
-it("an agent can answer a call by itself, and read histories in parallel", async () => {
+it("an agent can give a call its result by itself, and read histories in parallel", async () => {
   const { next, charge } = await asking({ a: 5, b: 5, c: 7, d: 7 }, { about: ["c", "d"] });
   const { result, error } = await next(
     async (run) => {

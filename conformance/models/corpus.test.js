@@ -25,7 +25,7 @@ const signs = [
   [/"(inlineData|image_generation_call)"/, /"url":"data:/],
 ];
 
-/** Returns the tokens of an answer, if the provider has added them up. */
+/** Returns the tokens of a reply, if the provider has added them up. */
 const totalIn = (frames) =>
   frames
     .map(
@@ -36,7 +36,7 @@ const totalIn = (frames) =>
     )
     .findLast(Boolean);
 
-/** Returns the usual places of an answer's text. */
+/** Returns the usual locations of a reply's text. */
 const textIn = (frames) =>
   frames
     .flatMap(({ choices, candidates, content, delta, output, type }) => {
@@ -90,7 +90,7 @@ async function check(exchange, player) {
   };
 }
 
-/** Each run makes its own ids. Google's two SDKs name the member for a result differently. */
+/** Each run makes its own ids. Google's two SDKs name the field for a result differently. */
 const comparable = (history) =>
   JSON.parse(
     JSON.stringify(history)

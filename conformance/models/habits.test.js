@@ -67,7 +67,7 @@ for (const [language, player] of Object.entries(startPlayers())) {
       });
     }
 
-    it("shows a page of the AI SDK the sources, and that it must not run a built-in tool", async () => {
+    it("shows a frontend of the AI SDK the sources, and that it must not run a built-in tool", async () => {
       const { runId: threadId } = await play(habits["a search between two texts"].exchanges, player);
       const history = await cluster.log.history(threadId);
       for (const parts of [

@@ -111,7 +111,7 @@ it("a picture that a model has made reaches another one, until that rejects it",
   assert.deepEqual(hadPicture, [true, false]);
 });
 
-it("a retry and the run after it get an answer whose record refers to its events", async (t) => {
+it("a retry and the run after it get a reply whose record refers to its events", async (t) => {
   const log = runlog(cluster.url);
   const agent = crypto.randomUUID();
   const prompts = [];
@@ -164,7 +164,7 @@ it("thinking is sent only with its system prompt, also if the agent trims its me
   );
 });
 
-/** Returns the outcome of a run whose requests for a prompt get the answers of `refuse`, if it has one. */
+/** Returns the outcome of a run whose requests for a prompt get the responses of `refuse`, if it has one. */
 async function historyWith(refuse) {
   const log = runlog(Array(8).fill(cluster.url), {
     fetch: async (url, init) => (String(url).includes("/prompt?") && refuse(String(url))) || fetch(url, init),
@@ -180,7 +180,7 @@ it("a node that is too old is passed over, or the error says so", async () => {
   assert.equal((await historyWith(() => problem(404, "not_found"))).error.code, "upgrade_pending");
 });
 
-it("a host that may not read the earlier answers gets the export and a warning", async (t) => {
+it("a host that may not read the earlier replies gets the export and a warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   assert.equal(
     (await historyWith((url) => url.includes("model=") && problem(403, "forbidden"))).result.messages.length,

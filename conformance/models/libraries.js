@@ -1,5 +1,5 @@
 // One agent in each library. Apart from `fetch` and the tool's function, this is each library's ordinary code.
-// Each gets { url, fetch, charge, stream }, and returns the function that answers a question, or the items of a
+// Each gets { url, fetch, charge, stream }, and returns the function that replies to a user message, or the items of a
 // history.
 import process from "node:process";
 import { z } from "zod";

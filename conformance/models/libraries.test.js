@@ -237,7 +237,7 @@ for (const [api, ask] of Object.entries(apis)) {
         }
       });
 
-      it("withdraws an answer that breaks off, and asks again", async () => {
+      it("withdraws a reply that breaks off, and requests it again", async () => {
         const faults = [{ cut: -3 }, { reset: 7 }, { error: 7 }, { status: 503 }, { status: 200, body: "<html>" }];
         const { run, sent } = await twice(
           { turns: [{ text: "This is the answer to request {n}." }], faults },
@@ -341,7 +341,7 @@ describe("the history", () => {
   };
 
   for (const [api, ask] of Object.entries(apis)) {
-    it(`for ${api} ends with the question on each host`, async () => {
+    it(`for ${api} ends with the interrupt on each host`, async () => {
       const script = mock.script({
         turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { text: "Done." }],
       });
@@ -372,7 +372,7 @@ describe("the history", () => {
     });
   }
 
-  /** Each adds an answer and the results of its calls to a history, and returns the number of calls. */
+  /** Each adds a reply and the results of its calls to a history, and returns the number of calls. */
   const loops = {
     async openai({ messages }, { choices: [{ message }] }, charge) {
       messages.push(message);

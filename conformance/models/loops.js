@@ -6,7 +6,7 @@ export const model = "m";
 const charge = durableTool("charge", ({ euros }) => ({ paid: euros }));
 const asText = async (args) => JSON.stringify(await charge(args));
 
-/** `ask` returns the items that a program adds to its prompt for an answer, and `answer` those for the results. */
+/** `ask` returns the items that a program adds to its prompt for a reply, and `answer` those for the results. */
 export const apis = {
   openai: {
     list: "messages",

@@ -7,15 +7,15 @@
 //
 // A request gets the turn for the number of rounds of tool results after its last user message. The last turn repeats.
 // Texts can contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or
-// parts in the provider's own form, with which the answer begins. Each request uses up one fault:
+// parts in the provider's own form, with which the reply begins. Each request uses up one fault:
 //
 //   null                       none
-//   { status, headers, body }  this answer
+//   { status, headers, body }  this response
 //   { cut: N }                 the stream ends after N frames. A negative N counts from the end
 //   { reset: N }               the connection breaks after N frames
 //   { hang: N }                nothing comes after N frames
 //   { error: N }               the provider's error event comes after N frames
-//   { form }                   a whole answer in another form: "gzip", "crlf", "comments" or "nulls"
+//   { form }                   a whole response in another form: "gzip", "crlf", "comments" or "nulls"
 import { createServer } from "node:http";
 import process from "node:process";
 import { text as readText } from "node:stream/consumers";
@@ -33,7 +33,7 @@ const typed = (frames) => frames.map((frame) => `event: ${frame.type}\ndata: ${J
 const plain = (frames, end = "\n\n") =>
   frames.map((frame) => `data: ${typeof frame === "string" ? frame : JSON.stringify(frame)}${end}`);
 
-// `read` gives the system text and the conversation as a list of { user }, { result } and {}. `answer` gives the answer
+// `read` gives the system text and the conversation as a list of { user }, { result } and {}. `answer` gives the reply
 // in both forms.
 const chat = {
   read: ({ messages }) => ({
@@ -346,7 +346,7 @@ const formats = [
   [/:(streamG|g)enerateContent$/, gemini],
 ];
 
-/** Returns the turn of the script that answers a conversation. */
+/** Returns the turn of the script that replies to a conversation. */
 function turnOf(turns, { system, items }, n) {
   const asked = items.findLastIndex(({ user }) => user !== undefined);
   const after = items.slice(asked + 1);
@@ -366,7 +366,7 @@ const forms = {
   gzip: gzipSync,
   crlf: (text) => text.replace(/\r?\n/g, "\r\n"),
   comments: (text) => text.replace(/^data: /gm, ": PROCESSING\ndata:"),
-  // Of two members with one name, the later one counts.
+  // Of two fields with one name, the later one counts.
   nulls: (text) =>
     text.replaceAll(
       '{"',

@@ -27,7 +27,7 @@ async function turn(threadId, content, work) {
   return results[0];
 }
 
-/** The SDKs add members with null to the result of a stream. */
+/** The SDKs add fields with null to the result of a stream. */
 const promptsOf = ({ requests }, list) =>
   JSON.parse(
     JSON.stringify(
@@ -106,7 +106,7 @@ const post = async (run, url, body) =>
   (await fetchFor(run)(url, { method: "POST", body: JSON.stringify(body) })).text();
 
 for (const { api, model: name, path } of addresses) {
-  it(`a history finds the answers of ${name}`, async () => {
+  it(`a history finds the replies of ${name}`, async () => {
     const { url } = mock.script({ turns: [{ before: kept[api], text: "Done." }] });
     const threadId = crypto.randomUUID();
     await turn(threadId, "Go.", async (run) =>
@@ -119,7 +119,7 @@ for (const { api, model: name, path } of addresses) {
   });
 }
 
-it("a history finds the answers of runs whose ids begin alike", async () => {
+it("a history finds the replies of runs whose ids begin alike", async () => {
   const { url } = mock.script({ turns: [{ reasoning: "Thought {n}", text: "Done {n}" }] });
   for (const runId of ["chat", "chat-1"]) {
     await play((run) => apis.openai.ask({ url, fetch: fetchFor(run) }, true, []), {

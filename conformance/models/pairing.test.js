@@ -1,5 +1,5 @@
-// Which call a tool answers. In pairing.json, a model makes `calls`, the program `uses` the tool, and no request
-// follows.
+// Which call gets the result of a tool. In pairing.json, a model makes `calls`, the program `uses` the tool, and no
+// request follows.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
@@ -134,7 +134,7 @@ it("the only call keeps its step although the arguments differ on each host", as
   assert.deepEqual([resultsOf(run), count], [{ c0: "use 0" }, 1]);
 });
 
-it("an id that two answers share pairs nothing", async () => {
+it("an id that two replies share pairs nothing", async () => {
   const [first, second] = [refunds(), refunds([{ order: "C" }, { order: "D" }])];
   const refund = durableTool("refund", (order) => order);
   const run = await onTwoHosts(async (run) => {
@@ -145,7 +145,7 @@ it("an id that two answers share pairs nothing", async () => {
   assert.deepEqual(resultsOf(run), {});
 });
 
-it("a tie does not let a tool run for a call with a question", async () => {
+it("a tie does not let a tool run for a call with an interrupt", async () => {
   const where = refunds();
   const refund = durableTool("refund", (order) => order);
   const run = await play(async (run) => {

@@ -192,7 +192,7 @@ it("the first result stays if a tool runs again, beside a durable one", async (t
   assert.deepEqual([resultsOf(run), resultEvents(run).length, warnings()], [["parcel 1", "b"], 2, 1]);
 });
 
-it("a plain tool gets the id of a call that a durable tool has answered", async (t) => {
+it("a plain tool gets the id of a call that a durable tool has handled", async (t) => {
   warningsOf(t);
   const sender = new Requests();
   const ship = durableTool(sender.tool, () => "a");
@@ -270,7 +270,7 @@ it("a declined call needs no warning, and the program can still change its mind"
 });
 
 for (const format of Object.keys(paths)) {
-  it(`only a decision gives a call with a question its result, in ${format}`, async (t) => {
+  it(`only a decision gives a call with an interrupt its result, in ${format}`, async (t) => {
     const sender = new Requests(format);
     const warnings = warningsOf(t);
     const next = newThread();

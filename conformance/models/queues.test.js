@@ -69,7 +69,7 @@ function together(names, answer) {
 const ownAnswers = users.map((user) => [`For dear ${user}`, `assistant: For dear ${user}`]);
 
 for (const maxConcurrency of [undefined, 1, 2]) {
-  it(`a model of LangChain with maxConcurrency ${maxConcurrency} answers in the run that has asked`, async () => {
+  it(`a model of LangChain with maxConcurrency ${maxConcurrency} replies in the run that has called it`, async () => {
     const chat = chatWith(mock.script(echo), maxConcurrency);
     assert.deepEqual(await together(users, async (user) => (await chat.invoke(`dear ${user}`)).text), ownAnswers);
   });
@@ -91,7 +91,7 @@ it("LangChain's queue keeps the step of a request, and keeps others out of the r
   assert.match(warn.mock.calls.map((call) => call.arguments).join(), /outside all runs.*bindToRun/);
 });
 
-it("a run that fails during the delay of a request frees its place in the queue", { timeout: 30_000 }, async () => {
+it("a run that fails during the delay of a request frees its slot in the queue", { timeout: 30_000 }, async () => {
   const chat = chatWith(mock.script({ ...echo, faults: [{ status: 429, headers: { "retry-after": "3600" } }] }), 1);
   await play(async ({ runId }) => {
     chat.invoke("Ann").catch(() => {});
@@ -101,7 +101,7 @@ it("a run that fails during the delay of a request frees its place in the queue"
   assert.deepEqual(said(await play(() => chat.invoke("Bob"))), ["assistant: For Bob"]);
 });
 
-it("a cancelled run with many jobs frees its place in the queue", { timeout: 30_000 }, async () => {
+it("a cancelled run with many jobs frees its slot in the queue", { timeout: 30_000 }, async () => {
   const model = mock.script({ ...echo, faults: [{ hang: 2 }] });
   const chat = chatWith(model, 1);
   const { status } = await play(async ({ runId }) => {
@@ -133,7 +133,7 @@ it("a bound job, fetch or tool stays in its run", async () => {
   assert.throws(() => bindToRun(Promise.resolve()), /a function/);
 });
 
-it("a prompt may have the question of another run", async () => {
+it("a prompt may have the user message of another run", async () => {
   const model = mock.script(echo);
   const [[result]] = await together(["Ann", "Continue"], async (user) =>
     user === "Ann" ? say(model, user).then(() => say(model, "Continue")) : "idle",
@@ -213,7 +213,7 @@ it("each request in the context of an ended run is refused, with the reason", { 
   assert.equal(model.requests.length, 1);
 });
 
-it("a run that fails during the delay of a bound tool frees its place in the queue", { timeout: 30_000 }, async () => {
+it("a run that fails during the delay of a bound tool frees its slot in the queue", { timeout: 30_000 }, async () => {
   const flaky = durableTool("flaky", () => Promise.reject(new Error("down")), {
     retry: { attempts: 2, delayMs: 3_600_000 },
   });

@@ -93,7 +93,7 @@ for (const format of Object.keys(requests)) {
       }
     });
 
-    it("gives no answer with a part missing, wherever the stream ends", async () => {
+    it("gives no reply with a part missing, wherever the stream ends", async () => {
       for (let seed = 1; seed <= seeds; seed++) {
         const random = randomOf(seed);
         const { turn, stream } = await generated(format, random);
@@ -151,7 +151,7 @@ describe("real servers", () => {
     }
   });
 
-  it("send reasoning and signatures in members of their own", async () => {
+  it("send reasoning and signatures in fields of their own", async () => {
     const detail = (more) =>
       chunk({ role: "assistant", reasoning_details: [{ type: "reasoning.text", index: 0, format: "f", ...more }] });
     assert.deepEqual(await deltaOf(detail({ text: "a" }), detail({ text: "a" }), detail({ signature: "s" })), {
@@ -172,7 +172,7 @@ describe("real servers", () => {
     );
   });
 
-  it("surround an answer with the results of filters", async () => {
+  it("surround a reply with the results of filters", async () => {
     const filter = { id: "", model: "", created: 0, choices: [] };
     const { answer } = await read(
       "chat",

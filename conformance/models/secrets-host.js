@@ -13,7 +13,7 @@ const { server, baseURL, databasePort, agent, words, isBound } = JSON.parse(proc
 const shared = new OpenAI({ baseURL, apiKey: "none", maxRetries: 0 });
 const limiter = new PQueue({ concurrency: 1 });
 
-/** Returns a service with callbacks. `open` gets the receiver of the answers, and returns the function that sends. */
+/** Returns a service with callbacks. `open` gets the receiver of the responses, and returns the function that sends. */
 function lazy(open) {
   const callbacks = [];
   let send;
@@ -57,7 +57,7 @@ function arrival(round, word) {
 }
 
 /**
- * Uses each shared thing after the caller before, and while the first job of the round still has its place in the
+ * Uses each shared thing after the caller before, and while the first job of the round still has its slot in the
  * limiter.
  */
 async function share(round, word, job) {

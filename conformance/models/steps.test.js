@@ -35,7 +35,7 @@ async function until(isTrue) {
   while (!(await isTrue())) await sleep(25);
 }
 
-describe("a new host finds each answer", { concurrency: true }, () => {
+describe("a new host finds each reply", { concurrency: true }, () => {
   /** Asks in the given order, each one without waiting for the others. */
   const judges =
     (model, order, extra = "") =>
@@ -512,7 +512,7 @@ describe("a tool", { concurrency: true }, () => {
     assert.deepEqual(resultsOf(run), { call_1_0: "a", call_1_1: "b", call_1_2: "c" });
   });
 
-  it("gives no call its result if it cannot tell the calls of two answers apart", async () => {
+  it("gives no call its result if it cannot tell the calls of two replies apart", async () => {
     let charged = 0;
     const models = ["a", "b"].map((note) => mock.script(calling({ euros: 5, note })));
     const charge = durableTool("charge", () => ++charged);
@@ -523,7 +523,7 @@ describe("a tool", { concurrency: true }, () => {
     assert.deepEqual([run.result, resultsOf(run), charged], ["1 2", {}, 2]);
   });
 
-  it("gets its own call if a provider gives parallel answers one id", async () => {
+  it("gets its own call if a provider gives parallel replies one id", async () => {
     const answerTo = (euros) => ({
       choices: [
         { message: { tool_calls: [{ id: "0", function: { name: "charge", arguments: `{"euros":${euros}}` } }] } },
@@ -538,7 +538,7 @@ describe("a tool", { concurrency: true }, () => {
     assert.deepEqual(said(run), ['call: charge{"euros":5}', "tool: paid 5", 'call: charge{"euros":7}', "tool: paid 7"]);
   });
 
-  it("answers a call from another step if it gets the id", async () => {
+  it("gives a call from another step its result if it gets the id", async () => {
     const model = mock.script(calling({}));
     const run = await deploy(async (run) => {
       await run.step("ask", (step) => ask(step, model, ""));
@@ -698,7 +698,7 @@ it("names mistakes", async () => {
   assert.match((await play((run) => historyFor(run, "claude"))).error.message, /"anthropic"/);
 });
 
-it("the example of the manual answers two turns", async (t) => {
+it("the example of the manual runs two turns", async (t) => {
   const model = mock.script(calling({ euros: 5 }));
   const { log } = cluster;
   const env = { ...process.env, RUNLOG_SERVER: cluster.url, OPENAI_BASE_URL: model.url, OPENAI_API_KEY: apiKey };

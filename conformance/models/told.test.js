@@ -1,4 +1,4 @@
-// What the durable fetch stores of a request, and how the node reads the answers.
+// What the durable fetch stores of a request, and how the node reads the responses.
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { cluster, mock, play } from "./stage.js";

@@ -1,4 +1,4 @@
-// Whole answers in an unusual form. The tests of Python use the same table.
+// Whole responses in an unusual form. The tests of Python use the same table.
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -29,7 +29,7 @@ test("Redocly finds no error", () => {
   run("node_modules/.bin/redocly lint generated/openapi.json --format stylish --skip-rule no-path-trailing-slash");
 });
 
-test("no schema makes a generator drop members or bits", () => {
+test("no schema makes a generator drop fields or bits", () => {
   JSON.parse(description, (name, schema) => {
     if (schema?.type === "object")
       assert(schema.properties || schema.allOf || schema.additionalProperties, `${name} needs additionalProperties`);

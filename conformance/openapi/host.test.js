@@ -26,9 +26,9 @@ const commands = {
 const messages = [{ id: "u", role: "user", content: "One ticket" }];
 
 /**
- * Starts a node and the services. Each call gets its own number as the answer.
+ * Starts a node and the services. Each call gets its own number as the response.
  * @param {import("node:test").TestContext} t
- * @param {string} slow the service whose first call the test answers itself
+ * @param {string} slow the service whose first call the test serves itself
  */
 async function openShop(t, slow) {
   const cluster = await startCluster({ single: true });
@@ -67,7 +67,7 @@ async function openShop(t, slow) {
       return hosts.at(-1);
     },
     /**
-     * Only the slow step has run twice, with one key. Each step got the result before it, and readers see one answer.
+     * Only the slow step has run twice, with one key. Each step got the result before it, and readers see one reply.
      */
     async completes(id) {
       assert.equal(await status(id), "completed");

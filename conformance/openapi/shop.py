@@ -1,4 +1,4 @@
-"""The model and the services for the host of the guide. host.test.js answers for them."""
+"""The model and the services for the host of the guide. host.test.js responds for them."""
 
 import json
 import os
@@ -13,7 +13,7 @@ def _call(service: str, *arguments: Any) -> Any:
 
 
 def ask_model(messages: list[Any], say: Callable[[str], None]) -> Any:
-    """Streams half an answer before the test can stop the host."""
+    """Streams half a reply before the test can stop the host."""
     say("It costs ")
     euros = _call("model", messages[0]["content"])
     say(f"{euros}.")

@@ -1,5 +1,5 @@
 // @ts-check
-// The agents and the schedules, on the web page. The node is secure, and the only one, so each read has all writes.
+// The agents and the schedules, in the web UI. The node is secure, and the only one, so each read has all writes.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
@@ -44,7 +44,7 @@ const visit = (path, credential = node.root) =>
  */
 const ask = (runId, options) => api("POST", "/v1/runs", { runId, keepWaiting: true, input: {}, ...options });
 
-test("the page shows the queues, and pauses and resumes agents", async () => {
+test("the web UI shows the queues, and pauses and resumes agents", async () => {
   const agent = "mail/<img src=x>";
   for (const id of ["mail-1", "mail-2", "mail-3"]) await ask(id, { agent, priority: "low" });
   await ask("unnamed");
@@ -83,7 +83,7 @@ test("the page shows the queues, and pauses and resumes agents", async () => {
   assert.deepEqual(errors, []);
 });
 
-test("the page shows the schedules of a prefix, page by page", async () => {
+test("the web UI shows the schedules of a prefix, page by page", async () => {
   await Promise.all(
     Array.from({ length: 51 }, (_, n) =>
       api("PUT", `/v1/schedules/acme:${100 + n}`, {
@@ -115,7 +115,7 @@ test("the page shows the schedules of a prefix, page by page", async () => {
   assert.deepEqual(errors, []);
 });
 
-test("the page offers only what a key may do", async () => {
+test("the web UI offers only what a key may do", async () => {
   const key = async (/** @type {object} */ grant) =>
     (await api("POST", "/v1/keys", { name: "visitor", grants: [grant] })).key;
   await ask("watched", { agent: "watched" });

@@ -1,5 +1,5 @@
 // @ts-check
-// Timeouts, deferred children and forced retries, on the web page.
+// Timeouts, deferred children and forced retries, in the web UI.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { accessible, api, applied, closePages, darkAndNarrow, open, post, stop, until } from "./stage.js";
@@ -71,7 +71,7 @@ test("a run shows its timeout and its deferred children, and a retry after their
   assert.deepEqual(errors, []);
 });
 
-test("a run that has timed out says so, and so does a child whose question has expired", async () => {
+test("a run that has timed out says so, and so does a child whose interrupt has expired", async () => {
   await post("/v1/runs", { runId: "slow", holder: "host-a", leaseMs: 600_000, timeoutMs: 1 });
   await until("the timeout", async () => (await api("/v1/runs/slow?consistency=linearizable")).stoppedBy);
   await api("/v1/runs/slow/lease?takeoverMs=0", { method: "DELETE", headers: { "Run-Epoch": "1" } });

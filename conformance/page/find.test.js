@@ -1,5 +1,5 @@
 // @ts-check
-// Search, statistics, downloads, imported runs and the archive on the web page.
+// Search, statistics, downloads, imported runs and the archive in the web UI.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { renameSync, writeFileSync } from "node:fs";
@@ -278,7 +278,7 @@ test("an imported run has the durations of its timestamps, or none", async () =>
 });
 
 // This test is the last one, because it moves all runs to the archive.
-test("the page says what the archive has, and why it cannot be read", async () => {
+test("the web UI says what the archive has, and why it cannot be read", async () => {
   await (await Writer.create("cold", { input: asking("Nobody has read this yet.") })).add({ type: "RUN_FINISHED" });
   const { page, url } = await open("/ui/cluster");
   const folder = join(cluster.dir, "archive");
@@ -309,7 +309,7 @@ test("the page says what the archive has, and why it cannot be read", async () =
   await page.getByRole("alert").getByRole("heading", { name: "The archive is damaged" }).waitFor();
   await page.getByRole("link", { name: "The state of the archive" }).click();
   await page.getByRole("alert").getByText("archive_damaged").waitFor();
-  const archived = page.locator('[data-figure="Archived runs"] dd'); // the page reads this figure every two seconds
+  const archived = page.locator('[data-figure="Archived runs"] dd'); // the web UI reads this figure every two seconds
   await until(
     "the number of archived runs",
     async () => (await archived.innerText()) === String((await api("/v1/cluster/archive")).archivedRuns),

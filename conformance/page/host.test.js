@@ -1,5 +1,5 @@
 // @ts-check
-// The runs of a real host on a secure node: steps, failures, retries, questions and metadata.
+// The runs of a real host on a secure node: steps, failures, retries, interrupts and metadata.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
@@ -299,7 +299,7 @@ test("a step that another host runs again has an attempt on each host", async (t
 });
 
 /**
- * An agent that asks about one call for each question, and then says what it got.
+ * An agent that raises each interrupt for one call, and then says what it got.
  * @param {{[id: string]: object}} questions
  */
 const asking = (questions) => async (/** @type {Context} */ run) => {
@@ -317,7 +317,7 @@ const asking = (questions) => async (/** @type {Context} */ run) => {
  */
 const question = (page, id) => page.locator(`[data-interrupt-id="${id}"]`);
 
-test("an approval does not count for a question that has replaced the shown one", async () => {
+test("an approval does not count for an interrupt that has replaced the shown one", async () => {
   await ended(await ask("replaced:chat", asking({ same: {} })));
   const { page } = await visit("/ui/interrupts?prefix=replaced:", await ticket("desk", "create"));
   await page.route("**/v1/runs", async (route) => {
@@ -333,7 +333,7 @@ test("an arriving interrupt leaves the focus on Approve, and takes no click that
   const { page, errors } = await visit("/ui/interrupts?prefix=focus:");
   const approve = (/** @type {string} */ id) => question(page, id).getByRole("button", { name: "Approve" });
   await approve("mine").focus();
-  // The page sees one interrupt go and one come at once, so it moves the card between them. Its buttons then rest for
+  // The web UI sees one interrupt go and one come at once, so it moves the card between them. Its buttons then rest for
   // ever.
   await page.evaluate(() => {
     const now = performance.now();
@@ -388,7 +388,7 @@ for (const [list, before] of Object.entries({ short: 1, full: 48 })) {
   });
 }
 
-test("a thread shows each question with the call that it has asked about", async () => {
+test("a thread shows each interrupt with the call that it is about", async () => {
   for (const euros of [10, 900]) {
     await ended(
       await ask("twice:chat", async (run) => {
@@ -406,7 +406,7 @@ test("a thread shows each question with the call that it has asked about", async
   assert.deepEqual(errors, []);
 });
 
-test("the list of questions answers those of a run together, and the thread says who did", async () => {
+test("the list of interrupts decides on those of a run together, and the thread says who did", async () => {
   const id = await ended(
     await ask("ask:two", asking({ first: {}, second: {}, late: { expiresAt: "2020-01-01T00:00:00Z" } })),
   );
@@ -449,7 +449,7 @@ test("the list of questions answers those of a run together, and the thread says
   await page.getByText("Ended with an interrupt, which is no longer open.").waitFor();
 });
 
-test("only a credential with write gets the buttons of a restricted question", async () => {
+test("only a credential with write gets the buttons of a restricted interrupt", async () => {
   const id = await ended(await ask("restricted", asking({ large: { needs: "write" } })));
   const customer = await visit(`/ui/runs/${id}`, await ticket("customer-7", "create"));
   await customer.page.getByText("Only a key or ticket with write can decide on it.").waitFor();
@@ -522,7 +522,7 @@ test("a list that loads does not say that it is empty", async () => {
   }
 });
 
-test("below level 9, the page offers nothing that the cluster would refuse or ignore", async () => {
+test("below level 9, the web UI offers nothing that the cluster would refuse or ignore", async () => {
   const id = await ended(await ask("old", charging().agent, { metadata: { plan: "old" } }));
   const { page, errors, requests } = await visit("/ui/runs?metadata.plan=pro&threadId=old", node.root, async (page) => {
     await page.route("**/v1/access", (route) => route.fulfill({ json: { open: true, level: 8 } }));

@@ -1,5 +1,5 @@
 // @ts-check
-// A job on the web page: its input and result, what its model was told, and the tokens of its children.
+// A job in the web UI: its input and result, what was sent to its model, and the tokens of its children.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { runlog } from "../../js/index.js";

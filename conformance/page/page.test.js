@@ -1,5 +1,5 @@
 // @ts-check
-// The web page of a real cluster in a real browser.
+// The web UI of a real cluster in a real browser.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -72,7 +72,7 @@ test("a live run is at each moment what the API returns, also when ids are used 
       await run.add({ type: "TEXT_MESSAGE_END", messageId: id }, ...call(`c${n % 4}`, "look", "{}"));
       await run.add(result(`c${n % 4}`, String(n)));
       if (n === 4) await cluster.kill(leader);
-      if (n === 9) await cluster.kill(node + 1); // the node that serves the page
+      if (n === 9) await cluster.kill(node + 1); // the node that serves the web UI
     }
     await run.add({ type: "RUN_FINISHED" });
   })();
@@ -161,7 +161,7 @@ test("the slider, the keys and the address show the run at any offset", async ()
   assert.deepEqual(errors, []);
 });
 
-test("a withdrawn answer leaves a mark, and is there before that moment", async () => {
+test("a withdrawn reply leaves a mark, and is there before that moment", async () => {
   const record = (/** @type {object} */ event) => ({ type: "RAW", source: "runlog.record", event });
   const run = await Writer.create("withdrawn", {
     input: { messages: [{ id: "u", role: "user", content: "Where is my order?" }] },
@@ -180,7 +180,7 @@ test("a withdrawn answer leaves a mark, and is there before that moment", async 
   });
   await live.page.locator("section[data-status=completed]").waitFor();
 
-  // One page has followed the events. The other one gets the withdrawal from the node's outline.
+  // One tab has followed the events. The other one gets the withdrawal from the node's outline.
   for (const { page, errors } of [live, await open("/ui/runs/withdrawn?tab=events")]) {
     const mark = page.locator('[data-withdrawn-id="m"]');
     const log = page.getByRole("log");
@@ -263,7 +263,7 @@ test("a hidden tab keeps no connection open, and catches up", async () => {
   await page.getByText("while nobody looked").waitFor();
 });
 
-test("questions are answered once, and a run can be cancelled", async () => {
+test("interrupts are decided once, and a run can be cancelled", async () => {
   const asks = (/** @type {string} */ id) => ({
     type: "RUN_FINISHED",
     outcome: { type: "interrupt", interrupts: [{ id, reason: "confirm", message: `Pay ${id}?` }] },
@@ -271,7 +271,7 @@ test("questions are answered once, and a run can be cancelled", async () => {
   await (await Writer.create("asks", { threadId: "pay" })).add(asks("i1"));
   const [first, second] = [await open("/ui/runs/asks"), await open("/ui/threads/pay")];
   for (const { page } of [first, second]) await page.getByText("Pay i1?").waitFor();
-  // The second page does not notice that the first one answers, because its requests for the thread never end.
+  // The second tab does not notice that the first one decides, because its requests for the thread never end.
   await second.page.route("**/v1/threads/**", () => {});
   await first.page.getByRole("button", { name: "Approve" }).click();
   await first.page.waitForURL(/\/ui\/runs\/(?!asks)/);
@@ -290,7 +290,7 @@ test("questions are answered once, and a run can be cancelled", async () => {
   assert.equal(await first.page.getByRole("button", { name: "Cancel run" }).count(), 0);
 });
 
-test("the copied command prints what the page shows", async () => {
+test("the copied command prints what the web UI shows", async () => {
   await (await Writer.create("it's copied")).add(...message("m", "text"));
   const { page } = await open("/ui/runs/it's%20copied?at=3&tab=transcript");
   await session.grantPermissions(["clipboard-read", "clipboard-write"]);

@@ -1,5 +1,5 @@
 // @ts-check
-// What the tests of the page need: a cluster, a browser, and runs to look at.
+// What the tests of the web UI need: a cluster, a browser, and runs to look at.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import axe from "axe-core";
@@ -31,7 +31,7 @@ export async function stop() {
 }
 
 /**
- * Sends a request to the first node that can answer it.
+ * Sends a request to the first node that can serve it.
  * @param {string} path
  * @param {RequestInit} [init]
  * @returns {Promise<any>}
@@ -42,7 +42,7 @@ export const api = (path, init) =>
       const answer = await fetch(url + path, init).catch(() => null);
       if (!answer || answer.status >= 500 || answer.status === 429) continue;
       const body = answer.status === 204 ? {} : await answer.json().catch(() => null);
-      if (!body) continue; // the node was killed during its answer
+      if (!body) continue; // the node was killed during its response
       assert.ok(answer.ok, `${path}: ${JSON.stringify(body)}`);
       return body;
     }

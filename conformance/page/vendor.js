@@ -1,5 +1,5 @@
 // @ts-check
-// Copies the libraries of the page from npm to ui/libraries, with their licences. package.json names their versions.
+// Copies the libraries of the web UI from npm to ui/libraries, with their licences. package.json names their versions.
 // "npm run vendor" writes the files. A test compares them, so a changed version or a changed file is noticed.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -26,7 +26,7 @@ const files = Object.entries({
   "highlight.js/nginx.js": "highlight.js/es/languages/nginx.min.js",
 });
 
-/** The modules that the page imports. A declaration beside each of them takes its types from npm. */
+/** The modules that the web UI imports. A declaration beside each of them takes its types from npm. */
 const modules = Object.entries({
   "lit-html/lit-html": 'export * from "lit-html";',
   "lit-html/directives/repeat": 'export * from "lit-html/directives/repeat.js";',
@@ -39,7 +39,7 @@ const modules = Object.entries({
 });
 
 /**
- * Returns each file as the page needs it. The node does not serve source maps, so their addresses are removed.
+ * Returns each file as the web UI needs it. The node does not serve source maps, so their addresses are removed.
  * @returns {{path: string, content: string}[]}
  */
 export function libraries() {

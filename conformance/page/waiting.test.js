@@ -1,5 +1,5 @@
 // @ts-check
-// Runs that wait, on the web page.
+// Runs that wait, in the web UI.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import {
@@ -112,7 +112,7 @@ test("a thread shows its queue, and follows it", async () => {
 });
 
 /**
- * Sends a request of a host. Its answer can be empty.
+ * Sends a request of a host. Its response can be empty.
  * @param {string} runId
  * @param {number} epoch
  * @param {string} what
@@ -250,7 +250,7 @@ test("the list cancels all runs of its filter, and repeats a request that fails"
   assert.deepEqual(errors, []);
 });
 
-test("a cancel of the list says how many questions stay open, and can cancel them", async () => {
+test("a cancel of the list says how many interrupts stay open, and can cancel them", async () => {
   for (const [id, agent] of [
     ["bill-1", "billing"],
     ["bill-2", "billing"],

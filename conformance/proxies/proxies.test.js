@@ -90,7 +90,7 @@ it("the defaults of HAProxy do not slow a busy host down", async (t) => {
 /** A host, a user and three live readers at one address. A proxy gives the readers to different nodes. */
 class Office {
   /**
-   * How long each run has taken from its question to its end.
+   * How long each run has taken from its user message to its end.
    * @type {Array<Promise<number>>}
    */
   runs = [];

@@ -1,4 +1,4 @@
-// Threads in which a question opens again. A first run has called the tool "pay", and has asked for an approval.
+// Threads in which an interrupt opens again. A first run has called the tool "pay", and has asked for an approval.
 import assert from "node:assert/strict";
 import { keyOf, play, shortLeaseMs } from "./play.js";
 import { fail, history, model, pause, step, tool } from "./program.js";
@@ -9,7 +9,7 @@ import { checkAgreement, textOf } from "./promises.js";
  * @import { Run, Thread } from "./play.js"
  *
  * @typedef {object} Turn one run. Each but the last one fails, unless it is lost or cancelled
- * @property {object} [answer] without one, the user asks something else
+ * @property {object} [answer] without one, the user sends something else
  * @property {import("./program.js").Program} program
  * @property {string} [lostAt] the gate at which its host is killed. No other host comes
  * @property {string} [cancelledAt]
@@ -21,10 +21,10 @@ import { checkAgreement, textOf } from "./promises.js";
  * @typedef {object} Approval
  * @property {Turn[]} turns
  * @property {string[]} sees the results of "pay" in the conversation that the last agent gets
- * @property {string[]} [seesBeside] the same if the last run does not follow the others, but the question. The default
+ * @property {string[]} [seesBeside] the same if the last run does not follow the others, but the interrupt. The default
  *   is `sees`
  * @property {string[]} shows the results of "pay" in the branch at the end
- * @property {boolean} [unnamed] the question does not name the call
+ * @property {boolean} [unnamed] the interrupt does not name the call
  */
 
 const yes = { status: "resolved", payload: { approved: true, limit: 40 } };
@@ -266,9 +266,9 @@ export const approvals = {
  * after the last.
  * @param {import("./play.js").Stage} stage
  * @param {Approval} scenario
- * @param {Host} first has the first run with an answer
+ * @param {Host} first has the first run with a decision
  * @param {Host} later
- * @param {boolean} beside whether each run follows the question, as after "regenerate"
+ * @param {boolean} beside whether each run follows the interrupt, as after "regenerate"
  */
 export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unnamed }, first, later, beside) =>
   play(stage, async (thread) => {
@@ -325,7 +325,7 @@ async function askForApproval(thread, unnamed) {
 }
 
 /**
- * Plays a run that opens the question again.
+ * Plays a run that opens the interrupt again.
  * @param {Run} run
  * @param {Turn} turn
  * @param {Host} host

@@ -1,4 +1,4 @@
-// The `serve` of the packages from before claims follows the stream of changes. It must answer runs that have waited.
+// The `serve` of the packages from before claims follows the stream of changes. It must execute runs that have waited.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { it } from "node:test";

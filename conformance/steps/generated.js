@@ -1,6 +1,6 @@
-// The programs of the simulation's generator, with real hosts that take turns and are killed. A user answers their
-// questions, sends messages, cancels, and retries after each failure. The seed decides the program and the choices, but
-// not the timing.
+// The programs of the simulation's generator, with real hosts that take turns and are killed. A user decides on their
+// interrupts, sends messages, cancels, and retries after each failure. The seed decides the program and the choices,
+// but not the timing.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
@@ -46,7 +46,7 @@ class Script {
    */
   instructions = new Map();
   /**
-   * The programs that follow an approval, by the id of the question.
+   * The programs that follow an approval, by the id of the interrupt.
    * @type {Map<string, Program>}
    */
   answered = new Map();
@@ -133,7 +133,7 @@ class Script {
 /** Follows a job until nothing more can happen. */
 class User {
   /**
-   * The runs that were answered.
+   * The runs that were resumed.
    * @type {Set<string>}
    */
   #answered = new Set();
@@ -165,7 +165,7 @@ class User {
     )[what];
   }
 
-  /** The questions that somebody can still approve. */
+  /** The interrupts that somebody can still approve. */
   questions = () => this.#list("interrupts");
 
   /** Whether a run has not ended. */

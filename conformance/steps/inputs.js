@@ -1,4 +1,4 @@
-// The input with which some work began stays with it through questions and retries.
+// The input with which some work began stays with it through interrupts and retries.
 import assert from "node:assert/strict";
 import { approval, cutOff, stop } from "./office.js";
 import { call, inputs, step, uncaught } from "./program.js";
@@ -23,7 +23,7 @@ const seenBy = ({ job }) =>
 const first = [7, 30, 1, false];
 
 /**
- * Lets a run come to its question.
+ * Lets a run come to its interrupt.
  * @param {Promise<Asked>} asking
  */
 async function asks(asking) {
@@ -34,7 +34,7 @@ async function asks(asking) {
 }
 
 /**
- * Approves the question of a run. The input has no member `messages`.
+ * Approves the interrupt of a run. The input has no field `messages`.
  * @param {Office} office
  * @param {Pick<Asked, "run">} asked
  * @param {import("./program.js").Program} program

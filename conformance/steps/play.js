@@ -30,7 +30,7 @@ export const shortLeaseMs = 8000;
 const agent = new Agent({ keepAlive: true, timeout: 10_000 });
 
 /**
- * Sends a request again if the node closes the connection without an answer. It closes a new connection after 5 s
+ * Sends a request again if the node closes the connection without a response. It closes a new connection after 5 s
  * without a request, and a busy test process can need longer to write one.
  * @param {string} url
  * @param {import("node:http").RequestOptions} options
@@ -417,7 +417,7 @@ export class Run {
   }
 
   /**
-   * Returns the statuses of the questions of the run's thread.
+   * Returns the statuses of the interrupts of the run's thread.
    * @returns {Promise<string[]>}
    */
   async questions() {
@@ -437,7 +437,7 @@ export class Run {
   }
 
   /**
-   * Waits for a step record with this member.
+   * Waits for a step record with this field.
    * @param {"begin" | "step"} kind
    * @param {string} name
    */

@@ -1,7 +1,7 @@
 // The processes of hosts, and their jobs. A job is the work of one host on one run.
 //
 // The test and a process exchange lines of JSON. The test sends an Assignment with the number of its `job`,
-// `{ job, release: true }`, or `{ id, word }` as the answer to a message with an `id`. The process sends Messages.
+// `{ job, release: true }`, or `{ id, word }` as the response to a message with an `id`. The process sends Messages.
 //
 // `{ job, serve }` makes the process serve with a new client, and `{ job, drain: { withinMs } }` drains that client.
 // The process says `draining` when no new step can start, and `done` when it serves no more. A run that it claims has
@@ -27,12 +27,12 @@ import { kill } from "../../js/tests/stage.js";
  * @typedef {object} Message
  * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "note" | "history" | "draining" | "done"} kind
  * @property {string} label of the instruction
- * @property {number} id began, gate: the host waits for an answer. stopped: it waits no more
+ * @property {number} id began, gate: the host waits for a response. stopped: it waits no more
  * @property {number} epoch called: the agent was called
  * @property {string} [callerStatus] called
  * @property {string} key began: the function of a step was called
  * @property {number} attempt began
- * @property {string} word began: what the test has answered
+ * @property {string} word began: what the test has responded
  * @property {unknown} [value] got: a step has returned. A text of more than 100,000 characters is replaced by
  *   `{ bytes }`
  * @property {string} [error] got, done
@@ -215,7 +215,7 @@ class HostProcess {
   constructor(host, { program, args, env }, urls, claimable) {
     this.host = host;
     this.child = spawn(program, [...args, ...urls], { stdio: "pipe", env: { ...process.env, ...env } });
-    this.child.stdin.on("error", () => {}); // an answer can cross the kill
+    this.child.stdin.on("error", () => {}); // a response can cross the kill
     this.child.stderr.setEncoding("utf8").on("data", (text) => (this.log += text));
     createInterface(this.child.stdout).on("line", (line) => {
       const { job, ...message } = JSON.parse(line);

@@ -28,9 +28,9 @@
  * @property {number[]} [progress] before it speaks, it reports a text of each of these lengths as `data-progress`
  * @property {string[]} [calls] the ids of the tool calls that it makes
  * @property {boolean} [asks] interrupts the run with the word
- * @property {"write"} [needs] of its question
- * @property {"approval"} [expects] of its question
- * @property {number} [expiresMs] of its question
+ * @property {"write"} [needs] of its interrupt
+ * @property {"approval"} [expects] of its interrupt
+ * @property {number} [expiresMs] of its interrupt
  * @property {boolean} [uncaught] the caller throws the step's failure on
  * @property {number} [tokens] each attempt reports a call of the model "m" of "p": these input tokens, 2 cached, and 1
  *   of output

@@ -136,7 +136,7 @@ export function checkAgreement(run) {
  * @param {Run} run
  * @param {import("./program.js").Step} step
  * @param {StepRecord[]} records
- * @returns {{ at: number, key?: string, text?: string, word?: string, host?: string }} `at`: the place of its record
+ * @returns {{ at: number, key?: string, text?: string, word?: string, host?: string }} `at`: the position of its record
  */
 function checkStep(run, { label, ...step }, records) {
   const attempts = told(run, "began", label);

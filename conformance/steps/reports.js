@@ -20,7 +20,7 @@ const usageOf = (calls, inputTokens) => [
 ];
 
 /**
- * Returns the members of a usage that the hosts report.
+ * Returns the fields of a usage that the hosts report.
  * @param {any} [holder]
  */
 const tokensOf = (holder) =>

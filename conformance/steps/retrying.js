@@ -23,7 +23,7 @@ import { textOf } from "./promises.js";
  *
  * @typedef {object} Chain
  * @property {Try[]} tries
- * @property {string[]} [conversation] at the end, after the question
+ * @property {string[]} [conversation] at the end, after the user message
  */
 
 const answer = uncaught(model("answer"));

@@ -18,7 +18,7 @@ const release = lastRelease();
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const chatsOfAHost = Number(process.env.STEPS_CHATS ?? 2);
 
-/** A user who asks one agent, and reads each answer live. */
+/** A user who asks one agent, and reads each reply live. */
 class Chat {
   turns = 0;
 
@@ -34,7 +34,7 @@ class Chat {
   }
 
   /**
-   * Checks one answer.
+   * Checks one reply.
    * @param {Promise<unknown>} [paid] the payment takes until then
    */
   async turn(paid) {
@@ -137,5 +137,5 @@ async function upgrade(t, holdLevel) {
   t.diagnostic(`${chats.reduce((sum, { turns }) => sum + turns, 0)} turns`);
 }
 
-it("no answer is lost and no step runs twice in an upgrade", (t) => upgrade(t, false));
+it("no reply is lost and no step runs twice in an upgrade", (t) => upgrade(t, false));
 it("the same after a trial with --hold-level, and the way back", (t) => upgrade(t, true));

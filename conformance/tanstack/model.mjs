@@ -1,4 +1,4 @@
-// A scripted model with TanStack AI's adapter interface. It looks something up with a tool, and then answers
+// A scripted model with TanStack AI's adapter interface. It looks something up with a tool, and then replies
 // word by word. Its ids are the same each time it runs. Each turn has a message, because chat would create a
 // random id for a turn without one.
 import { toolDefinition } from "@tanstack/ai";
@@ -12,7 +12,7 @@ export const lookup = toolDefinition({
   inputSchema: { type: "object", properties: { thing: { type: "string" } } },
 }).server(async () => ({ value: 42 }));
 
-// scripted returns the adapter. It waits for permit() before each word of the answer.
+// scripted returns the adapter. It waits for permit() before each word of the reply.
 export function scripted(permit) {
   return {
     kind: "text",

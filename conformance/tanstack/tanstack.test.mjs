@@ -71,7 +71,7 @@ async function release(run) {
 
 const streamURL = (node, run) => `${cluster.urls[node]}/v1/stream/runs/${run}`;
 
-// tab opens a chat as a page does. chunks has what it has received so far, and text() returns what it shows.
+// tab opens a chat as a frontend does. chunks has what it has received so far, and text() returns what it shows.
 function tab(node, run, options) {
   const leave = new AbortController();
   const chunks = [];
@@ -159,7 +159,7 @@ test("a chat with a tool, end to end", async () => {
   );
 });
 
-test("a page reloaded in the middle of an answer, and a second tab", async () => {
+test("a frontend reloaded in the middle of a reply, and a second tab", async () => {
   const host = await startHost("reload");
   await host.post("/api/chat?run=reload");
   const first = tab(0, "reload");
@@ -169,7 +169,7 @@ test("a page reloaded in the middle of an answer, and a second tab", async () =>
   const again = tab(1, "reload"); // another node
   await again.shows(opening + "The answer ");
   assert.equal(again.chunks[0].type, "MESSAGES_SNAPSHOT");
-  // The server renders the page from a snapshot, and the page continues after it.
+  // The server renders the frontend from a snapshot, and the frontend continues after it.
   const { messages, offset } = await materializeSnapshotFromDurableStream({ readUrl: streamURL(2, "reload") });
   assert.equal(messages.at(-1).parts[0].content, "The answer ");
   const second = tab(2, "reload", { initialOffset: offset });

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * Answers the input of a run. Its ids and texts depend only on the run, so that another process can send the same
+ * Replies to the input of a run. Its ids and texts depend only on the run, so that another process can send the same
  * run again.
  */
 export async function* agent({ runId, input, signal }) {

@@ -41,7 +41,7 @@ async function reasonOf(answer) {
 
 const post = (path, body, headers) => ask(path, { method: "POST", body: JSON.stringify(body), headers });
 
-let running; // the id of the run that answers
+let running; // the id of the run that replies
 
 /** Returns the element of a message, and makes it if it is new. */
 function show({ id, role = "assistant", content = "" }) {
@@ -51,7 +51,7 @@ function show({ id, role = "assistant", content = "" }) {
   return log.appendChild(item);
 }
 
-/** Returns the element of a question of the agent. The answer is the input of the next run. */
+/** Returns the element of an interrupt of the agent. The decision is the input of the next run. */
 function question({ id, message }) {
   const box = Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " });
   for (const [label, approved] of [
@@ -85,7 +85,7 @@ function showQueue() {
   );
 }
 
-/** Shows what waits in a thread: messages for the agent, and questions for the user. */
+/** Shows what waits in a thread: messages for the agent, and interrupts for the user. */
 function showWaiting(state) {
   queued = state.queued.flatMap(({ messages }) => messages);
   showQueue();
@@ -124,7 +124,7 @@ const events = {
   TEXT_MESSAGE_START: ({ messageId, role }) => show({ id: messageId, role }),
   TEXT_MESSAGE_CONTENT: ({ messageId, delta }) => show({ id: messageId }).append(delta),
   TEXT_MESSAGE_END({ messageId, metadata }) {
-    if (metadata?.["runlog.withdrawn"]) show({ id: messageId }).remove(); // the half answer of a host that has died
+    if (metadata?.["runlog.withdrawn"]) show({ id: messageId }).remove(); // the half reply of a host that has died
   },
   RUN_ERROR: ended,
   RUN_FINISHED: ended,
@@ -168,7 +168,7 @@ const start = (key, onBusy, input) =>
 
 let sending = false;
 
-/** Gives the messages of the outbox to the cluster, in their order. During an answer, they join the queue. */
+/** Gives the messages of the outbox to the cluster, in their order. During a reply, they join the queue. */
 async function send() {
   if (sending) return;
   sending = true;
@@ -185,7 +185,7 @@ async function send() {
   sending = false;
 }
 
-// One request returns the messages, the open run, the queue, the questions, and where the events continue.
+// One request returns the messages, the open run, the queue, the interrupts, and where the events continue.
 const state = await read("limit=1");
 for (const message of state.messages) if (message.content && message.role !== "tool") show(message);
 showWaiting(state);

@@ -1,4 +1,4 @@
-// Serves the page, passes its requests to the nodes, and answers the runs that pages create.
+// Serves the page, passes its requests to the nodes, and executes the runs that pages create.
 import { readFile } from "node:fs/promises";
 import http from "node:http";
 import https from "node:https";
@@ -16,10 +16,10 @@ const log = runlog(nodes, {
 });
 const files = { "/": ["index.html", "text/html"], "/page.js": ["page.js", "text/javascript"] };
 
-let problem; // why this process cannot answer
+let problem; // why this process cannot execute runs
 
 /**
- * Answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * Gives a page a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.
  */
 async function ticket(thread, response) {
@@ -69,11 +69,11 @@ const server = http.createServer(async (request, response) => {
 });
 server.listen(process.env.PORT ?? 3000, "127.0.0.1", () => console.log(`http://127.0.0.1:${server.address().port}`));
 
-// Other processes with the same agent can serve, too. If one dies, another one finishes its answers.
+// Other processes with the same agent can serve, too. If one dies, another one finishes its replies.
 log.serve(agent, { onEnd: ({ runId, status, error }) => console.log(runId, status, error ?? "") }).catch((error) => {
   console.error(error.message);
   problem = error;
 });
 
-// A deploy lets the answers in progress finish. Queued messages wait for the next host.
+// A deploy lets the replies in progress finish. Queued messages wait for the next host.
 process.on("SIGTERM", () => log.drain().then(() => process.exit()));

@@ -18,7 +18,7 @@ const (
 // model is what differs between providers.
 type model interface {
 	format() string
-	// ask streams one answer to the step.
+	// ask streams one reply to the step.
 	ask(context.Context, *steps.Step, client.Prompt) (answer, error)
 	// report returns the message with the result of a call.
 	report(call, result) (json.RawMessage, error)
@@ -30,7 +30,7 @@ type answer struct {
 	Calls   []call
 }
 
-// chat answers one run. Each host calls it from its start.
+// chat executes one run. Each host calls it from its start.
 func chat(ctx context.Context, run event.Run, m model) error {
 	if err := followDecisions(ctx, run); err != nil {
 		return err

@@ -85,7 +85,7 @@ func (p *play) check(x *exchange) {
 	}
 }
 
-// streams checks the next request, and begins a new answer. It calls end when the user sees the text.
+// streams checks the next request, and begins a new reply. It calls end when the user sees the text.
 func (p *play) streams(end func(x *exchange, said []string)) (text string) {
 	p.Helper()
 	x := await.Receive(p, "a request to the model", (<-chan *exchange)(p.provider))
@@ -151,7 +151,7 @@ func TestAChatWithKills(t *testing.T) {
 			close(x.done)
 			must(cluster.Client.Result(t.Context(), retry.RunID))
 
-			p.keyboard, _ = p.start("talk", "chat") // the first terminal still shows the reopened question
+			p.keyboard, _ = p.start("talk", "chat") // the first terminal still shows the reopened interrupt
 			p.writes("Thanks")
 			p.diesInAnAnswer()
 			p.answers()

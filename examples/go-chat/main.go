@@ -44,7 +44,7 @@ func run(ctx context.Context, args []string) error {
 	return errUsage
 }
 
-// serve answers runs until a signal comes. The short lease lets you see a takeover soon.
+// serve executes runs until a signal comes. The short lease lets you see a takeover soon.
 func serve(ctx context.Context, c *client.Client, m model) error {
 	term, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -10,7 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// exchange is a request to the scripted provider. The test writes its answer.
+// exchange is a request to the scripted provider. The test writes its response.
 type exchange struct {
 	http.ResponseWriter
 	request  gjson.Result
@@ -74,7 +74,7 @@ func (x *exchange) heard() (lines []string) {
 	return lines
 }
 
-// say begins the answer. It returns the lines that later requests must have for it.
+// say begins the reply. It returns the lines that later requests must have for it.
 func (x *exchange) say(text string) []string {
 	if !x.isClaude {
 		x.chunk(object{"role": "assistant", "content": text}, nil)
@@ -88,7 +88,7 @@ func (x *exchange) say(text string) []string {
 	return []string{"thinking about-" + text + " signed-" + text, "redacted_thinking hidden-" + text, "assistant " + text}
 }
 
-// finish ends the answer with calls, and returns their lines.
+// finish ends the reply with calls, and returns their lines.
 func (x *exchange) finish(calls []call) (lines []string) {
 	for i, c := range calls {
 		lines = append(lines, "call "+c.ID+" "+c.Name+" "+c.Arguments)

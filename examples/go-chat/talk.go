@@ -15,7 +15,7 @@ import (
 
 type object = map[string]any
 
-// talk makes a run of each message or decision of the user, and shows its answer.
+// talk makes a run of each message or decision of the user, and shows its reply.
 func talk(ctx context.Context, c *client.Client, id event.ThreadID, in io.Reader, out io.Writer) error {
 	for lines := bufio.NewScanner(in); ; {
 		thread, err := c.Thread(ctx, id, client.ThreadQuery{Messages: new(0), Read: client.Read{Linearizable: true}})
@@ -36,7 +36,7 @@ func talk(ctx context.Context, c *client.Client, id event.ThreadID, in io.Reader
 	}
 }
 
-// readInput returns the decisions about all pending questions, or else a message. After the last line, it returns nil.
+// readInput returns the decisions about all pending interrupts, or else a message. After the last line, it returns nil.
 func readInput(questions []event.Interrupt, lines *bufio.Scanner, out io.Writer) (json.RawMessage, error) {
 	var resume []object
 	for _, q := range questions {

@@ -27,7 +27,7 @@ def order_pizza() -> str:
 
 
 class ScriptedModel(BaseChatModel):
-    """A model that needs no account. Like a real one, it answers differently each time."""
+    """A model that needs no account. Like a real one, it replies differently each time."""
 
     @property
     def _llm_type(self) -> str:

@@ -1,4 +1,4 @@
-"""Answers the chat page with a graph. Other processes can do the same: if one dies, another one continues."""
+"""Replies to the chat page with a graph. Other processes can do the same: if one dies, another one continues."""
 
 import asyncio
 import contextlib
@@ -15,7 +15,7 @@ NODES = os.environ.get("RUNLOG", "http://127.0.0.1:4437,http://127.0.0.1:4438,ht
 
 
 async def agent(run: runlog.Run) -> None:
-    """Answers one message of the user."""
+    """Replies to one message of the user."""
     await runlog.langgraph.invoke(run, graph)
 
 

@@ -9,7 +9,7 @@ from runlog.testing import crash_test
 
 
 def test_an_order_survives_each_crash() -> None:
-    """Ends the host at each point of a question, its approval and the order."""
+    """Ends the host at each point of an interrupt, its approval and the order."""
     input = {"messages": [{"id": "1", "role": "user", "content": "A pizza, please"}]}
     test = crash_test(
         lambda _: lambda run: invoke(run, graph), status="completed", input=input, answer=lambda _: {"approved": True}

@@ -11,7 +11,7 @@ const order = toolDefinition({
   needsApproval: true,
 }).server(async ({ dish }) => ({ ordered: dish }));
 
-/** Answers a run. Each call of the model and of a tool is a step, so the next host repeats no finished one. */
+/** Executes a run. Each call of the model and of a tool is a step, so the next host repeats no finished one. */
 export const agent = (run) => invoke(run, chat, { adapter: model, tools: [order] });
 
 const model = {

@@ -1,4 +1,4 @@
-// Answers the runs that pages create, and gives each page access to its conversation.
+// Executes the runs that pages create, and gives each page access to its conversation.
 import { runlog } from "@runlog/client";
 import { agent } from "./agent.js";
 
@@ -12,9 +12,9 @@ const log = runlog(nodes, {
   onRetry: (error) => console.warn(error.message),
 });
 
-let problem; // why this process cannot answer
+let problem; // why this process cannot execute runs
 
-/** Answers runs. Other processes can do the same. If one dies, another one finishes its answers. */
+/** Executes runs. Other processes can do the same. If one dies, another one finishes its replies. */
 export async function serve() {
   try {
     await log.serve(agent, { onEnd: ({ runId, status, error }) => console.log(runId, status, error ?? "") });
@@ -28,7 +28,7 @@ export async function serve() {
 export const drain = () => log.drain();
 
 /**
- * Answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * Gives a page a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.
  */
 export async function ticket(request, response) {

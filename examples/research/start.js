@@ -10,7 +10,7 @@ const hosts = new Hosts(nodes);
 const threadId = `research-${crypto.randomUUID().slice(0, 8)}`;
 
 /**
- * During an answer, a message waits in the queue of the thread. There the agent's inbox finds it. The research
+ * During a reply, a message waits in the queue of the thread. There the agent's inbox finds it. The research
  * takes long, so it keeps waiting while no host is alive.
  * @param {string} content
  */

@@ -1,5 +1,5 @@
-// The host answers the questions of all pages. Any number of hosts can run. If one dies, another one continues its
-// answers.
+// The host replies to the messages of all frontends. Any number of hosts can run. If one dies, another one continues
+// its replies.
 import { agentOf } from "./agent.js";
 import { log } from "./log.js";
 import { model } from "./model.js";

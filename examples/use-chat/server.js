@@ -1,10 +1,10 @@
-// The web server: it serves the page, gives it tickets, and passes /v1 to a node. It never sees an answer of the agent.
+// The web server: it serves the page, gives it tickets, and passes /v1 to a node. It never sees a reply of the agent.
 import react from "@vitejs/plugin-react";
 import { createServer } from "vite";
 import { log, nodes } from "./log.js";
 
 /**
- * Answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * Gives a page a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.
  * @type {import("vite").Connect.SimpleHandleFunction}
  */

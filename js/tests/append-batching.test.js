@@ -11,7 +11,7 @@ import { random, startCluster, until } from "./stage.js";
 /**
  * @typedef {{ route: string, body: string, port?: number }} Request
  * @typedef {"before" | "after" | "half" | number | undefined} Fault when the connection breaks, or the status of the
- *   answer
+ *   response
  * @typedef {import("../index.js").Runlog} Runlog
  */
 
@@ -224,7 +224,7 @@ it("a rejected, fenced, cancelled or large append concerns only its run", async 
   );
 });
 
-it("requests without an answer do not hold up other runs", async (t) => {
+it("requests without a response do not hold up other runs", async (t) => {
   const gate = new EventTarget();
   const open = once(gate, "open").then(() => undefined);
   const { log, requests } = await behindProxy(t, ({ body }) => (body.includes("stuck") ? open : undefined));

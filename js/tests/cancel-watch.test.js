@@ -24,7 +24,7 @@ const agents = {
 };
 
 for (const [agent, create] of Object.entries(agents)) {
-  it(`keeps the place of a ${agent} until the time of the cancel is over`, async () => {
+  it(`keeps the slot of a ${agent} until the time of the cancel is over`, async () => {
     const { log } = cluster;
     const { runId } = await log.ask({}, { agent, limit: { key: agent, max: 1 } });
     /** @type {string | undefined} */
@@ -42,7 +42,7 @@ for (const [agent, create] of Object.entries(agents)) {
   });
 }
 
-it("keeps the place while the run cannot be read", async (t) => {
+it("keeps the slot while the run cannot be read", async (t) => {
   const agent = "unread";
   const { runId } = await cluster.log.ask({}, { agent, limit: { key: agent, max: 1 } });
   let isBusy = false;

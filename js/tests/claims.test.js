@@ -94,7 +94,7 @@ describe("ask", () => {
     assert.deepEqual([run?.agent, run?.limit, run?.wait], ["later", limit, { for: "time", until: startAt.getTime() }]);
   });
 
-  it("queues messages with the ids of its tenant, and each answer knows the one before", async () => {
+  it("queues messages with the ids of its tenant, and each reply knows the one before", async () => {
     const acme = runlog(cluster.urls, { tenant: "acme" });
     for (const runId of ["a", "b", "c"])
       await acme.ask(question(runId), { runId, threadId: "chat", onBusy: "enqueue" });
@@ -219,7 +219,7 @@ describe("serve", () => {
     for (const { runId } of asked) assert.equal((await log.run(runId))?.status, "completed");
   });
 
-  it("gets the runs of a claim whose answer was lost, and reads what the answer lacks", async () => {
+  it("gets the runs of a claim whose response was lost, and reads what the response lacks", async () => {
     const { runId } = await log.ask({ ...question("lost"), forwardedProps: 7 }, { agent: "lost" });
     let claims = 0;
     const host = spied("/v1/claims", async (_, send) => {
@@ -239,7 +239,7 @@ describe("serve", () => {
   });
 
   for (const how of ["close", "drain", "signal"]) {
-    it(`gives back a run whose answer is on its way at a ${how}`, async () => {
+    it(`gives back a run whose response is on its way at a ${how}`, async () => {
       const { runId } = await log.ask(question("?"), { agent: how });
       const given = gate();
       const stop = new AbortController();

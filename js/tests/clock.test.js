@@ -32,7 +32,7 @@ it("a host whose clock is ahead ends the wait of another host at the same time o
   assert.equal(second.toLog(second.fromRecord(until, first.stamp)), first.toLog(until) + 10);
 });
 
-it("a host that was paused while its claim was answered ends no wait early", (t) => {
+it("a host that was paused during the response to its claim ends no wait early", (t) => {
   machine(t);
   const paused = new Clock({ now: start - 4000, leaps: 0 }, 4000);
   const next = new Clock({ now: start, leaps: 0 });
@@ -46,7 +46,7 @@ it("a jump of the log's time ends no wait", (t) => {
   assert.equal(second.fromRecord(start + 7000, first.stamp), start + 7000);
 });
 
-it("the end of a question moves only if the nodes are ahead", (t) => {
+it("the end of an interrupt moves only if the nodes are ahead", (t) => {
   machine(t);
   const ends = [start - hourMs, start + 1000, start + hourMs].map((clock) =>
     new Clock({ now: start + 5 * hourMs, clock }).expiry("2027-01-01T00:00:00.000Z"),

@@ -124,7 +124,7 @@ describe("a mistake", { concurrency: 3 }, () => {
       },
     ));
 
-  it("the run after an answer has the mistake", () =>
+  it("the run after a decision has the mistake", () =>
     finds(
       /It has no key/,
       (effect) => async (run) => {
@@ -160,7 +160,7 @@ describe("a correct agent", { concurrency: 3 }, () => {
     });
   });
 
-  it("keeps the input of a declared agent after an answer", async () => {
+  it("keeps the input of a declared agent after a decision", async () => {
     const orders = new Set();
     await crashTest(
       () => async (run) => {
@@ -252,7 +252,7 @@ describe("the option status", { concurrency: 2 }, () => {
   };
   const options = /** @type {const} */ ({ status: "completed", metadata: { user: "ann" } });
 
-  it("applies to the run after the last answer, which has the metadata, too", async () => {
+  it("applies to the run after the last decision, which has the metadata, too", async () => {
     await crashTest(() => asking, { ...options, answer: () => true });
     await assert.rejects(
       crashTest(() => asking, { ...options, answer: () => false }),
@@ -260,7 +260,7 @@ describe("the option status", { concurrency: 2 }, () => {
     );
   });
 
-  it("finds a question without an answer", () =>
+  it("finds an interrupt without a decision", () =>
     assert.rejects(
       crashTest(() => asking, options),
       /ends as waiting.*Pass answer/s,

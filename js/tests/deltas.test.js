@@ -18,7 +18,8 @@ after(() => cluster.stop());
 /**
  * Runs an agent, and returns its events.
  * @param {(run: Run) => unknown} agent
- * @param {(body: string) => unknown} [afterAnswer] is called before the host gets an answer. If it throws, the answer
+ * @param {(body: string) => unknown} [afterAnswer] is called before the host gets a response. If it throws, the
+ *   response
  *   is lost
  */
 async function recorded(agent, afterAnswer) {
@@ -130,7 +131,7 @@ it("keeps the events that an agent returns or emits", async () => {
 });
 
 /**
- * Returns runs that share a pace. Their appends get an answer when the test says so.
+ * Returns runs that share a pace. Their appends get a response when the test says so.
  * @param {AppendPacer} pace
  */
 function paced(pace) {
@@ -195,7 +196,7 @@ for (const [what, write] of Object.entries(urgent)) {
   });
 }
 
-it("sends the text of other runs while appends have no answer", async () => {
+it("sends the text of other runs while appends have no response", async () => {
   const { runs, sent } = paced(new AppendPacer(1, 1));
   for (const run of runs) run.say("a");
   await until("three appends", async () => (await sent()).length === 3);

@@ -56,7 +56,7 @@ it("warns of a name that branches without a fixed order share", async (t) => {
   );
 });
 
-it("warns of a question about a call that was not made", async (t) => {
+it("warns of an interrupt about a call that was not made", async (t) => {
   let made = false;
   assert.deepEqual(
     await warningsOf(t, async (run) => {

@@ -427,7 +427,7 @@ it("a retry from a step replaces its result", async (t) => {
   assert.deepEqual(await log.result((await log.retry(runId, { from: "model#1" })).runId), { n: 1 });
 });
 
-it("options in the wrong place are refused", async () => {
+it("options in the wrong position are rejected", async () => {
   await assert.rejects(log.retry("run", /** @type {any} */ (true)), /force: true/);
   await assert.rejects(
     log.ticket([{ may: ["create"], thread: "t", runs: { metadata: { plan: undefined } } }]),

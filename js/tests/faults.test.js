@@ -61,7 +61,7 @@ async function host(options) {
 }
 
 describe("faults", () => {
-  it("each event is in the log once, whatever requests and answers get lost", async () => {
+  it("each event is in the log once, whatever requests and responses get lost", async () => {
     await Promise.all(
       Array.from({ length: 12 }, (_, i) => i + 1).map(async (seed) => {
         const next = random(seed);
@@ -84,7 +84,7 @@ describe("faults", () => {
     );
   });
 
-  it("a run that is taken over at any place is the undisturbed run", async () => {
+  it("a run that is taken over at any point is the undisturbed run", async () => {
     const length = [...turns({ runId: "" })].length;
     await Promise.all(
       Array.from({ length }, async (_, place) => {

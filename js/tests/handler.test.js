@@ -53,7 +53,7 @@ async function wakeFor(t, agent, nodes = cluster, client = log) {
 }
 
 describe("a handler", { concurrency: true }, () => {
-  it("completes ten steps in a process that is frozen after each answer, also during an election", async (t) => {
+  it("completes ten steps in a process that is frozen after each response, also during an election", async (t) => {
     const three = await startCluster({ flags: [allowLoopback] });
     const client = runlog(three.urls);
     const host = fork(new URL("function-host.js", import.meta.url), [JSON.stringify(three.urls)], { execArgv: [] });

@@ -56,7 +56,7 @@ export async function wholeRecordsOf(url, runId) {
 }
 
 /**
- * Returns a record without the members that differ from one test to the next.
+ * Returns a record without the fields that differ from one test to the next.
  * @param {any} record
  */
 export const steady = (record) =>

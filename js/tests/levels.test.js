@@ -5,7 +5,7 @@ import { runlog } from "../index.js";
 import { packageLevel } from "../src/cluster/levels.js";
 import { startCluster, until } from "./stage.js";
 
-it("the package sends its level, and a page on another origin needs no header for it", async (t) => {
+it("the package sends its level, and a web page on another origin needs no header for it", async (t) => {
   const cluster = await startCluster({ single: true });
   t.after(() => cluster.stop());
   await until(

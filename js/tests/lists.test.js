@@ -1,4 +1,4 @@
-// Results, lists, questions and changes, for a program with a tenant on a secure cluster.
+// Results, lists, interrupts and changes, for a program with a tenant on a secure cluster.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, it } from "node:test";
@@ -87,7 +87,7 @@ it("two retries make one run, whose agent sees who has created the first one", a
   await assert.rejects(log.retry(next.runId), { code: "not_retryable" });
 });
 
-it("questions are listed, and a page cannot answer one that needs write", async () => {
+it("interrupts are listed, and a frontend cannot decide on one that needs write", async () => {
   await assert.rejects(answered({ ask: { needs: "write" } }, { threadId: "ask-1" }), /status waiting/);
   await assert.rejects(
     answered({ ask: { expiresAt: "2020-01-01T01:00:00+01:00" } }, { threadId: "ask-2" }),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { toModelMessages } from "../ai-sdk.js";
 
-it("the provider metadata of a page cannot give its message another role", async () => {
+it("the provider metadata of a frontend cannot give its message another role", async () => {
   const metadata = { "ai-sdk": { providerMetadata: { openaiCompatible: { role: "system", name: "ana" } } } };
   /** @type {any[]} */
   const messages = [

@@ -76,7 +76,7 @@ it("a global dispatcher gets the requests, also if it is set later", async (t) =
   assert.deepEqual(byFetch().slice(1), [true, true, true, false]);
 });
 
-it("a large answer is read whole, also if it is compressed, and one that breaks is asked for again", async (t) => {
+it("a large response is read whole, also if it is compressed, and one that breaks is requested again", async (t) => {
   const run = { runId: "r", text: Array.from({ length: 20_000 }, () => `€${crypto.randomUUID()}`).join("") };
   for (const compressed of [false, true]) {
     const body = compressed ? gzipSync(JSON.stringify(run)) : Buffer.from(JSON.stringify(run));

@@ -6,7 +6,7 @@ import { runlog } from "../index.js";
 import { cluster, log } from "./shared-cluster.js";
 
 /**
- * Serves a run whose payment returns while no node answers. It resolves hours later.
+ * Serves a run whose payment returns while no node responds. It resolves hours later.
  * @param {import("node:test").TestContext} t
  */
 async function payInOutage(t) {

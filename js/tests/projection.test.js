@@ -33,7 +33,7 @@ after(async () => {
 const command = (...words) => run(cluster.binary, [...words, "--server", cluster.urls.join(",")], { cwd: cluster.dir });
 
 /**
- * Records runs in the threads of a user. Every third one asks a question.
+ * Records runs in the threads of a user. Every third one raises an interrupt.
  * @param {string} user
  * @param {number} count
  */

@@ -251,7 +251,7 @@ describe("an inbox whose signal aborts", { concurrency: true }, () => {
     assert.equal(outcomes.size, 2);
   });
 
-  it("rejects at the same place after each crash", async () => {
+  it("rejects at the same point after each crash", async () => {
     const { points } = await crashTest(() => async (run) => {
       const over = new AbortController();
       const say = (/** @type {string} */ text) => run.step("say", () => text);

@@ -1,4 +1,4 @@
-// Answers that are not from runlog. The node and the proxy are mocks. conformance/proxies has real ones.
+// Responses that are not from runlog. The node and the proxy are mocks. conformance/proxies has real ones.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -23,7 +23,7 @@ async function mock(t, answer) {
 }
 
 /**
- * Answers each request of these tests.
+ * Serves each request of these tests.
  * @type {Listener}
  */
 const node = ({ headers }, response) =>
@@ -54,7 +54,7 @@ const append = (/** @type {Nodes} */ nodes, events = "[]") =>
   new AppendBatcher(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
 
 /**
- * Each use fails unless it gets the answer of the node.
+ * Each use fails unless it gets the response of the node.
  * @type {Record<string, (log: any) => Promise<unknown>>}
  */
 const uses = {
@@ -65,9 +65,9 @@ const uses = {
   serve: (log) => log.serve(() => {}, { idleMs: 1 }),
 };
 
-describe("the page of a proxy", { concurrency: true }, () => {
+describe("the response of a proxy", { concurrency: true }, () => {
   for (const [kind, answer] of Object.entries(pages)) {
-    it(`is no answer: ${kind}`, async (t) => {
+    it(`is no response of runlog: ${kind}`, async (t) => {
       await Promise.all(
         Object.values(uses).map(async (use) => {
           let left = 0;
@@ -83,7 +83,7 @@ describe("the page of a proxy", { concurrency: true }, () => {
     });
 
     if (kind !== "521")
-      it(`means a wrong address if runlog has never answered: ${kind}`, async (t) => {
+      it(`means a wrong address if runlog has never responded: ${kind}`, async (t) => {
         const url = await mock(t, answer);
         await Promise.all(
           Object.values(uses).map((use) =>
@@ -179,7 +179,7 @@ it("other JSON is neither a conversation nor the keys of the cluster", async (t)
   }
 });
 
-it("requests leave a node that does not answer a probe", async (t) => {
+it("requests leave a node that does not respond to a probe", async (t) => {
   let asked = false;
   const nodes = new Nodes([await mock(t, () => (asked = true)), await mock(t, node)]);
   const open = nodes.json("/v1/runs", { attemptMs: 600_000 });

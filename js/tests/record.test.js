@@ -199,7 +199,7 @@ describe("record", () => {
     }
   });
 
-  it("is completed also if a renewal learns of the end before the last append has its answer", async () => {
+  it("is completed also if a renewal learns of the end before the last append has its response", async () => {
     let renewals = 0;
     const slow = runlog(cluster.urls, {
       leaseMs: 1000,
@@ -343,7 +343,7 @@ describe("tail", () => {
       fetch: async (...request) => {
         if (++streams % 3 === 0) throw new TypeError("refused");
         const response = await fetch(...request);
-        let bytes = 3000; // of each answer
+        let bytes = 3000; // of each response
         const cut = new TransformStream({
           transform(chunk, controller) {
             controller.enqueue(chunk.subarray(0, bytes));
@@ -368,7 +368,7 @@ describe("runlog", () => {
     assert.throws(() => runlog(/** @type {any} */ (undefined)), /give the address/);
   });
 
-  it("explains an answer that is not from runlog", async () => {
+  it("explains a response that is not from runlog", async () => {
     const proxy = runlog("http://proxy.test/base/", {
       headers: async () => ({ Authorization: "Bearer t" }),
       fetch: async (url, init) => {

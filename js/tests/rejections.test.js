@@ -10,7 +10,7 @@ before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
 /**
- * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the answer gets lost. With
+ * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the response gets lost. With
  * `late`, that attempt arrives after the next request to the same address of its run.
  * @param {number} status
  * @param {"passes" | "stops" | "late"} first
@@ -110,7 +110,7 @@ it("the end of a run counts if it is stored", async (t) => {
   assert.deepEqual([status, tail], ["completed", (await runlog(cluster.urls).run(run.runId))?.tail]);
 });
 
-it("a question is too large only if no attempt can have created its run", async (t) => {
+it("a user message is too large only if no attempt can have created its run", async (t) => {
   const log = behindProxy(t);
   await assert.rejects(log.ask({ state: marked(413, "stops") }), { code: "too_large" });
   await assert.rejects(log.ask({ state: marked(413, "passes") }), {

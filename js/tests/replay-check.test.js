@@ -118,7 +118,7 @@ describe("check", { concurrency: true }, () => {
     ));
 });
 
-it("gives a declared agent its inputs after an answer", async () => {
+it("gives a declared agent its inputs after a decision", async () => {
   const agent = defineAgent("refunds");
   const host = runlog(cluster.url);
   const threadId = "refund";

@@ -24,7 +24,7 @@ it("thousands of calls at once need fewer than 1,024 files", async (t) => {
   assert.match(stdout, /1500/);
 });
 
-/** Answers a request only when the test does. */
+/** Responds to a request only when the test does. */
 function heldNodes() {
   /** @type {{ headers: Headers, answer: (response: Response) => void }[]} */
   const sent = [];
@@ -65,7 +65,7 @@ it("renewals, cancels, appends and reads pass waiting writes, and polls take no 
   await Promise.all(calls);
 });
 
-it("the wait for a slot uses no patience, and shifts no start time", async (t) => {
+it("the wait for a slot does not count toward the timeout, and shifts no start time", async (t) => {
   const { send, fill, answer } = heldNodes();
   const later = Date.now() + 100_000;
   const calls = [...fill("/v1/runs"), send("/v1/runs", { sendsClock: true })];

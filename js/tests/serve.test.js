@@ -52,7 +52,7 @@ function* echo({ runId, messages }) {
 /** @param {string} threadId */
 const texts = async (threadId) => (await log.thread(threadId)).messages.map(({ content }) => content);
 
-it("serve answers each run once, also those from before", async () => {
+it("serve executes each run once, also those from before", async () => {
   await log.ask(question("q1", "one"), { threadId: "talk" });
   const hosts = [1, 2, 3].map(() => runlog(cluster.urls));
   let answers = 0;
@@ -73,7 +73,7 @@ it("serve answers each run once, also those from before", async () => {
   await Promise.all(serving);
 });
 
-it("another process finishes the answer of one that stops", async () => {
+it("another process finishes the reply of one that stops", async () => {
   const first = runlog(cluster.urls);
   /** @type {boolean[]} */
   const takenOver = [];
@@ -106,7 +106,7 @@ it("another process finishes the answer of one that stops", async () => {
   );
 });
 
-it("an answer that cannot be continued ends with an error", async () => {
+it("a reply that cannot be continued ends with an error", async () => {
   const first = runlog(cluster.urls);
   const serving = first.serve(
     async function* ({ signal }) {

@@ -1,4 +1,4 @@
-// A drain beside nodes that take requests and never answer.
+// A drain beside nodes that take requests and never respond.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";

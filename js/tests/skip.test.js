@@ -13,7 +13,7 @@ const hour = 3_600_000;
 /**
  * Returns a cluster that ends with a test.
  * @param {import("node:test").TestContext} t
- * @param {import("../testing.js").Agent} [agent] answers its runs
+ * @param {import("../testing.js").Agent} [agent] executes its runs
  */
 async function clusterOf(t, agent) {
   const cluster = await testCluster();
@@ -100,7 +100,7 @@ describe("a skip", { concurrency: 3 }, () => {
     );
   });
 
-  it("lets a question expire, also one from after a skip", async (t) => {
+  it("lets an interrupt expire, also one from after a skip", async (t) => {
     const { log, skip } = await clusterOf(t, async (run) => {
       await run.sleep("short", 4000);
       await run.step("ask", () => run.interrupt("ok", { expiresAt: new Date(Date.now() + hour) }));

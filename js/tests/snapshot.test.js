@@ -82,7 +82,7 @@ it("objects are changed in place, also with cycles", () => {
   assert.deepEqual(items, ["lamp"]);
 });
 
-it("a member named __proto__ stays a member", () => {
+it("a property named __proto__ stays a property", () => {
   const [first, second] = /** @type {any[]} */ ([{}, {}]);
   const proto = { value: { admin: true }, enumerable: true, writable: true, configurable: true };
   for (const change of changesOf(first, () => Object.defineProperty(first, "__proto__", proto))) apply(second, change);

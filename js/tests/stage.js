@@ -346,7 +346,7 @@ function fetchTrusting(ca) {
 }
 
 /**
- * A fetch that fails as networks do: `before` the request reaches the node, or `after` the node has answered.
+ * A fetch that fails as networks do: `before` the request reaches the node, or `after` the node has responded.
  * @param {() => "before" | "after" | undefined} fault
  * @returns {typeof fetch}
  */
@@ -362,7 +362,7 @@ export function failingFetch(fault) {
 }
 
 /**
- * Returns an error answer as a node gives it.
+ * Returns an error response as a node gives it.
  * @param {number} status
  * @param {string} code
  * @param {string} [detail]

@@ -92,7 +92,7 @@ describe("a step", () => {
     });
   });
 
-  it("runs before its start record is stored, unless it must not repeat, answers a question, or has an old lease", async (t) => {
+  it("runs before its start record is stored, unless it must not repeat, follows an interrupt, or has an old lease", async (t) => {
     /** @type {string[]} */
     const stored = [];
     const watched = runlog(cluster.urls, {
@@ -151,7 +151,7 @@ describe("a step", () => {
     );
   });
 
-  it("of a failed answer does not run again after a new message", async () => {
+  it("of a failed resume does not run again after a new message", async () => {
     let effects = 0;
     const pay = (/** @type {Run} */ run) => run.tool("c", () => `paid ${++effects}`, { repeat: false });
     /**
@@ -267,7 +267,7 @@ describe("a step", () => {
   it("stores a tool result of 16 MiB once, in one append with its record", async () => {
     const text = crypto.randomUUID().padEnd(16 << 20, "x");
     let calls = 0;
-    /** The large requests. A repetition after a timeout counts once. */
+    /** The large requests. A retry after a timeout counts once. */
     const large = new Set();
     const note = (/** @type {string} */ body) =>
       body.length > 2 ** 20 && large.add(`${body.length >> 20} MiB, record: ${body.includes('"step":"tool:c1#1"')}`);
@@ -284,7 +284,7 @@ describe("a step", () => {
     assert.deepEqual([result, calls, ...large], [true, 1, "16 MiB, record: true"]);
   });
 
-  it("is stored once if requests and answers get lost", async () => {
+  it("is stored once if requests and responses get lost", async () => {
     const next = random(7);
     const lossy = runlog(cluster.urls, {
       fetch: failingFetch(() => /** @type {const} */ (["before", "after"])[Math.floor(next() * 8)]),

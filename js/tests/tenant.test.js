@@ -140,7 +140,7 @@ for (const [where, clients] of clusters) {
       await run.done;
     });
 
-    it("a page asks and reads with a ticket for its conversation only", async () => {
+    it("a frontend sends and reads with a ticket for its conversation only", async () => {
       const { log, page } = clients();
       const serving = log.serve(function* ({ runId, threadId, messages }) {
         yield* text(`${runId}-answer`, `${threadId}: ${messages.at(-1)?.content}`);
@@ -202,7 +202,7 @@ for (const [where, clients] of clusters) {
   });
 }
 
-it("serve also answers runs whose id has no tenant", async () => {
+it("serve also executes runs whose id has no tenant", async () => {
   const log = runlog(open.urls, { tenant: "acme" });
   const serving = log.serve(({ runId }) => text(runId, "Hi"));
   const all = runlog(open.urls);
@@ -219,7 +219,7 @@ it("a tenant is a name, and belongs to the client", () => {
   assert.equal(/** @type {any} */ (runlog(open.urls, { tenant: "acme:" }))._tenant.prefix, "acme:");
 });
 
-it("serve says why a credential cannot answer", async () => {
+it("serve says why a credential cannot execute runs", async () => {
   const other = secure.key("--tenant", "globex", "--may", "read,write,create");
   const reader = secure.key("--tenant", "acme", "--may", "read,create");
   const expired = secure.key("--tenant", "acme", "--may", "read,write,create", "--expires", "1ms");
@@ -248,7 +248,7 @@ it("serve says why a credential cannot answer", async () => {
   }
 });
 
-it("a page continues with a new ticket, and gets each event once", async () => {
+it("a frontend continues with a new ticket, and gets each event once", async () => {
   const log = trusting({ tenant: "acme", access: key });
   let tickets = 0;
   const lifetimes = [500, 4000]; // a request fails if the ticket that replaces an expired one has expired, too

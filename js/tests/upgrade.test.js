@@ -37,7 +37,7 @@ it("steps and serve wait for the end of a rolling upgrade, and agents with event
   });
 
   /**
-   * An agent with events records an answer, and its run is taken over.
+   * An agent with events records a reply, and its run is taken over.
    * @param {string} threadId
    */
   async function answerWithEvents(threadId) {

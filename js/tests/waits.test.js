@@ -159,7 +159,7 @@ describe("steps that wait", { concurrency: true }, () => {
     assert.equal(Math.round(((await asleep()) - Date.now()) / hourMs), 6);
   });
 
-  it("do each thing once although requests and answers get lost", async (t) => {
+  it("do each thing once although requests and responses get lost", async (t) => {
     const next = random(38);
     let children = 0;
     const { say, end } = await serving(

@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 export const allowLoopback = "--webhook-allow=127.0.0.1/32";
 
 /**
- * Makes the cluster wake an address for the runs of an agent. It does not repeat a wake that was answered.
+ * Makes the cluster wake an address for the runs of an agent. It does not repeat a wake that got a response.
  * @param {import("./stage.js").Cluster} cluster
  * @param {string} agent
  * @param {string} url

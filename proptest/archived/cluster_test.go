@@ -86,13 +86,13 @@ func (a answer) String() string {
 	return fmt.Sprintf("%d %scut=%v after %s: %.600s", a.status, a.header, a.cut, a.took, a.body)
 }
 
-// same reports whether two answers differ only in their duration.
+// same reports whether two responses differ only in their duration.
 func (a answer) same(b answer) bool {
 	a.took = b.took
 	return a == b
 }
 
-// is reports whether the answer is a problem.
+// is reports whether the response is a problem.
 func (a answer) is(status int, code string) bool {
 	return a.status == status && (a.body == "" || strings.Contains(a.body, `"code":"`+code+`"`)) // HEAD has no body
 }
@@ -104,7 +104,7 @@ var contentHeaders = []string{
 // clusterInETag matches the digits by which the ETags of two clusters differ.
 var clusterInETag = regexp.MustCompile(`:\d{20}`)
 
-// send sends a request to a node and reads the whole answer.
+// send sends a request to a node and reads the whole response.
 func (c *cluster) send(node int, r request) (a answer) {
 	began := time.Now()
 	defer func() { a.took = time.Since(began) }()

@@ -24,7 +24,7 @@ import (
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
-// secretRun writes an ended run that has the text secret-<run>- in every place that a run has for content.
+// secretRun writes an ended run that has the text secret-<run>- in every field that a run has for content.
 func (c *cluster) secretRun(run, thread string) {
 	c.t.Helper()
 	secret := "secret-" + run + "-"

@@ -140,7 +140,7 @@ func TestPackDamaged(t *testing.T) {
 	}
 }
 
-// If the bucket fails after an answer has begun, the answer does not look complete.
+// If the bucket fails after a response has begun, the response does not look complete.
 func TestBegunAnswersAreCutOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

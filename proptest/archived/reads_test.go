@@ -18,8 +18,8 @@ var (
 	ndjson = []string{"Accept", "application/x-ndjson"}
 )
 
-// readsOfRun returns all kinds of reads of a run's events. at is an offset. Every answer ends by itself if the run has
-// ended.
+// readsOfRun returns all kinds of reads of a run's events. at is an offset. Every response ends by itself if the run
+// has ended.
 func readsOfRun(run string, at int) []request {
 	p, stream := "/v1/runs/"+run, "/v1/stream/runs/"+run
 	offset := fmt.Sprint(at)
@@ -63,7 +63,7 @@ func readsOfThread(thread, head string) []request {
 	}
 }
 
-// connect reads a thread as an AG-UI client does. The answer ends by itself if no run is open.
+// connect reads a thread as an AG-UI client does. The response ends by itself if no run is open.
 func connect(thread string) request {
 	return request{"POST", "/v1/threads/" + thread + "/connect", `{"runId":"new"}`, sse}
 }

@@ -30,7 +30,7 @@ var (
 // has faults. Each of its nodes must give the same bytes as the other cluster on every route. While the bucket has a
 // fault, it may also say so.
 //
-// Both clusters get each write at the same moment of virtual time, so even the times in the answers are the same.
+// Both clusters get each write at the same moment of virtual time, so even the times in the responses are the same.
 func TestSameAnswers(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.Seeds(cmp.Or(*schedules, 1), cmp.Or(*schedules, 10)) {
@@ -164,7 +164,7 @@ func (p *pair) compare(r request, nodes ...int) {
 	}
 }
 
-// difference shows the first place at which two texts differ.
+// difference shows the first position at which two texts differ.
 func difference(got, want string) string {
 	at := 0
 	for at < min(len(got), len(want)) && got[at] == want[at] {
@@ -198,7 +198,7 @@ func (p *pair) append(r *run, events ...string) bool {
 	return ok
 }
 
-// begin begins a run. It can follow an earlier run of its thread, and answer an interrupt.
+// begin begins a run. It can follow an earlier run of its thread, and decide on an interrupt.
 func (p *pair) begin() {
 	r := &run{id: fmt.Sprint("r", len(p.runs)), thread: pick(p.rnd, threads)}
 	first := strings.TrimSuffix(started(r.id, r.thread), "}")
@@ -268,7 +268,7 @@ func (p *pair) changeFork() {
 	}
 }
 
-// patch needs the bucket, because its answer has values from the terminal event.
+// patch needs the bucket, because its response has values from the terminal event.
 func (p *pair) patch() {
 	p.setFault(nil)
 	time.Sleep(time.Until(p.doubtful))
@@ -292,7 +292,7 @@ func (p *pair) changeSetting() {
 	}
 }
 
-// hang is a bucket that does not answer. It is shorter than the limit of a read, because a schedule has many reads.
+// hang is a bucket that does not respond. It is shorter than the limit of a read, because a schedule has many reads.
 const hang = 500 * time.Millisecond
 
 func (p *pair) changeFault() {
@@ -346,7 +346,7 @@ func (p *pair) crashInWork() {
 			return do()
 		}
 		if after {
-			_ = do() // the leader never gets the answer
+			_ = do() // the leader never gets the response
 		}
 		close(reached)
 		return faultybucket.Hang(ctx, r, do)

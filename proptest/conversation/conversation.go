@@ -1,6 +1,6 @@
 package conversation
 
-// Conversation is a user's question and the agent's work on it.
+// Conversation is a user's message and the agent's work on it.
 type Conversation struct {
 	Question Text
 	Turns    []Turn
@@ -8,11 +8,11 @@ type Conversation struct {
 	Server   Server
 }
 
-// Turn is one answer of a model with its effects. Each part is optional.
+// Turn is one reply of a model with its effects. Each part is optional.
 type Turn struct {
 	Reasoning Text
 	Answer    Text
-	Chunked   bool   // the answer uses TEXT_MESSAGE_CHUNK instead of START, CONTENT and END
+	Chunked   bool   // the reply uses TEXT_MESSAGE_CHUNK instead of START, CONTENT and END
 	Calls     []Call // they run in parallel
 	// Order interleaves the calls. Each number chooses the unfinished call that sends the next event. After the last
 	// number, the calls take turns.

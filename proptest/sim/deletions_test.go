@@ -73,7 +73,7 @@ func (s *simulation) runsOfDeletedChat() (runs []event.Run) {
 	return runs
 }
 
-// excuses reports whether a violation is about the deleted chat. The other laws cannot judge it, because they read its runs.
+// excuses reports whether a violation is about the deleted chat. The other laws cannot check it, because they read its runs.
 func (s setting) excuses(v violation) bool {
 	return s.deletes && v.law != lawOfDeletion && strings.HasPrefix(string(v.thread), deletedChat)
 }

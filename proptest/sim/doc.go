@@ -1,7 +1,7 @@
 // Package sim is one simulation for all features. It is not part of the product.
 //
 // A seed makes programs (see package program), users and faults. Whole nodes and Go hosts then run in virtual time. Hosts and
-// users note what they do and see in a history outside runlog, and the laws judge only that history.
+// users record what they do and see in a history outside runlog, and the laws check only that history.
 //
 // Every tenth seed has three nodes. Users ask, interrupt, cancel, approve and retry. Hosts are killed at any append or in a
 // loop, paused, drained, or crashed by a step. Nodes restart, lose elections or packets, purge runs, forget ids and have
@@ -22,7 +22,7 @@
 // longer than the window. Every fifth seed has three nodes. The same laws hold, and these too:
 //
 //   - No job is lost, no host gets a run of a paused agent, and concurrency holds.
-//   - Claims keep their order, and no place stays empty while a run is ready. These two laws judge only times without
+//   - Claims keep their order, and no slot stays empty while a run is ready. These two laws check only times without
 //     faults.
 //   - Each time of a schedule creates at most one run, and none is missed. The schedules use only @every.
 //

@@ -27,7 +27,7 @@ import (
 // The faults of hosts.
 const (
 	killed  = "is killed"
-	paused  = "is paused" // its requests and answers wait, so it can lose its runs without knowing it
+	paused  = "is paused" // its requests and responses wait, so it can lose its runs without knowing it
 	drained = "is drained"
 	stopped = "is stopped" // it releases its runs at once
 )
@@ -44,14 +44,14 @@ type host struct {
 	work      context.Context // of Serve
 	stop      context.CancelFunc
 	drain     chan struct{}
-	gone      chan struct{} // closed when its successor may start
+	gone      chan struct{} // closed when the next host may start
 	leave     func()        // closes gone
 	awake     atomic.Pointer[chan struct{}]
 
 	// The following say at which append its fault comes.
 	strike   func()
 	strikeAt int64   // from 1. 0: at none
-	part     float64 // of that append that is sent before. Above 1, the cluster has answered
+	part     float64 // of that append that is sent before. Above 1, the cluster has responded
 	appends  atomic.Int64
 }
 
@@ -246,8 +246,8 @@ func (h *host) awaitAwake(ctx context.Context) error {
 	return nil
 }
 
-// silence is the result of a request that has not reached its end. A dead host gets a final answer, so that its goroutines
-// spend no time on further attempts.
+// silence is the result of a request that has not reached its end. A dead host gets a final response, so that its
+// goroutines spend no time on further attempts.
 func silence(err error) (*http.Response, error) {
 	if err != nil {
 		return nil, err

@@ -94,7 +94,7 @@ func (s *simulation) agent(ctx context.Context, on *host, r event.Run) (err erro
 	return steps.Return(ctx, job.Label)
 }
 
-// checkFirstInput is called in a run with an answer.
+// checkFirstInput is called in a run with a decision.
 func (x interpreter) checkFirstInput(ctx context.Context) error {
 	first, err := steps.TypedAgent[input, string](x.stay.Agent).FirstInput(ctx)
 	if err != nil && !errors.Is(err, client.ErrNoFirstInput) {

@@ -23,7 +23,7 @@ func newSettingOfJobs(seed uint64) setting {
 	s, d := newSetting(seed), roll(seed, "jobs")
 	s.queue, s.keptBy, s.drills = true, pick(d, byOption, bySetting, byPause), !s.retention && d.chance(0.4)
 	s.agents = pick(d, []event.AgentName{""}, []event.AgentName{"", "writer"}, []event.AgentName{"reader", "writer"})
-	s.hostFaults = s.crashLoop || d.chance(0.4) // the laws of order judge only calm times
+	s.hostFaults = s.crashLoop || d.chance(0.4) // the laws of order check only calm times
 	s.nodeFaults = s.nodeFaults || d.chance(0.3)
 	if seed%5 == 4 {
 		s.nodes, s.nodeFaults = 3, true

@@ -94,7 +94,7 @@ func alike(one, other *outcome) bool {
 	return a.Text == b.Text && a.Code == b.Code && a.RunID == b.RunID && a.Cause == b.Cause && one.declined == other.declined
 }
 
-// attemptsFollowTheRetry looks at the steps that no other step or answer can begin anew.
+// attemptsFollowTheRetry looks at the steps that no other step or decision can begin anew.
 func attemptsFollowTheRetry(c court) {
 	own := where(c.attempts, func(a *attempt) bool {
 		return a.Outer == nil || !a.Outer.Within(func(p *program.Place) bool { return p.Retry != nil })

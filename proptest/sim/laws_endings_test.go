@@ -106,7 +106,7 @@ func (h *history) failsItsCall(child *run, o *outcome) bool {
 	return !child.finished() || child.status() == event.StatusWaiting && h.isStopped(child, o)
 }
 
-// isStopped reports whether a timeout or a cancel can have ended a call while its child waited for an answer.
+// isStopped reports whether a timeout or a cancel can have ended a call while its child waited for a decision.
 func (h *history) isStopped(child *run, o *outcome) bool {
 	return o.Child.TimeoutMs > 0 || slices.ContainsFunc(h.created, func(r *run) bool {
 		return strings.HasPrefix(string(child.thread), string(r.thread)+"/") && r.stop() != nil
@@ -184,7 +184,7 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 			had := later.first(event.ChangeAcquired, event.ChangeEnded)
 			if later.offset() > r.of.end().Offset { // the user has gone on after the failure
 				had = later.first(event.ChangeCreated)
-			} else if later.isAnswer() { // it has closed its question, wherever it is in the queue
+			} else if later.isAnswer() { // it has closed its interrupt, wherever it is in the queue
 				had = later.first(event.ChangeReady, event.ChangeEnded)
 				if later.isOpenDuring(r.at, r.at) {
 					return true

@@ -13,7 +13,7 @@ import (
 
 // "Every run ends" shows that nested calls do not deadlock, and "a run ends only for a reason" that no job is lost.
 
-// termsAreInherited looks at what hosts are told about children, answers and retries, too.
+// termsAreInherited looks at what hosts are told about children, decisions and retries, too.
 func termsAreInherited(c court) {
 	for _, s := range c.stays {
 		want := c.terms[s.job]
@@ -118,7 +118,7 @@ func (h *history) borrows(r *run, at event.Offset) bool {
 // concurrencyHolds counts the runs on hosts whenever one more gets a host. A caller does not count beside its descendant.
 //
 // Callers can also wait for a child of another agent, or for one that needs a limit. To end such a wait, a child or the run that
-// keeps the limit may get the place of any caller.
+// keeps the limit may get the slot of any caller.
 func concurrencyHolds(c court) {
 	for _, r := range c.created {
 		for _, got := range r.acquisitions() {
@@ -136,7 +136,7 @@ func concurrencyHolds(c court) {
 			}
 			working := where(onHosts, func(caller *run) bool {
 				descends := func(other *run) bool { return other.offset() < got.Offset && other.descendsFrom(caller) }
-				// After its child has ended, a caller can still wait for its place in the limit.
+				// After its child has ended, a caller can still wait for its slot in the limit.
 				stalled := keepsLimit && caller != r && c.isLimited(caller) && slices.ContainsFunc(c.created, descends)
 				return !stalled && !slices.ContainsFunc(awaited, descends)
 			})

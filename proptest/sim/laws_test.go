@@ -15,7 +15,7 @@ type law struct {
 	check func(court)
 }
 
-// laws judge a whole history. Hosts and users check a few more while they run: see the calls of [history.breaks].
+// laws check a whole history. Hosts and users check a few more while they run: see the calls of [history.breaks].
 var laws = []law{
 	{"every run ends", everyRunEnds},
 	{"a run ends only for a reason", runsEndForReasons},
@@ -55,7 +55,7 @@ var laws = []law{
 	{"no time of a schedule is missed", noTimeIsMissed},
 }
 
-// lawsOfDrills judge a cluster from an old backup. Its history lacks what hosts have done before.
+// lawsOfDrills check a cluster from an old backup. Its history lacks what hosts have done before.
 var lawsOfDrills = []law{
 	{"every run ends after a restore", everyRunEnds},
 	{"no job is lost after a restore", noJobIsLost},
@@ -120,7 +120,7 @@ type identity struct {
 }
 
 // keyed returns the identity of a step for its key. Each end of a caller gets a deferred child of its own, and a call that the
-// run with an answer makes itself is new after each answer.
+// run with a decision makes itself is new after each decision.
 func keyed(p *program.Place, in *stay) identity {
 	if slices.ContainsFunc(lineage(p), func(around *program.Place) bool {
 		return around.Op == program.OpDefer && around != p || around.Op == program.OpTool && around.Answered && !isApproved(around)
@@ -130,8 +130,8 @@ func keyed(p *program.Place, in *stay) identity {
 	return identity{label: p.Label}
 }
 
-// stored returns the identity of a step for its result. After the same answer again, steps outside the approved tool run again,
-// unless they must not be repeated.
+// stored returns the identity of a step for its result. After the same decision again, steps outside the approved tool
+// run again, unless they must not be repeated.
 func stored(p *program.Place, in *stay) identity {
 	if p.Answered && !p.Once && !p.Within(isApproved) {
 		return identity{p.Label, in.origin()}
@@ -192,5 +192,5 @@ func (h *history) chain(r *run) (all []*run) {
 	return all
 }
 
-// offset returns the place of a run's creation among all changes.
+// offset returns the position of a run's creation among all changes.
 func (r *run) offset() event.Offset { return r.changes[0].Offset }

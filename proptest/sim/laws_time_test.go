@@ -55,7 +55,7 @@ func (h *history) waitBegan(o *outcome) time.Duration {
 	return calls[0].at
 }
 
-// mayHaveExpired reports whether the question of a job, or of one of its descendants, has had its time.
+// mayHaveExpired reports whether the interrupt of a job, or of one of its descendants, has had its time.
 func (h *history) mayHaveExpired(job *program.Job, now time.Duration) bool {
 	return slices.ContainsFunc(job.Places(), func(p *program.Place) bool {
 		asked := h.attemptsOf(p.Label)
@@ -93,7 +93,7 @@ func timeoutsComeInTime(c court) {
 }
 
 // timeLimit returns when the time of a run began, and how long it is. The time of a child is that of its call, and it covers
-// questions and answers.
+// interrupts and decisions.
 func (h *history) timeLimit(r *run) (from, limit time.Duration) {
 	if !r.isChild() {
 		if got := r.first(event.ChangeAcquired); got != nil {

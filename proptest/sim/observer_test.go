@@ -95,7 +95,7 @@ func (s *simulation) read(r *run) {
 	}
 }
 
-// awaitQuiet waits until no run is open and no user will act, but not beyond the patience.
+// awaitQuiet waits until no run is open and no user will act, but not beyond the max wait.
 func (s *simulation) awaitQuiet() {
 	quiet := func(tail event.Offset) (is bool) {
 		s.locked(func() {

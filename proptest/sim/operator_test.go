@@ -22,7 +22,7 @@ type period struct {
 	// It was certainly in force for the changes with these offsets whose log time is later than after.
 	from, to event.Offset
 	after    event.Time
-	// These are the times of the two requests and their answers.
+	// These are the times of the two requests and their responses.
 	beginning, began, ending, ended time.Duration
 }
 

@@ -17,7 +17,7 @@ const webhookMark = "-webhook"
 
 func (r *run) isWebhook() bool { return strings.HasSuffix(string(r.id), webhookMark) }
 
-// sendWebhook lets a host answer a webhook after the first run of a job has failed, unless the thread is busy.
+// sendWebhook lets a host respond to a webhook after the first run of a job has failed, unless the thread is busy.
 func (s *simulation) sendWebhook(failed *run, job *program.Job) {
 	hook := s.jobs[job.Label+webhookMark]
 	if hook == nil || failed.id != event.RunID(job.Label) {

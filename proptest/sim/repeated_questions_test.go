@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/proptest/sim/program"
 )
 
-// Some users do not answer a child at once. They write into its thread, and the agent asks the same question again.
+// Some users do not decide on a child's interrupt at once. They write into its thread, and the agent raises the same
+// interrupt again.
 
 // inquiryMark is in the id of the run with such a message.
 const inquiryMark = "-inquiry"
@@ -36,7 +37,7 @@ func (s *simulation) inquire(asker *run, job *program.Job) (asksAgain bool) {
 	}
 	select {
 	case <-r.over:
-	case <-time.After(3 * time.Second): // the inquiry is no child, so it cannot use the place that the caller keeps
+	case <-time.After(3 * time.Second): // the inquiry is no child, so it cannot use the slot that the caller keeps
 		s.cancelRun(id, asker.thread, time.Second)
 	}
 	select {

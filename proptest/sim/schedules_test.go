@@ -23,7 +23,7 @@ type schedule struct {
 
 	// The lock of the history protects the following.
 	threads []event.ThreadID // that have got the first jobs
-	first   time.Time        // from the first answer. It is zero without one
+	first   time.Time        // from the first response. It is zero without one
 }
 
 func (s *simulation) planSchedule(d dice, g *program.Generator, id event.ScheduleID) {

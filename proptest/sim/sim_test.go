@@ -172,7 +172,7 @@ func (s setting) generator() *program.Generator {
 	if s.crashLoop { // a step that crashes its hosts would need too many deaths
 		lacks = append(slices.Clip(lacks), "crash")
 	}
-	if s.drills { // nobody would answer in the drill
+	if s.drills { // nobody would decide in the drill
 		lacks = append(slices.Clip(lacks), "question")
 	}
 	g := program.New(s.seed, lacks)

@@ -27,7 +27,7 @@ type ask struct {
 
 // answer is an approval that a user has sent.
 type answer struct {
-	moment // of the cluster's answer
+	moment // of the cluster's response
 	job    *program.Job
 	thread event.ThreadID
 	again  bool
@@ -36,7 +36,7 @@ type answer struct {
 
 // retry is a request to continue a failed run.
 type retry struct {
-	moment // of the cluster's answer
+	moment // of the cluster's response
 	of     *run
 	next   *run // nil after an error
 	forced bool
@@ -139,8 +139,8 @@ func (s *simulation) ask(a *ask) {
 	}
 }
 
-// follow is a user who wants a job done. The user approves its question, and tries again after a failure. The user of a child
-// only approves, because the retry of the caller continues the child.
+// follow is a user who wants a job done. The user approves its interrupt, and tries again after a failure. The user of
+// a child only approves, because the retry of the caller continues the child.
 func (s *simulation) follow(r *run, job *program.Job) {
 	d, answers := roll(s.seed, "user", job.Label), 0
 	for tries := 0; r != nil && tries < 6; tries++ {
@@ -169,7 +169,7 @@ func (s *simulation) follow(r *run, job *program.Job) {
 	}
 }
 
-// approve answers the question of a job, sometimes too late. It returns the run with the answer, or nil.
+// approve decides on the interrupt of a job, sometimes too late. It returns the run with the decision, or nil.
 func (s *simulation) approve(d dice, thread event.ThreadID, job *program.Job, again bool) *run {
 	if !s.rest(d.upTo(3 * time.Second)) {
 		return nil
@@ -206,7 +206,7 @@ func answerTo(job *program.Job, approved any) input {
 	return in
 }
 
-// answerUnclearly sends an answer that the cluster must reject.
+// answerUnclearly sends a decision that the cluster must reject.
 func (s *simulation) answerUnclearly(thread event.ThreadID, job *program.Job) {
 	id := event.RunID(fmt.Sprint(job.Label, answerMark, s.words.Add(1)))
 	_, err := s.create(client.NewRun{RunID: id, ThreadID: thread, OnBusy: "enqueue"}, job, answerTo(job, "false"))
@@ -215,7 +215,7 @@ func (s *simulation) answerUnclearly(thread event.ThreadID, job *program.Job) {
 	}
 }
 
-// withdraw cancels the question of a run. Then somebody approves it.
+// withdraw cancels the interrupt of a run. Then somebody approves it.
 func (s *simulation) withdraw(d dice, asker *run, job *program.Job) {
 	s.note(asker.thread, fmt.Sprintf("the user cancels the question of %s", asker.id), nil)
 	_, err := s.client.CancelWithQuestions(s.ctx, asker.id, "", time.Second)
@@ -271,7 +271,7 @@ func (s *simulation) sendRetry(failed *run, job *program.Job, force bool) *retry
 			asked.next.job, s.passed = job, append(s.passed, created.PassedRunIDs...)
 		}
 	})
-	s.expect(failed.thread, err, event.ErrNotRetryable, event.ErrInterruptNotPending) // the retry of an answer answers again
+	s.expect(failed.thread, err, event.ErrNotRetryable, event.ErrInterruptNotPending) // the retry of a decision resumes again
 	return asked
 }
 

@@ -1,4 +1,4 @@
-// The host for the chats of growth.js: `node chat.js PACKAGE URL`. Its model answers with random phrases from the
+// The host for the chats of growth.js: `node chat.js PACKAGE URL`. Its model responds with random phrases from the
 // manual.
 import { randomInt } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ const frame = (delta, reason = null) =>
   `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: reason }] })}\n\n`;
 
 /**
- * Yields an answer of Chat Completions with 300 tokens.
+ * Yields a reply of Chat Completions with 300 tokens.
  * @param {number} tokenMs
  */
 async function* answer(tokenMs) {

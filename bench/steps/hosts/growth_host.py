@@ -13,12 +13,12 @@ async def work(_: runlog.Step) -> int:
 
 
 async def talk(step: runlog.Step) -> None:
-    """Writes the answer of one turn."""
+    """Writes the reply of one turn."""
     step.text(os.urandom(500).hex())
 
 
 async def agent(run: runlog.Run) -> None:
-    """Answers one run."""
+    """Executes one run."""
     if children := run.input.get("children"):
         for _ in range(0, children, at_once := run.input["atOnce"]):
             await asyncio.gather(*(run.call("child", {}, agent="child") for _ in range(at_once)))

@@ -31,7 +31,7 @@ async def talk(step: runlog.Step, chat: dict[str, Any]) -> None:
 
 
 async def agent(run: runlog.Run) -> Any:
-    """Answers one run."""
+    """Executes one run."""
     started_at = now()
     if chat := run.input.get("chat"):
         return await run.step("model", lambda step: talk(step, chat))

@@ -1,5 +1,5 @@
 // Valid and invalid forms of every event, created from the published client's own schemas. Each event comes
-// with all its members. Then each member, at any depth, is removed, set to null, or given another type.
+// with all its fields. Then each field, at any depth, is removed, set to null, or given another type.
 import { EventSchema } from "@ag-ui/core/schemas";
 
 /** @typedef {Record<string, unknown>} AnyEvent */
@@ -117,7 +117,7 @@ export function around(event) {
   const started = { type: "RUN_STARTED", threadId: "t", runId: "r" };
   const finished = { type: "RUN_FINISHED", threadId: "t", runId: "r" };
   /**
-   * The event's member, if it is a string. The grammar tracks steps and subagents but does not check them. So the
+   * The event's field, if it is a string. The grammar tracks steps and subagents but does not check them. So the
    * events around this one use the ids that it names.
    */
   const own = (/** @type {string} */ name) =>

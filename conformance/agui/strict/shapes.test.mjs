@@ -1,5 +1,5 @@
 // Compares the strict grammar with the published client. What a strict run stores must never make a reader
-// fail, no matter which form the members of an event had. What the client can read must be accepted and stored
+// fail, no matter which form the fields of an event had. What the client can read must be accepted and stored
 // unchanged.
 import assert from "node:assert/strict";
 import test from "node:test";
@@ -10,7 +10,7 @@ import { around, shapes } from "./shapes.mjs";
 const unidentified =
   /^RUN_(STARTED|FINISHED)\.(input\.)?(threadId|runId|messages) (absent|null)$|^RUN_STARTED\.input \{/;
 
-test("every member of every event in every form", async (t) => {
+test("every field of every event in every form", async (t) => {
   const cases = shapes().map((c) => ({ name: c.name, events: around(c.event) }));
   const stored = strict(cases.map((c) => c.events));
   const wrong = [];

@@ -10,7 +10,7 @@ const inputSchema = jsonSchema({ type: "object" });
 const silence = { role: "assistant", content: "[The assistant said nothing here.]" };
 
 /**
- * Reads messages of the page, the model or runlog.
+ * Reads messages of the frontend, the model or runlog.
  * @param {any[]} messages
  * @returns {string[]}
  */
@@ -36,7 +36,7 @@ function checkPrompt(prompt) {
   }
 }
 
-/** Does what the question names: <search 1> calls that tool, <fail 2> fails, and <chat 3> only gets an answer. */
+/** Does what the user message names: <search 1> calls that tool, <fail 2> fails, and <chat 3> only gets a reply. */
 export class Assistant {
   /** The model waits here in the middle of each text. */
   gate = new Gate();
@@ -70,7 +70,7 @@ export class Assistant {
   tools = {
     search: tool({ inputSchema, execute: this.execute }),
     pay: tool({ inputSchema, execute: this.execute, needsApproval: true }),
-    locate: { inputSchema }, // the page runs it
+    locate: { inputSchema }, // the frontend runs it
   };
 
   summarize = {

@@ -1,4 +1,4 @@
-/** Holds work at one place, so that something else can happen meanwhile. */
+/** Holds work at one point, so that something else can happen meanwhile. */
 export class Gate {
   /** @type {PromiseWithResolvers<void> | undefined} */
   #opening;

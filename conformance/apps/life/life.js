@@ -31,7 +31,7 @@ const attachments = [
 ];
 const questionsOf = (/** @type {UIMessage[]} */ messages) => messages.filter(({ role }) => role === "user");
 /**
- * A failed answer is not saved, so its words are left out of all comparisons.
+ * A failed reply is not saved, so its words are left out of all comparisons.
  * @param {string[]} words
  */
 const withoutFailed = (words) => words.filter((word) => !word.startsWith("<failed"));
@@ -53,7 +53,7 @@ export class Life {
    */
   #requests = new Set();
   /**
-   * The questions that the user has sent and not replaced.
+   * The user messages that the user has sent and not replaced.
    * @type {string[]}
    */
   #asked = [];
@@ -168,7 +168,7 @@ export class Life {
     await this.#untilIdle();
   }
 
-  /** Reacts to a call that waits for the user or the page. */
+  /** Reacts to a call that waits for the user or the frontend. */
   async #answerCall() {
     const call = this.#tab.lastMessage?.parts.findLast(isToolUIPart);
     const submit = () => this.#track(this.#tab.sendMessage());
@@ -190,7 +190,7 @@ export class Life {
 
   /**
    * @param {string} [wish]
-   * @param {string} [messageId] of the question to edit
+   * @param {string} [messageId] of the user message to edit
    * @param {Record<string, string>} [headers]
    */
   #send(wish = this.#pick(wishes), messageId, headers) {
@@ -206,8 +206,8 @@ export class Life {
   }
 
   /**
-   * Picks a question, and forgets the later ones.
-   * @param {0 | 1} kept 1 if the question itself stays
+   * Picks a user message, and forgets the later ones.
+   * @param {0 | 1} kept 1 if the user message itself stays
    */
   #rewind(kept) {
     if (this.#asked.length === 0) return undefined;
@@ -228,7 +228,7 @@ export class Life {
       }),
       onError: ({ message }) => this.story.push(`(${message.split("\n")[0]})`),
       onToolCall({ toolCall: { toolName, toolCallId } }) {
-        // A real page would run it again.
+        // A real frontend would run it again.
         if (toolName === "locate" && executed.includes(toolCallId)) executed.push(toolCallId);
       },
     });
@@ -246,7 +246,7 @@ export class Life {
   #untilIdle = () => until("the end of all requests", () => this.#requests.size === 0);
 
   /**
-   * Returns when the model has begun a text, or the answer has ended without one.
+   * Returns when the model has begun a text, or the reply has ended without one.
    * @param {() => unknown} ask
    */
   async #untilMidAnswer(ask) {

@@ -131,7 +131,7 @@ export class Server {
   rows = () => this.#modules.db.loadMessages(this.#setting.id);
 
   /**
-   * Answers a request of the page. The header `old` selects the route from before the guide.
+   * Serves a request of the frontend. The header `old` selects the route from before the guide.
    * @param {RequestInit} [init]
    */
   async fetch(init) {
@@ -156,7 +156,7 @@ export class Server {
     this.#network = new AbortController();
   }
 
-  /** Cuts the server off from runlog, the database and its pages. */
+  /** Cuts the server off from runlog, the database and its frontends. */
   kill() {
     this.disconnect();
     this.#alive.abort(new TypeError("the server is gone"));

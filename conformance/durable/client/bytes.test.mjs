@@ -68,7 +68,7 @@ test("a producer at a closed stream gives up after one request", async () => {
   assert.equal(errors.length, 1);
 });
 
-test("a long stream is read whole, in one answer or in several", async () => {
+test("a long stream is read whole, in one response or in several", async () => {
   const name = fresh("long");
   const url = streamURL(nodes[0], name);
   const s = await json(url).create();

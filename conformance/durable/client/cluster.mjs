@@ -27,10 +27,10 @@ export const start = (i) => ask("POST", `/start/${i}`);
 export const json = (url, options = {}) => new DurableStream({ url, contentType: "application/json", ...options });
 
 // readAll returns the current messages of a stream. With live: false the published client would read only one
-// answer.
+// response.
 export const readAll = async (url) => (await stream({ url, json: true })).json();
 
-// stubborn is a fetch that repeats requests without an answer. The published producer does not retry after a
+// stubborn is a fetch that repeats requests without a response. The published producer does not retry after a
 // broken connection. Its sequence numbers make the retry safe.
 export async function stubborn(input, init) {
   for (;;) {

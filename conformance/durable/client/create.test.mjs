@@ -20,7 +20,7 @@ test("256 streams at once, created, appended to and read through different nodes
   await Promise.all(
     Array.from({ length: 256 }, async (_, i) => {
       const name = fresh("create");
-      // The client's own methods retry after some failures. With fetch, the test sees each answer.
+      // The client's own methods retry after some failures. With fetch, the test sees each response.
       const put = await send(on(i, name), { method: "PUT", headers: { "content-type": "application/json" } });
       assert.equal(put.status, 201);
       const post = await send(on(i + 1, name), {

@@ -7,7 +7,7 @@ import { fresh, json, nodes, streamURL, tail } from "./cluster.mjs";
 const rounds = 100;
 
 // parked follows a stream. waiting resolves when the reader waits at the tail: for a long poll when the
-// request is sent, and for server-sent events when the answer has begun.
+// request is sent, and for server-sent events when the response has begun.
 function parked(url, live) {
   let waits;
   const waiting = new Promise((resolve) => {

@@ -10,8 +10,8 @@ import { dirname, join } from "node:path";
  * @property {string[]} command
  * @property {(model: string, home: string) => Record<string, string>} env
  * @property {(model: string) => Record<string, string | object>} files its settings, by their path in its home
- * @property {(command: string) => Tool} shell runs a command, after a question
- * @property {(path: string, text: string) => Tool} write creates a file, after a question
+ * @property {(command: string) => Tool} shell runs a command, after an approval
+ * @property {(path: string, text: string) => Tool} write creates a file, after an approval
  */
 
 /** @param {string} path */

@@ -55,7 +55,7 @@ export class Chat {
 
   /**
    * Sends a new text, and returns the stop reason or the code of the error.
-   * @param {...import("./model.mjs").Answer} script what the model answers
+   * @param {...import("./model.mjs").Answer} script what the model replies
    * @returns {Promise<string>}
    */
   prompt(...script) {

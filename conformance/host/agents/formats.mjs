@@ -1,9 +1,9 @@
 // @ts-check
-// A model's answer as the server-sent events of each provider.
+// A model's reply as the server-sent events of each provider.
 
 /** @typedef {(answer: import("./model.mjs").Answer, n: number) => Generator<object | string>} Format */
 
-/** The tokens of each answer. The cached tokens are a part of the input. */
+/** The tokens of each reply. The cached tokens are a part of the input. */
 export const tokens = { input: 103, cached: 100, output: 5 };
 const { input, cached, output } = tokens;
 const total = input + output;

@@ -9,13 +9,13 @@ import { formats } from "./formats.mjs";
  * @typedef {object} Answer
  * @property {string} [text]
  * @property {{ name: string, input: Record<string, unknown> | string }} [tool] a string is the input of a custom tool
- * @property {boolean} [endless] the answer stops after its text, and never ends
+ * @property {boolean} [endless] the reply stops after its text, and never ends
  * @property {string} [error] the request is rejected with this message
  */
 
 export class Model {
   /**
-   * The next answers. After them, the model says a text that it has not said before.
+   * The next replies. After them, the model says a text that it has not said before.
    * @type {Answer[]}
    */
   script = [];

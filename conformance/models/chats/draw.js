@@ -34,7 +34,7 @@ const pdf = (pages, bytes) =>
 const voice = (seconds) => file("audio", "audio/wav", { magic: "RIFF", bytes: 32_000 * seconds, tokens: 32 * seconds });
 
 /**
- * Each kind returns a turn. `thinks` and `says` are characters of the last answer, `searches` adds a built-in tool to
+ * Each kind returns a turn. `thinks` and `says` are characters of the last reply, `searches` adds a built-in tool to
  * it, and `results` has what the tool returns for each call. With `transforms`, the agent does not send these results
  * as the log has them.
  */

@@ -156,13 +156,13 @@ export const providers = {
 const stored = new Map();
 const resolved = (item) => (item.type === "item_reference" ? stored.get(item.id) : item);
 
-/** Answers the requests of one turn. */
+/** Serves the requests of one turn. */
 export class Model {
   /** The digest of each request. */
   requests = [];
   /** The largest part of the limits that a request has taken. */
   fill = 0;
-  /** The call of the last answer, and what the tool returns for it. */
+  /** The call of the last reply, and what the tool returns for it. */
   call;
   #provider;
   #number;

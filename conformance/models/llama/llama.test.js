@@ -74,7 +74,7 @@ const instructed = {
 
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "When?" }] });
 
-/** Answers a question, and returns the new lines of the transcript. */
+/** Replies to a user message, and returns the new lines of the transcript. */
 async function turn({ api, stream, named, threadId, maxChars }, more) {
   const played = await play(
     async (run) => {
@@ -110,7 +110,7 @@ for (const api of Object.keys(apis)) {
     [true, false],
     [true, true],
   ]) {
-    it(`${api}, ${stream ? "with" : "without"} a stream, ${named ? "with" : "without"} own answers`, async () => {
+    it(`${api}, ${stream ? "with" : "without"} a stream, ${named ? "with" : "without"} own replies`, async () => {
       const chat = { api, stream, named, threadId: crypto.randomUUID() };
       const words = /^reasoning: Moon \w{6}\nassistant: Flöde \w{6}$/;
       assert.match(await turn(chat), words);

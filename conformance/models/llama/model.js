@@ -8,8 +8,8 @@ const alignment = 32;
 const call = '<use>{"name": "tide", "arguments": {"port": "Kiel"}}</use>';
 
 /**
- * As for Qwen, only the first message may be an instruction. As for Gemma and Mistral, questions and answers must take
- * turns.
+ * As for Qwen, only the first message may be an instruction. As for Gemma and Mistral, user messages and replies must
+ * take turns.
  */
 const rules = [
   "{% set turn = namespace(of='user') %}{% for message in messages %}",

@@ -16,7 +16,7 @@ const bookkeeping =
 /** The lists that the next delta continues. Their items keep their order, but not their indexes. */
 const continued = /\/(parts|logprobs(\/content)?)$/;
 
-/** Returns all values of a body by their places, in their order. */
+/** Returns all values of a body by their paths, in their order. */
 function valuesIn(body) {
   const places = new Map();
   const visit = (value, path) => {
@@ -37,7 +37,7 @@ const typesIn = (body) =>
       .filter((type) => type !== "ping"),
   );
 
-/** Returns the places in which two bodies differ by more than the size of their deltas. */
+/** Returns the paths at which two bodies differ by more than the size of their deltas. */
 export function differences(sent, got) {
   const before = valuesIn(sent);
   const after = valuesIn(got);

@@ -1,6 +1,6 @@
-// Small answers with the habits of real providers. Each has the `lines` of its transcript. `tokens` has the input, the
-// output and the total of each model, and `next` has texts that the next prompt must have. `frames` is the number of
-// events that the library gets.
+// Small responses with the habits of real providers. Each has the `lines` of its transcript. `tokens` has the input,
+// the output and the total of each model, and `next` has texts that the next prompt must have. `frames` is the number
+// of events that the library gets.
 
 const messages = [{ role: "user", content: "Go on." }];
 const requests = {

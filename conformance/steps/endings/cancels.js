@@ -1,4 +1,4 @@
-// A cancel reaches everything below it, and no call waits for a question that nobody can answer.
+// A cancel reaches everything below it, and no call waits for an interrupt that nobody can resolve.
 import assert from "node:assert/strict";
 import { approval, attemptsOf, stop, withEnoughTime } from "../office.js";
 import { problemOf } from "../play.js";
@@ -14,7 +14,7 @@ import { hourMs } from "../waits/sleeps.js";
 const twoSteps = [step("work"), step("never")];
 
 /**
- * Returns a child that ends with a question.
+ * Returns a child that ends with an interrupt.
  * @param {Office} office
  * @param {number} [expiresMs]
  */
@@ -25,7 +25,7 @@ function asker(office, expiresMs) {
 }
 
 /**
- * Checks that nobody can approve the question of a run.
+ * Checks that nobody can approve the interrupt of a run.
  * @param {Office} office
  * @param {Run} run
  */

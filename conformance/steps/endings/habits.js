@@ -2,7 +2,7 @@
 //
 // A program has the step "work", waits for a message, has the step "last", and returns "last". While it is in "work",
 // it meets one of the ways in which a host lets go of a run. Another run is on the same host, and the host has no
-// further place. A test fails as soon as the process of its host ends.
+// further location. A test fails as soon as the process of its host ends.
 import assert from "node:assert/strict";
 import { cutOff, Office } from "../office.js";
 import { play } from "../play.js";

@@ -1,4 +1,4 @@
-// `runlog cancel` names the questions that it leaves open, and closes them with --questions.
+// `runlog cancel` names the interrupts that it leaves open, and closes them with --questions.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

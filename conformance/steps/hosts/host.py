@@ -53,7 +53,7 @@ async def summary(job: int, messages: list[Json], step: runlog.Step) -> str:
 
 
 async def serve(job: int, log: runlog.Client, options: Json) -> None:
-    """Answers runs whose input has their job and their program."""
+    """Executes runs whose input has their job and their program."""
 
     async def agent(run: runlog.Run) -> Any:
         work = run.input["forwardedProps"]

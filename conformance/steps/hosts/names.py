@@ -1,4 +1,4 @@
-"""Prints the public names of the package, with the members of its classes and the parameters of their methods."""
+"""Prints the public names of the package, with the attributes of its classes and the parameters of their methods."""
 
 import inspect
 

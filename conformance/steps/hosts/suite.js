@@ -11,7 +11,7 @@ const questions = new Map();
 export const tell = (job, kind, details) => console.log(JSON.stringify({ job, kind, ...details }));
 
 /**
- * Sends a message, and returns the answer of the test.
+ * Sends a message, and returns the response of the test.
  * @param {number} job
  * @param {string} kind
  * @param {{ label: string, key?: string, attempt?: number }} details

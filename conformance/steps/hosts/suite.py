@@ -31,7 +31,7 @@ def _question(job: int, kind: str, details: Json) -> tuple[int, Future[str]]:
 
 
 async def ask(job: int, kind: str, **details: Any) -> str:
-    """Sends a message, and returns the answer of the test."""
+    """Sends a message, and returns the response of the test."""
     number, answered = _question(job, kind, details)
     try:
         return await asyncio.wrap_future(answered)
@@ -55,6 +55,6 @@ def ask_blocking(job: int, kind: str, **details: Any) -> str:
 
 
 def answer(message: Json) -> None:
-    """Hands an answer to its question, unless that was cancelled."""
+    """Hands a response to its request, unless that was cancelled."""
     with contextlib.suppress(InvalidStateError):
         _questions.pop(message["id"]).set_result(message["word"])

@@ -40,7 +40,7 @@ export class Cutter {
 
   /**
    * @param {string} prefix of the host's claims
-   * @param {number} last the answer to this write gets lost, and no later write arrives
+   * @param {number} last the response to this write gets lost, and no later write arrives
    * @param {() => void} onCut
    */
   connect(prefix, last, onCut) {

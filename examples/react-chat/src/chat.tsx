@@ -21,7 +21,7 @@ type Messages = ReadonlyArray<Pick<UIMessage, "id" | "role" | "parts">>;
 
 function Chat() {
   const { turn, queued, say, error } = useQueue(log, threadId);
-  // useChat joins an answer when it loads the conversation. So it starts again for each turn, with the messages so far.
+  // useChat joins a reply when it loads the conversation. So it starts again for each turn, with the messages so far.
   const [loaded, setLoaded] = useState({ key: 0, messages: [] as Messages });
 
   function submit(event: FormEvent<HTMLFormElement>) {

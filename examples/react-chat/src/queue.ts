@@ -11,7 +11,7 @@ type Waiting = { queued: Said[]; turn: Said[]; hasQuestion: boolean };
 
 /**
  * Sends messages to the queue of a thread, and follows it. The queue of `sendMessage` is in the memory of one tab.
- * This one is in the cluster, so all tabs show it, and it is answered even if the user has left.
+ * This one is in the cluster, so all tabs show it, and it gets a reply even if the user has left.
  */
 export function useQueue(log: PageClient, threadId: string) {
   const [waiting, setWaiting] = useState<Waiting>();
@@ -26,7 +26,7 @@ export function useQueue(log: PageClient, threadId: string) {
   const key = `outbox ${threadId}`;
   const [outbox, setOutbox] = useState<Said[]>(() => JSON.parse(sessionStorage.getItem(key) ?? "[]"));
   useEffect(() => sessionStorage.setItem(key, JSON.stringify(outbox)), [key, outbox]);
-  const next = waiting && !waiting.hasQuestion ? outbox[0] : undefined; // an open question of the agent comes first
+  const next = waiting && !waiting.hasQuestion ? outbox[0] : undefined; // an open interrupt of the agent comes first
   useEffect(() => {
     if (!next) return;
     let retry: ReturnType<typeof setTimeout>;

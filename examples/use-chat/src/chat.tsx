@@ -23,7 +23,7 @@ export function Chat({
   });
   const [watchError, setWatchError] = useState<Error>();
   const [queue, setQueue] = useState<QueuedMessage[]>([]);
-  // watch loads the conversation and its queue, and joins answers that another tab has begun.
+  // watch loads the conversation and its queue, and joins replies that another tab has begun.
   useEffect(
     () => transport.watch(chat, { onQueue: setQueue, onError: (error) => setWatchError(error as Error) }),
     [threadId],
@@ -38,7 +38,7 @@ export function Chat({
   function submit(event: SubmitEvent) {
     event.preventDefault();
     if (!draft.trim()) return;
-    void send(draft); // during an answer, the message waits in the cluster
+    void send(draft); // during a reply, the message waits in the cluster
     setDraft("");
   }
 

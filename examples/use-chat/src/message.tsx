@@ -7,7 +7,7 @@ import {
   isToolUIPart,
 } from "ai";
 
-/** Shows a question or an answer. A question that waits in the queue has `remove`. */
+/** Shows a user message or a reply. A user message that waits in the queue has `remove`. */
 export function Message({ message, approve, remove }: { message: UIMessage; approve: Approve; remove?: () => void }) {
   return (
     <article className={message.role}>

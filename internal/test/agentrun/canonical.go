@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Canonical returns JSON with sorted members and uniform escapes. Numbers keep their digits, and single halves
+// Canonical returns JSON with sorted fields and uniform escapes. Numbers keep their digits, and single halves
 // of surrogate pairs are kept.
 func Canonical(s string) string {
 	d := json.NewDecoder(strings.NewReader(ascii(s)))

@@ -233,7 +233,7 @@ func joinable(a, b event.Event) bool {
 	return a.Header.Type == b.Header.Type && a.Header.ID == b.Header.ID && len(m) == 3
 }
 
-// Rebuild returns an event with its members in another order.
+// Rebuild returns an event with its fields in another order.
 func Rebuild(r *rand.Rand, m map[string]json.RawMessage) event.Event {
 	var parts []string
 	for k, v := range m { // any order is fine

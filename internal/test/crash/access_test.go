@@ -71,8 +71,8 @@ type visitor struct {
 	https *http.Client
 }
 
-// send returns the status and the beginning of the answer. A request to a path with " SSE" reads only the status. If the
-// path has ticket=%s, the credential is sent there.
+// send returns the status and the beginning of the response. A request to a path with " SSE" reads only the status. If
+// the path has ticket=%s, the credential is sent there.
 func (v *visitor) send(credential, request, body string, headers ...string) (int, string) {
 	v.t.Helper()
 	ctx, cancel := context.WithTimeout(v.t.Context(), 30*time.Second)
@@ -111,7 +111,7 @@ func (v *visitor) send(credential, request, body string, headers ...string) (int
 	return resp.StatusCode, string(b)
 }
 
-// must is like send, but the request must succeed. It returns a member of the answer.
+// must is like send, but the request must succeed. It returns a field of the response.
 func (v *visitor) must(credential, request, body, member string, headers ...string) string {
 	v.t.Helper()
 	status, answer := v.send(credential, request, body, headers...)
@@ -233,7 +233,7 @@ func checkTable(t *testing.T, v *visitor, root, x string) {
 	} {
 		check(r)
 	}
-	// The first three answers to B are the same, so B cannot find out which of these runs exist.
+	// The first three responses to B are the same, so B cannot find out which of these runs exist.
 	same := map[string]bool{}
 	for _, id := range []string{"acme:other", "acme:none", "globex:x"} {
 		_, answer := v.send(callers[0], names.Replace("GET /v1/runs/"+id), "")
@@ -270,7 +270,7 @@ func checkTakenOver(v *visitor, root string, names *strings.Replacer, _ [3]strin
 	check(row{"POST /v1/runs/acme:job-1/events", `{"type":"CUSTOM","name":"n","value":1}`, [3]string{"403", "409", "409"}, []string{"Run-Epoch: 1"}})
 }
 
-// checkAnswer: an untrusted host cannot answer an interrupt with the RUN_STARTED of its run.
+// checkAnswer: an untrusted host cannot decide on an interrupt with the RUN_STARTED of its run.
 func checkAnswer(v *visitor, root string, names *strings.Replacer, run func(id, thread, more string), callers [3]string) {
 	v.t.Helper()
 	run("acme:answer-0", "acme:answer", "")

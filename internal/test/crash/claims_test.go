@@ -171,13 +171,13 @@ func claimGets(g *group, agent string, want ...string) {
 	}
 }
 
-// member returns a member of a run's JSON.
+// member returns a field of a run's JSON.
 func (g *group) member(run, path string) string {
 	g.t.Helper()
 	return gjson.Get(g.must("GET", "/v1/runs/"+run+"?consistency=linearizable", ""), path).Str
 }
 
-// must sends a request to the first node, and repeats it while the cluster cannot answer. It must succeed.
+// must sends a request to the first node, and repeats it while the cluster cannot respond. It must succeed.
 func (g *group) must(method, path, body string, header ...string) (answer string) {
 	g.t.Helper()
 	var status int

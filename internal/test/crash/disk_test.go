@@ -47,7 +47,7 @@ func disks[D any](t *testing.T, dir string, mount func(testing.TB, string, uint6
 	return all
 }
 
-// get returns the status and body of a node's answer. Without an answer the status is empty.
+// get returns the status and body of a node's response. Without a response the status is empty.
 func get(n *localnode.Node, path string) (status int, body string) {
 	web := http.Client{Timeout: 5 * time.Second}
 	resp, err := web.Get(n.URL() + path)

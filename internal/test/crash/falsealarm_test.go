@@ -16,8 +16,8 @@ import (
 )
 
 // TestFalseAlarm marks the states of all nodes as damaged at once. Their logs do not go back to the first
-// entry, and no node can lend a state. A node keeps using its state if it is valid, but not if it is damaged or
-// differs from the majority's.
+// entry, and no node can serve a snapshot for a repair. A node keeps using its state if it is valid, but not if it is
+// damaged or differs from the majority's.
 func TestFalseAlarm(t *testing.T) {
 	t.Parallel()
 	old := newGroup(t, 1)

@@ -56,7 +56,7 @@ const (
 )
 
 // TestRottenBits damages one file of one node at a time, while the node is down or running. It then reads
-// everything from that node. Each answer must be correct, or there is no answer. At the end the node has
+// everything from that node. Each response must be correct, or there is no response. At the end the node has
 // repaired itself, or has said what its operator must do.
 func TestRottenBits(t *testing.T) {
 	t.Parallel()
@@ -291,7 +291,7 @@ func (f *flipper) repairs(s *Supervised) string {
 	return string(b)
 }
 
-// readAll reads all data from one node. An error means that the node did not answer. A wrong answer fails the
+// readAll reads all data from one node. An error means that the node did not respond. A wrong response fails the
 // test.
 func (f *flipper) readAll(ctx context.Context, s *Supervised) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)

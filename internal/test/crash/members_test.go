@@ -219,7 +219,7 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// TestOutdatedJoin: a foreign node at an address of --join stops no node that has or had other members.
+// TestOutdatedJoin: a node of another cluster at an address of --join stops no node that has or had other members.
 func TestOutdatedJoin(t *testing.T) {
 	t.Parallel()
 	g, foreign := newGroup(t, 2), newGroup(t, 1)

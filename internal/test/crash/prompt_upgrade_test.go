@@ -54,7 +54,7 @@ func TestUpgradeKeepsThePromptsOfOpenRuns(t *testing.T) {
 
 const wholeHistory = "maxChars=100000"
 
-// failedTurn has a greeting, files, and a result that no answer follows.
+// failedTurn has a greeting, files, and a result that no reply follows.
 const failedTurn = `{"id":"s","role":"system","content":"Be brief."},{"id":"hi","role":"assistant","content":"Hello"},{"id":"files","role":"user","content":[` +
 	`{"type":"document","source":{"type":"url","value":"https://files.example/a.pdf","mimeType":"application/pdf"}},` +
 	`{"type":"image","source":{"type":"url","value":"https://files.example/a.png"}},{"type":"image","source":{"type":"url","value":"gs://b/a.png"}},` +

@@ -157,7 +157,7 @@ func clusterOf(g *group) client.Cluster {
 // sender keeps enough connections for the tests that send side by side.
 var sender = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 
-// send sends one request to a node. Without an answer the status is 0. header has pairs of name and value.
+// send sends one request to a node. Without a response the status is 0. header has pairs of name and value.
 func send(t *testing.T, n *localnode.Node, method, path, body string, header ...string) (status int, answer string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, n.URL()+path, strings.NewReader(body))
 	if err != nil {

@@ -51,7 +51,7 @@ func (f *Fabric) Join(addr raft.ServerAddress) *transport.TCP {
 	return transport.Over(l, connect, byAddress{}, slog.New(slog.DiscardHandler))
 }
 
-// byAddress stands for the handshake of Raft's connections. It checks only that the called node answers.
+// byAddress stands for the handshake of Raft's connections. It checks only that the called node responds.
 type byAddress struct{}
 
 func (byAddress) Open(c net.Conn) error {

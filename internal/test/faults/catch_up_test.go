@@ -60,7 +60,7 @@ func TestCatchUp(t *testing.T) {
 		}
 		return strings.Count(string(log), "Installed remote snapshot")
 	}
-	var asked int64 // the runs that were written before the last question
+	var asked int64 // the runs that were written before the last request
 	await.Within(t, settles+time.Duration(*stateFlag)*time.Second/2, "the new node is ready", func() bool {
 		if snapshots() > 1 {
 			t.Fatalf("after %v and %d snapshots, the new node is not ready", time.Since(began), snapshots())

@@ -8,10 +8,10 @@
 // Clients write, claim, take over and read on three real nodes. Meanwhile nodes are killed, paused, restarted, added and
 // replaced. Links break or lose packets, clocks jump, disks fill, files are damaged, and the archive loses objects. After
 // each fault, every node must be ready within two minutes. Clients are never cut off from nodes, because a node without its
-// peers must not give old answers. The cluster has an archive if the seed is odd. make e2e uses the seeds 2 and 7, and make
-// faults draws new ones.
+// peers must not give old responses. The cluster has an archive if the seed is odd. make e2e uses the seeds 2 and 7,
+// and make faults draws new ones.
 //
-// A checker then compares each node with the answers that the clients got. It finds lost, repeated and reordered events,
-// writes of an old epoch, runs that ended too early, and answers that no single order explains (Porcupine). go test
+// A checker then compares each node with the responses that the clients got. It finds lost, repeated and reordered events,
+// writes of an old epoch, runs that ended too early, and responses that no single order explains (Porcupine). go test
 // ./internal/test/history shows that it finds each anomaly.
 package faults

@@ -85,7 +85,7 @@ func counts(of map[string]int) string {
 
 var described = regexp.MustCompile(`index (\d+), state hash (\w+)`)
 
-// states asks each node for its state hash, until all answers are for the same index.
+// states asks each node for its state hash, until all responses are for the same index.
 func (c *cluster) states() (states []history.State) {
 	c.t.Helper()
 	c.persist("compare states at one index", func(context.Context) error {

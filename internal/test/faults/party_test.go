@@ -205,7 +205,7 @@ func (p *party) call(id int, kind history.Kind) history.Op {
 	return history.Op{Client: id, Kind: kind, Call: time.Since(p.began)}
 }
 
-// done records an operation that has an answer.
+// done records an operation that has a response.
 func (p *party) done(o history.Op, err error) history.Op {
 	o.Return = time.Since(p.began)
 	var refusal event.Refusal

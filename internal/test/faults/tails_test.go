@@ -23,7 +23,7 @@ func (p *party) tail(ctx context.Context, cl *client.Client) {
 	for !s.Over && ctx.Err() == nil {
 		for rec, err := range cl.Tail(ctx, p.h.Run, event.Offset(len(s.Seen))) {
 			if err != nil {
-				break // no node answered for a while
+				break // no node responded for a while
 			}
 			s.Over = p.saw(&s, rec.Offset, rec.Raw)
 		}

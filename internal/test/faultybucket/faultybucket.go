@@ -1,4 +1,4 @@
-// Package faultybucket is a [bucket.Store] in memory for tests. It can fail, lose answers, be slow and hang. It
+// Package faultybucket is a [bucket.Store] in memory for tests. It can fail, lose responses, be slow and hang. It
 // counts requests and round trips. It works with testing/synctest.
 package faultybucket
 
@@ -64,7 +64,7 @@ func Slow(d time.Duration) Fault {
 	}
 }
 
-// Flaky fails the given share of the requests. Half of these are carried out, and only their answers are lost.
+// Flaky fails the given share of the requests. Half of these are carried out, and only their responses are lost.
 func Flaky(seed uint64, share float64) Fault {
 	var mu sync.Mutex
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -76,7 +76,7 @@ func Flaky(seed uint64, share float64) Fault {
 			return do()
 		}
 		if x < share/2 {
-			_ = do() // the answer is lost
+			_ = do() // the response is lost
 		}
 		return ErrInjected
 	}

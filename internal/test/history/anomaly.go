@@ -27,7 +27,7 @@ const (
 	Skipped        Name = "skipped"         // a reader did not get an offset
 	NonMonotonic   Name = "non-monotonic"   // a reader got an offset again
 	Unseen         Name = "unseen"          // the stream ended before the reader had all events
-	Nonlinear      Name = "nonlinear"       // no order of the operations explains the answers
+	Nonlinear      Name = "nonlinear"       // no order of the operations explains the responses
 	Undecided      Name = "undecided"       // the search for an order took too long
 )
 

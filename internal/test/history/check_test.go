@@ -161,7 +161,7 @@ func TestLinearize(t *testing.T) {
 	}
 }
 
-// TestBrokenHistories: damage of every kind at random places of correct histories is found and named correctly.
+// TestBrokenHistories: damage of every kind at random positions of correct histories is found and named correctly.
 func TestBrokenHistories(t *testing.T) {
 	t.Parallel()
 	broken := map[string]int{}

@@ -52,7 +52,7 @@ type Op struct {
 	Client  int
 	Kind    Kind
 	Outcome Outcome
-	// Call is when the operation started. Return is when the client got the answer or gave up.
+	// Call is when the operation started. Return is when the client got the response or gave up.
 	Call, Return time.Duration
 
 	// Epoch is the epoch of an append or renewal (nil: none), or the epoch that an acquisition got.
@@ -64,7 +64,7 @@ type Op struct {
 
 	// First is the offset of an append's first event.
 	First event.Offset
-	// Tail is the run's tail after an append, at the answer to an acquisition, or at a read.
+	// Tail is the run's tail after an append, at the response to an acquisition, or at a read.
 	Tail event.Offset
 	// Chain is the [Chain] of the events that a read returned. Ended says whether the run had ended.
 	Chain uint64

@@ -12,7 +12,7 @@ import (
 )
 
 // Linearize searches for an order of all operations in which a single log would have given every client the
-// answer that it got. Each operation must take effect between its call and its return. Porcupine does the
+// response that it got. Each operation must take effect between its call and its return. Porcupine does the
 // search. draw writes its result as a web page.
 //
 // The nodes' log shows what happened to operations of unknown outcome. An append took effect if its events are
@@ -95,7 +95,7 @@ func clients(ops []Op) (n int) {
 	return n
 }
 
-// step reports whether an operation can get its answer in this state, and returns the next state.
+// step reports whether an operation can get its response in this state, and returns the next state.
 func (s state) step(o *step) (bool, state) {
 	if o.Outcome == Refused {
 		return s.refuses(o), s

@@ -83,7 +83,7 @@ func (r *run) done(o Op) {
 	r.h.Ops = append(r.h.Ops, o)
 }
 
-// begin waits until a client has the answer to its previous operation.
+// begin waits until a client has the response to its previous operation.
 func (r *run) begin(client int) { r.now = max(r.now, r.free[client]) + time.Millisecond }
 
 // at appends at the current epoch, or sometimes at an older one.

@@ -125,7 +125,7 @@ func misleading(names map[int]int) fault {
 	}
 }
 
-// connected reports whether each node gets answers from all members.
+// connected reports whether each node gets responses from all members.
 func (w *ward) connected() bool {
 	for i := range w.URLs() {
 		view, err := w.Node(i).Cluster(context.Background())

@@ -8,7 +8,7 @@ import (
 // patience is for how many seconds a user may wait.
 const patience = 35
 
-// RequireService watches the users for a time, which must be longer than their patience. Writes and claims must go on,
+// RequireService watches the users for a time, which must be longer than their max wait. Writes and claims must go on,
 // and each reader must keep up.
 func (u *Users) RequireService(lasts time.Duration) {
 	u.t.Helper()

@@ -116,7 +116,7 @@ func (u *Users) readPlainly(r *reader, p plain) error {
 // silence is after how long a reader leaves a node that sends nothing, as the packages do.
 const silence = 20 * time.Second
 
-// request counts the events in one answer. It returns the status, or 0 if there is no answer.
+// request counts the events in one response. It returns the status, or 0 if there is no response.
 func (u *Users) request(r *reader, url, accept string) int {
 	ctx, cancel := context.WithCancel(u.ctx)
 	defer cancel()

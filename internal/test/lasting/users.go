@@ -93,7 +93,7 @@ func (u *Users) check(who string, err error) {
 	}
 }
 
-// persist repeats a write until it has an answer.
+// persist repeats a write until it has a response.
 func (u *Users) persist(write func() error) {
 	err := write()
 	for u.ctx.Err() == nil && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)) {

@@ -56,7 +56,7 @@ func (m *machine) send(method, path, body string) (int, []byte) {
 	return resp.StatusCode, b
 }
 
-// view returns what the node says about its cluster. It is empty if the node does not answer.
+// view returns what the node says about its cluster. It is empty if the node does not respond.
 func (m *machine) view() (c client.Cluster) {
 	_, body := m.send("GET", "/v1/cluster", "")
 	_ = json.Unmarshal(body, &c)
@@ -139,7 +139,7 @@ func (s *site) inUse() []*machine {
 	return s.where(func(m *machine) bool { return !m.retired || m.Running() })
 }
 
-// start starts a node unless it runs. It returns when the process answers or has ended.
+// start starts a node unless it runs. It returns when the process responds or has ended.
 func (s *site) start(m *machine) {
 	if m.Running() {
 		return

@@ -70,7 +70,7 @@ func (p *Play) changesUntilAllEnd(ctx context.Context) (changes []client.PlacedC
 	return changes
 }
 
-// checkGrants compares the answers that the hosts got with the changes.
+// checkGrants compares the responses that the hosts got with the changes.
 func (m *model) checkGrants() {
 	keys := map[string]string{} // by run and epoch
 	for _, g := range m.p.grants {
@@ -92,7 +92,7 @@ func (m *model) checkGrants() {
 	}
 }
 
-// checkWriters checks that each event is from the holder of its epoch, and that no host writes after its successor.
+// checkWriters checks that each event is from the holder of its epoch, and that no host writes after the next host.
 func (m *model) checkWriters(r *run) {
 	if !r.ended || len(r.holders) == 0 {
 		return

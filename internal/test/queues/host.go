@@ -18,7 +18,7 @@ type grant struct {
 	epoch event.Epoch
 	// claim is the request that got it. For a lease that was acquired by name, only Holder and IdempotencyKey are set.
 	claim client.Claim
-	// dropped says that a repetition of the claim has not returned the run.
+	// dropped says that a retry of the claim has not returned the run.
 	dropped bool
 }
 
@@ -56,7 +56,7 @@ func (h *host) live(ctx context.Context, holder event.HolderID) {
 	}
 }
 
-// claim sends a claim. Sometimes it gives up early, and sometimes it repeats a claim that was answered.
+// claim sends a claim. Sometimes it gives up early, and sometimes it repeats a claim that got a response.
 func (h *host) claim(ctx context.Context, claim client.Claim) []grant {
 	patience := time.Minute
 	if h.oneIn(6) {
@@ -80,7 +80,7 @@ func (h *host) claim(ctx context.Context, claim client.Claim) []grant {
 
 func (h *host) ask(ctx context.Context, claim client.Claim) (grants []grant, err error) {
 	runs, err := h.c.Claim(ctx, claim)
-	claim.Wait = 0 // so that the grants of a repetition are equal
+	claim.Wait = 0 // so that the grants of a retry are equal
 	for _, r := range runs {
 		grants = append(grants, grant{run: r.RunID, epoch: r.Epoch, claim: claim})
 	}

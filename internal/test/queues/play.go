@@ -44,11 +44,11 @@ type Play struct {
 	lives  map[event.AgentName][]signOfLife
 }
 
-// signOfLife is a claim of a full host that was answered. The nodes' clocks can be wrong, so an offset says when this was in
-// the stream of changes.
+// signOfLife is a claim of a full host that got a response. The nodes' clocks can be wrong, so an offset says when
+// this was in the stream of changes.
 type signOfLife struct {
 	sent, answered time.Time
-	changes        event.Offset // the tail after the answer
+	changes        event.Offset // the tail after the response
 }
 
 // Start begins the users and the hosts. A user pauses for about the given time between two requests. config needs an

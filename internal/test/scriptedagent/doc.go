@@ -24,7 +24,7 @@
 //	fail            answers the prompt with an error
 //	die             ends the agent
 //
-// Any other text is answered with "ok". Everything that the agent is asked to do is written to its journal, one line each.
+// Any other text gets the reply "ok". Everything that the agent is asked to do is written to its journal, one line each.
 //
 // Its traits are those of real agents:
 //

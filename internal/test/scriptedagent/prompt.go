@@ -173,7 +173,7 @@ func (t *turn) approve(command string) {
 	}
 }
 
-// question asks for a permission and returns the answer.
+// question asks for a permission and returns the decision.
 func (t *turn) question(call map[string]any) string {
 	raw, err := t.agent.conn.Call(context.Background(), "session/request_permission", map[string]any{
 		"sessionId": t.session.ID,

@@ -71,7 +71,7 @@ func newAgent(dir, traits string, pid int, exit func(int)) *agent {
 	return &agent{dir: dir, traits: strings.Split(traits, ","), pid: pid, exit: exit, sessions: map[string]*session{}}
 }
 
-// connect begins to answer messages.
+// connect begins to respond to messages.
 func (a *agent) connect(in io.Reader, out io.Writer) {
 	a.note("start", fmt.Sprint(a.pid))
 	gated := gatedReader{in, make(chan struct{})}

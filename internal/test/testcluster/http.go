@@ -63,15 +63,15 @@ func (c *Cluster) Transport() *http.Transport {
 	return transport
 }
 
-// Answer is the answer to an HTTP request.
+// Answer is the response to an HTTP request.
 type Answer struct {
-	Status int // 0 if there was no answer
+	Status int // 0 if there was no response
 	Header http.Header
 	Body   string
-	Err    error // why the answer is missing or not complete
+	Err    error // why the response is missing or not complete
 }
 
-// Send sends a request to node i and reads the whole answer. header has pairs of name and value.
+// Send sends a request to node i and reads the whole response. header has pairs of name and value.
 func (c *Cluster) Send(i int, method, path, body string, header ...string) Answer {
 	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
@@ -91,7 +91,7 @@ func (c *Cluster) Send(i int, method, path, body string, header ...string) Answe
 	return Answer{Status: resp.StatusCode, Header: resp.Header, Body: string(data), Err: err}
 }
 
-// Must is like [Cluster.Send], but requires a complete answer with a status. It returns the body.
+// Must is like [Cluster.Send], but requires a complete response with a status. It returns the body.
 func (c *Cluster) Must(status, i int, method, path, body string, header ...string) string {
 	c.t.Helper()
 	a := c.Send(i, method, path, body, header...)

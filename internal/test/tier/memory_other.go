@@ -2,5 +2,5 @@
 
 package tier
 
-// FilesInMemory does nothing, because this system has no file system in memory at a known place.
+// FilesInMemory does nothing, because this system has no file system in memory at a known path.
 func FilesInMemory() {}

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Describe shows the members that a command sets, for the message of a failed test.
+// Describe shows the fields that a command sets, for the message of a failed test.
 func Describe(c event.Command) string { return describe(reflect.ValueOf(c)) }
 
 func describe(v reflect.Value) string {

@@ -61,7 +61,7 @@ func beginning(w *Workload, thread event.ThreadID, more string) string {
 
 func questionIDs(w *Workload) []string { return strings.Fields(of(w, "q", "q", "q", "q", "p", "q p")) }
 
-// asking draws a RUN_FINISHED with questions.
+// asking draws a RUN_FINISHED with interrupts.
 func asking(w *Workload) string {
 	var all []string
 	for _, id := range questionIDs(w) {
@@ -79,7 +79,7 @@ func asking(w *Workload) string {
 	return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + strings.Join(all, ",") + `]}}`
 }
 
-// answering draws a RUN_STARTED with answers.
+// answering draws a RUN_STARTED with decisions.
 func answering(w *Workload, thread event.ThreadID) string {
 	var all []string
 	for _, id := range append(questionIDs(w), sometimes(w, 30, []string{"q"})...) {

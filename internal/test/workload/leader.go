@@ -73,7 +73,7 @@ func purge(w *Workload) {
 	}
 }
 
-// forget forgets a deleted run and the first places of a thread. Sometimes a new run gets the id.
+// forget forgets a deleted run and the first positions of a thread. Sometimes a new run gets the id.
 func forget(w *Workload) {
 	thread := w.thread()
 	for _, id := range newest(w.runs, 20) {

@@ -53,7 +53,7 @@ func appendRunStream(w *Workload) {
 
 func messages(w *Workload) [][]byte { return [][]byte{[]byte("1"), []byte("2")}[:w.rnd.IntN(3)] }
 
-// stream draws a name. The other members are empty if the stream does not exist.
+// stream draws a name. The other fields are empty if the stream does not exist.
 func stream(w *Workload) event.Stream {
 	name := of(w, Streams...)
 	s, _ := w.state.Stream(context.Background(), name)

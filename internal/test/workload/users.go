@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The moves of those who create, answer, cancel and delete runs.
+// The moves of those who create, resume, cancel and delete runs.
 
 func create(w *Workload) {
 	c := creation(w, w.thread(), started)
@@ -96,7 +96,7 @@ func answer(w *Workload) {
 	}
 }
 
-// retry repeats the answers of the failed run, as the gateway does.
+// retry repeats the decisions of the failed run, as the gateway does.
 func retry(w *Workload) {
 	r, ok := w.run(func(r event.Run) bool { return r.Status == event.StatusFailed || r.Status == event.StatusLost })
 	if !ok || !w.has(event.LevelRetries) {

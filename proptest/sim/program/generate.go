@@ -107,7 +107,7 @@ func (g *Generator) job(at position) *Job {
 	return j
 }
 
-// question lets a job end with an approval. The run with the answer pays, and can fail after that.
+// question lets a job end with an approval. The run with the decision pays, and can fail after that.
 func (g *Generator) question(j *Job, at position) {
 	at.hears, at.timed, at.depth = false, false, 1
 	pay := g.step(OpTool, at)

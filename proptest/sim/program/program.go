@@ -7,11 +7,12 @@ type Job struct {
 	// TimeoutMs is that of the ask or the call that creates the run.
 	TimeoutMs int64   `json:"timeoutMs,omitempty"`
 	Program   Program `json:"program"`
-	// Answered is set if Program ends with a question. The run with the approval performs it. It begins with the approved tool.
+	// Answered is set if Program ends with an interrupt. The run with the approval performs it. It begins with the
+	// approved tool.
 	Answered Program `json:"answered,omitempty"`
 }
 
-// Question returns the step that asks, or nil.
+// Question returns the step that raises the interrupt, or nil.
 func (j *Job) Question() *Instruction {
 	if j.Answered == nil {
 		return nil
@@ -70,7 +71,7 @@ type Instruction struct {
 	Thinks    bool     `json:"thinks,omitempty"` // it streams its word as reasoning
 	JSON      bool     `json:"json,omitempty"`   // it returns {"word":…}
 	Calls     []string `json:"calls,omitempty"`  // the ids of the tool calls that it makes
-	Asks      bool     `json:"asks,omitempty"`   // for the approval of its call. The question has the id Label
+	Asks      bool     `json:"asks,omitempty"`   // for the approval of its call. The interrupt has the id Label
 	ExpiresMs int64    `json:"expiresMs,omitempty"`
 
 	// The following say when a step fails.

@@ -39,10 +39,10 @@ func (p Program) write(to *strings.Builder, indent, heading string) {
 	}
 }
 
-// plain removes the punctuation of JSON, and the members that write has emptied.
+// plain removes the punctuation of JSON, and the fields that write has emptied.
 var plain = strings.NewReplacer(`"op":"",`, "", `"label":"",`, "", `"label":""`, "", `,"program":null`, "", `"program":null`, "", ":true", "", `"`, "", ",", " ", ":", "=")
 
-// members lists the members of a job or an instruction that are set. So a new member needs no code here.
+// members lists the fields of a job or an instruction that are set. So a new field needs no code here.
 func members(v any) string {
 	object, _ := json.Marshal(v) // they have only plain data
 	return strings.TrimRight(" "+plain.Replace(string(object[1:len(object)-1])), " ")

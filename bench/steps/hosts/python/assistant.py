@@ -14,7 +14,7 @@ set_tracing_disabled(True)  # the SDK would send its traces to OpenAI
 
 
 async def look_up(question: str) -> str:
-    """Looks up the facts for a question."""
+    """Looks up the facts for a user message."""
     return reply_to(question)
 
 

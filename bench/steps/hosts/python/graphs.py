@@ -34,7 +34,7 @@ def sequence() -> Graph:
 
 @tool
 async def look_up(question: str) -> str:
-    """Looks up the facts for a question."""
+    """Looks up the facts for a user message."""
     return reply_to(question)
 
 

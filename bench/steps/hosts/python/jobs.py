@@ -20,7 +20,7 @@ class Outcome(TypedDict):
 
 
 Turn = Callable[[str, str], Awaitable[Outcome]]
-"""Runs one turn on a system. It gets the id of a thread and the user's question."""
+"""Runs one turn on a system. It gets the id of a thread and the user's message."""
 
 
 def reply_to(text: str) -> str:

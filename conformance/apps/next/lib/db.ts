@@ -8,7 +8,7 @@ export async function loadMessages(chat: string): Promise<UIMessage[]> {
   return rows.map(({ json }) => JSON.parse(String(json)));
 }
 
-/** A question that is sent again replaces all messages after it. */
+/** A user message that is sent again replaces all messages after it. */
 export async function saveQuestion(chat: string, message: UIMessage) {
   await deleteFrom(chat, message.id);
   await saveMessage(chat, message);

@@ -8,7 +8,7 @@ import type { ConnectConnectionAdapter } from "@tanstack/ai-react";
 import type { PageClient } from "@runlog/client/page";
 import { tailChunks, toChatMessages } from "@runlog/client/tanstack";
 
-/** Gives a run another id in an event, also in the questions that the run asks. */
+/** Gives a run another id in an event, also in the interrupts that the run raises. */
 function renamed(event: StreamChunk, from: string, to: string): StreamChunk {
   return JSON.parse(JSON.stringify(event, (_name, value) => (value === from ? to : value)));
 }
@@ -20,17 +20,18 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
    */
   const asked = new Map<string, Promise<{ runId: string }>>();
   const idOf = async (runId: string) => (await asked.get(runId))?.runId ?? runId;
-  /** The page keeps a message that the cluster has refused as too large. It would fail each later request. */
+  /** The frontend keeps a message that the cluster has refused as too large. It would fail each later request. */
   const refused = new Set<string>();
   /**
-   * The last run that the page has got of each thread. A turn that the page lacks after that was removed by the user.
+   * The last run that the frontend has got of each thread. A turn that the frontend lacks after that was removed by the
+   * user.
    */
   const shown = new Map<string, { runId?: string; stream?: AbortSignal }>();
 
   const follow = (runId: string, signal?: AbortSignal) => tailChunks<StreamChunk>(log, runId, { signal });
 
   return {
-    /** Creates a run with what the user has said, edited or approved, and follows the answer. */
+    /** Creates a run with what the user has said, edited or approved, and follows the reply. */
     async *connect(messages, _data, signal, { threadId, runId, resume, ...run }) {
       const all = uiMessagesToWire(messages).filter(({ id }, i, { length }) => i === length - 1 || !refused.has(id));
       const parentRunId = run.parentRunId && (await idOf(run.parentRunId));
@@ -62,21 +63,21 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
       }
     },
 
-    /** Follows an answer in progress from its beginning. */
+    /** Follows a reply in progress from its beginning. */
     async *joinRun(runId, signal) {
       // TanStack AI gives up if the first event is slow
       yield { type: "CUSTOM", name: "joining", value: runId } as StreamChunk;
       yield* follow(runId, signal);
     },
 
-    /** Loads the conversation, the answer in progress, and the questions that wait for the user. */
+    /** Loads the conversation, the reply in progress, and the interrupts that wait for the user. */
     async hydrate(threadId) {
       shown.delete(threadId);
       const { activeRun, runs } = await log.thread(threadId);
       const { messages, interrupts } = await log.history(threadId); // without replaced turns
       shown.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
       const open = interrupts.filter(({ status }) => status === "pending");
-      // TanStack AI answers the interrupts of one run
+      // TanStack AI decides on the interrupts of one run
       const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId);
       return {
         messages: modelMessagesToUIMessages(convertMessagesToModelMessages(toChatMessages(messages))),

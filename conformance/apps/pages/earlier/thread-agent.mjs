@@ -3,7 +3,7 @@ import { HttpAgent } from "@ag-ui/client";
 /** A conversation in runlog, as an agent of the AG-UI client. */
 export class ThreadAgent extends HttpAgent {
   /**
-   * The last run that the page has got. A turn that it lacks after that was removed by the user.
+   * The last run that the frontend has got. A turn that it lacks after that was removed by the user.
    * @type {string | undefined}
    */
   shownRunId;
@@ -30,7 +30,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
-   * connectAgent() loads the conversation, and follows the answer in progress.
+   * connectAgent() loads the conversation, and follows the reply in progress.
    * @param {import("@ag-ui/client").RunAgentInput} input
    */
   connect(input) {
@@ -38,7 +38,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
-   * Sends a message without following its answer. It works while the agent runs. The same id never makes two runs.
+   * Sends a message without following its reply. It works while the agent runs. The same id never makes two runs.
    * @param {import("@ag-ui/client").Message} message
    */
   enqueue(message) {
@@ -46,7 +46,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
-   * runAgent() creates a run with what the user has said or edited, waits for its turn, and follows the answer.
+   * runAgent() creates a run with what the user has said or edited, waits for its turn, and follows the reply.
    * @param {import("@ag-ui/client").RunAgentInput} input
    */
   run(input) {
@@ -57,7 +57,7 @@ export class ThreadAgent extends HttpAgent {
       fetch: async (url, init) => {
         const { signal } = this.abortController;
         const { runId } = await asked;
-        this.shownRunId = runId; // the page has its message, even if the user stops before the first event
+        this.shownRunId = runId; // the frontend has its message, even if the user stops before the first event
         await this.turnOf(runId, signal);
         return this.fetch(url, { ...init, signal });
       },

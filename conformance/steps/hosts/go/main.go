@@ -17,7 +17,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// message is an assignment, a release, the start or the drain of a serving host, or the answer to a question.
+// message is an assignment, a release, the start or the drain of a serving host, or the response to a request.
 type message struct {
 	Job          int
 	RunID        event.RunID
@@ -81,14 +81,14 @@ type job int
 
 type details map[string]any
 
-// given removes the members that the other languages leave out.
+// given removes the fields that the other languages leave out.
 func (d details) given() details {
 	maps.DeleteFunc(d, func(_ string, v any) bool { return v == "" || v == 0 || v == event.RunID("") })
 	return d
 }
 
 var (
-	questions   sync.Map // a channel for the answer, by the id of the question
+	questions   sync.Map // a channel for the response, by the id of the request
 	questionIDs atomic.Int64
 	output      = log.New(os.Stdout, "", 0)
 )

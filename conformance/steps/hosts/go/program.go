@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// instruction has the members of all instructions of ../../program.js.
+// instruction has the fields of all instructions of ../../program.js.
 type instruction struct {
 	Op, Label, Name string
 	Uncaught        bool
