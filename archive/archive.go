@@ -21,7 +21,7 @@ type Archive struct {
 	stop    context.CancelFunc
 	ctx     context.Context // ends with Close
 	running sync.WaitGroup
-	// interrupted is the term that Close has ended. nil: the node was not the leader.
+	// interrupted is the leader whose term Close has ended. FinishBackup ships its last entries. nil: the node was not the leader.
 	interrupted atomic.Pointer[leader]
 }
 
@@ -75,8 +75,8 @@ func (a *Archive) lead(ctx context.Context, term uint64) {
 	l.finishBackup()
 }
 
-// stopAtFirstPack stops a node without a bucket that learns of a pack after its start: it was down when the archive was
-// switched on, or the pack was only in its log.
+// stopAtFirstPack stops a node without a bucket when it learns of a pack after its start. This happens if the node was
+// down when the archive was switched on, or if the pack was only in its log.
 func (a *Archive) stopAtFirstPack(ctx context.Context) {
 	if a.await(ctx, hasPacks) == nil {
 		a.Fatal(ErrNeeded)

@@ -16,19 +16,19 @@ import (
 
 const (
 	// These times are multiples of Config.ShipEvery. auditPause is the pause for each page of a listing. idleAuditEvery is
-	// the time between two audits of a cluster that gets neither writes nor questions for its status.
+	// the time between two audits of a cluster that gets neither writes nor status requests.
 	auditPause     = 5
 	idleAuditEvery = 900
 	// An audit has shortListings pages, and one more for each pageObjects objects.
 	shortListings = 3
 	pageObjects   = 1000
-	// auditWithin is how long a question for the status waits for an audit that it has caused.
+	// auditWithin is how long a status request waits for an audit that it has caused.
 	auditWithin = time.Second
 )
 
 // auditLosses audits the folder until ctx ends.
 func (s *session) auditLosses(ctx context.Context) {
-	retry := s.backoff(mostCleaningPause)
+	retry := s.backoff(maxMaintenancePause)
 	sleep.For(ctx, auditPause*shortListings*s.ShipEvery) // the session begins with listings of its own
 	for applied := uint64(0); ; {
 		done := s.awaitAudit(ctx, applied)
@@ -38,7 +38,7 @@ func (s *session) auditLosses(ctx context.Context) {
 		}
 		applied = s.State.Applied()
 		listed, err := s.audit(ctx)
-		s.problems.note(ctx, jobAudit, err)
+		s.problems.record(ctx, jobAudit, err)
 		done()
 		if again := retry.After(err); err != nil {
 			pause(ctx, again, s.retryAudit)
@@ -49,7 +49,7 @@ func (s *session) auditLosses(ctx context.Context) {
 	}
 }
 
-// awaitAudit waits for a reason to audit: an entry after the index applied, a question for the status, or the end of
+// awaitAudit waits for a reason to audit: an entry after the index applied, a status request, or the end of
 // idleAuditEvery. The caller calls done after the audit.
 func (s *session) awaitAudit(ctx context.Context, applied uint64) (done func()) {
 	var written sync.WaitGroup
@@ -62,15 +62,15 @@ func (s *session) awaitAudit(ctx context.Context, applied uint64) (done func()) 
 		}
 	})
 	select {
-	case asked := <-s.auditWanted:
-		return func() { close(asked) }
+	case finished := <-s.auditWanted:
+		return func() { close(finished) }
 	case <-ctx.Done():
 		return func() {}
 	}
 }
 
-// refresh causes an audit of an idle cluster, unless the last one is recent. It waits a short time for the result.
-func (l *leader) refresh(ctx context.Context) {
+// refreshAudit causes an audit of an idle cluster, unless the last one is recent. It waits a short time for the result.
+func (l *leader) refreshAudit(ctx context.Context) {
 	done := make(chan struct{})
 	select {
 	case l.auditWanted <- done:
@@ -98,8 +98,8 @@ func (s *session) audit(ctx context.Context) (listed int, err error) {
 	return listed + packs, err
 }
 
-// auditPacks notes the cluster's own packs that a listing lacks. It reads the state first, because a pack is uploaded before
-// it is committed.
+// auditPacks marks the cluster's own packs as damaged if a listing lacks them. It reads the state before the listing,
+// because a pack is uploaded before it is committed.
 func (s *session) auditPacks(ctx context.Context) (listed int, err error) {
 	missing := make(map[string]event.PackID)
 	sizes := make(map[string]int64)
@@ -125,12 +125,12 @@ func (s *session) auditPacks(ctx context.Context) (listed int, err error) {
 	if len(missing) == 0 {
 		return len(objects), nil
 	}
-	if err := s.checkFolder(ctx); err != nil { // an empty listing of the wrong place must not look like damage
+	if err := s.checkFolder(ctx); err != nil { // an empty listing of the wrong location must not look like damage
 		return 0, err
 	}
 	for _, id := range missing {
 		if pack, _ := s.State.Pack(id); pack != nil && pack.RetiredAt == 0 { // it may have been replaced during the listing
-			s.noteDamaged(id)
+			s.markDamaged(id)
 		}
 	}
 	return len(objects), nil

@@ -227,7 +227,7 @@ func TestBucketIsLockedLater(t *testing.T) {
 	})
 }
 
-func TestRefusalIsRepeatedRarely(t *testing.T) {
+func TestRejectedRequestIsRetriedRarely(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := busy(t)
 		c.bucket.SetFault(func(context.Context, faultybucket.Request, func() error) error { return bucket.ErrDenied })

@@ -11,7 +11,7 @@ import (
 // entryBytes is about the memory that an entry of the cache needs without its data.
 const entryBytes = 256
 
-// blockCache keeps the blocks that were used last, up to a size. It is not safe for concurrent use.
+// blockCache is an LRU cache for blocks of packs, with a limit in bytes. It is not safe for concurrent use.
 type blockCache struct {
 	blocks       simplelru.LRUCache[fsm.Block, []byte]
 	bytes, limit int

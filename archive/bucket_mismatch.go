@@ -15,19 +15,20 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// Nodes see the same bucket if they read the same owner object. Their URLs do not decide it: one path can name a different
-// directory on each machine, and one bucket can have several addresses.
+// All nodes must use the same bucket, and this file checks that. Nodes see the same bucket if they read the same owner object
+// (bucket_owner.go). Their URLs do not decide it: one path can name a different directory on each machine, and one bucket can
+// have several addresses.
 
 const (
-	// lookWithin limits a read of the owner object, and checkWithin a whole check that a client waits for.
-	lookWithin  = 4 * time.Second
-	checkWithin = 9 * time.Second
+	// ownerReadWithin limits a read of the owner object, and checkWithin a whole check that a client waits for.
+	ownerReadWithin = 4 * time.Second
+	checkWithin     = 9 * time.Second
 
 	reasonNoStore = "it was started without --archive"
 )
 
-// view is what a node sees of a cluster's owner object.
-type view struct {
+// bucketView is what a node sees of a cluster's owner object.
+type bucketView struct {
 	URL   string `json:"url"`   // empty: the node has no bucket
 	Owner []byte `json:"owner"` // nil: the object does not exist, or cannot be read
 	// Error says why the object cannot be read. Rejected is set if a retry does not help.
@@ -37,13 +38,13 @@ type view struct {
 	node string
 }
 
-// look reads the owner object of a cluster.
-func (n *node) look(ctx context.Context, cluster string) view {
+// readView reads the owner object of a cluster.
+func (n *node) readView(ctx context.Context, cluster string) bucketView {
 	if n.Store == nil {
-		return view{}
+		return bucketView{}
 	}
 	owner, err := readOwner(ctx, bucket.Sub(n.Store, cluster))
-	v := view{URL: n.Store.String(), Owner: owner}
+	v := bucketView{URL: n.Store.String(), Owner: owner}
 	if err != nil {
 		v.Error, v.Rejected = err.Error(), errors.Is(err, bucket.ErrDenied) || errors.Is(err, bucket.ErrNoBucket)
 	}
@@ -51,16 +52,16 @@ func (n *node) look(ctx context.Context, cluster string) view {
 }
 
 // findFolder reads the owner object until it succeeds, as soon as the cluster has packs of its own. The cluster checks a node
-// only at "on" and when it joins. So a follower that is restarted with a wrong place or wrong credentials would look healthy
-// until somebody reads an old run from it.
+// only when the archive is switched on, and when the node joins. Without this check, a follower that is restarted with a wrong
+// location or wrong credentials would look healthy until somebody reads an old run from it.
 func (n *node) findFolder(ctx context.Context) {
 	defer n.misplaced.Store(nil)
 	if n.await(ctx, hasOwnPacks) != nil {
 		return
 	}
-	for retry := n.backoff(mostCheckPause); ctx.Err() == nil; {
+	for retry := n.backoff(maxCheckPause); ctx.Err() == nil; {
 		var problem error
-		switch v := n.look(ctx, n.State.ClusterID()); {
+		switch v := n.readView(ctx, n.State.ClusterID()); {
 		case v.Owner != nil:
 			return
 		case v.Error == "":
@@ -81,7 +82,7 @@ func (n *node) findFolder(ctx context.Context) {
 // hasOwnPacks reports whether the cluster has written packs. Then it has also written the owner object.
 func hasOwnPacks(s *fsm.ArchiveState) bool { return s.Packs > s.InheritedPacks }
 
-// checkMembers returns an error unless the bucket works and all members that answer see it. If the folder has no owner
+// checkMembers returns an error unless the bucket works and all members that respond see it. If the folder has no owner
 // object, it writes one. It also tries the requests that later work needs. A member that is down checks each pack itself
 // before it drops a copy.
 func (l *leader) checkMembers(ctx context.Context) error {
@@ -94,7 +95,7 @@ func (l *leader) checkMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return l.owner.turn.do(ctx, func() error {
+	return l.owner.lock.do(ctx, func() error {
 		found, err := readOwner(ctx, l.folder)
 		if err == nil {
 			err = l.compareViews(found, l.views(ctx, peers))
@@ -128,7 +129,7 @@ func (l *leader) checkNew(ctx context.Context, nodes map[string]string) error {
 	views := l.views(ctx, nodes)
 	if err != nil {
 		// It must be possible to replace a node while the bucket is down. Then the URL is all that can be compared.
-		if !slices.ContainsFunc(views, func(v view) bool { return v.URL != l.Store.String() }) {
+		if !slices.ContainsFunc(views, func(v bucketView) bool { return v.URL != l.Store.String() }) {
 			return nil
 		}
 		return err
@@ -141,15 +142,15 @@ func (l *leader) checkNew(ctx context.Context, nodes map[string]string) error {
 	return err
 }
 
-// views returns the views of the nodes that answer, sorted by their ids.
-func (l *leader) views(ctx context.Context, nodes map[string]string) (views []view) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin+time.Second/2)
+// views returns the views of the nodes that respond, sorted by their ids.
+func (l *leader) views(ctx context.Context, nodes map[string]string) (views []bucketView) {
+	ctx, cancel := context.WithTimeout(ctx, ownerReadWithin+time.Second/2)
 	defer cancel()
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for id, addr := range nodes {
-		asked.Go(func() {
-			reply, err := ask(ctx, question{Owner: l.cluster}, func(ctx context.Context, body []byte) ([]byte, error) {
+		requests.Go(func() {
+			reply, err := roundTrip(ctx, request{Owner: l.cluster}, func(ctx context.Context, body []byte) ([]byte, error) {
 				return l.Log.Ask(ctx, addr, body)
 			})
 			if err == nil && reply.View != nil {
@@ -160,15 +161,15 @@ func (l *leader) views(ctx context.Context, nodes map[string]string) (views []vi
 			}
 		})
 	}
-	asked.Wait()
-	slices.SortFunc(views, func(a, b view) int { return cmp.Compare(a.node, b.node) })
+	requests.Wait()
+	slices.SortFunc(views, func(a, b bucketView) int { return cmp.Compare(a.node, b.node) })
 	return views
 }
 
 // compareViews returns an error unless all views show the owner object that the leader has read.
-func (l *leader) compareViews(owner []byte, views []view) error {
+func (l *leader) compareViews(owner []byte, views []bucketView) error {
 	url := l.Store.String()
-	var differing []view
+	var differing []bucketView
 	var failure error
 	for _, v := range views {
 		switch {
@@ -185,13 +186,13 @@ func (l *leader) compareViews(owner []byte, views []view) error {
 	if len(differing) == 0 {
 		return failure
 	}
-	odd, usual := differing[0], view{node: l.ID, URL: url}
-	if odd.URL == url {
+	outlier, majority := differing[0], bucketView{node: l.ID, URL: url}
+	if outlier.URL == url {
 		reason := fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this location", url, l.ID)
-		return &event.ArchiveMismatch{Node: odd.node, Reason: reason}
+		return &event.ArchiveMismatch{Node: outlier.node, Reason: reason}
 	}
-	if len(differing) > 1 && !slices.ContainsFunc(views, func(v view) bool { return v.URL != odd.URL }) {
-		odd, usual = usual, odd // all others agree, so the leader is wrong
+	if len(differing) > 1 && !slices.ContainsFunc(views, func(v bucketView) bool { return v.URL != outlier.URL }) {
+		outlier, majority = majority, outlier // all others agree, so the leader is wrong
 	}
-	return &event.ArchiveMismatch{Node: odd.node, Reason: fmt.Sprintf("it uses %s, and node %s uses %s", odd.URL, usual.node, usual.URL)}
+	return &event.ArchiveMismatch{Node: outlier.node, Reason: fmt.Sprintf("it uses %s, and node %s uses %s", outlier.URL, majority.node, majority.URL)}
 }

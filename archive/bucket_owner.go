@@ -26,13 +26,13 @@ var (
 	errConflict = errors.New("nothing is written or deleted")
 	// errNotOwner means that the owner object no longer has this leader's token.
 	errNotOwner = errors.New("the owner object was replaced")
-	// errNoAnswer means that a read of the owner object hangs.
-	errNoAnswer = errors.New("did not respond")
+	// errNoResponse means that a read of the owner object hangs.
+	errNoResponse = errors.New("did not respond")
 )
 
-// owner is what a leader has done to own the folder.
+// owner is the state of this leader's ownership of the cluster's folder.
 type owner struct {
-	turn  turn                   // is held while the object is examined and replaced
+	lock  contextLock            // is held while the object is examined and replaced
 	token atomic.Pointer[string] // committed in this term. nil: none yet
 	// takenFrom is the content that an operator has allowed to replace, if takingOver is set. The permission ends with the
 	// commit of the token, but writing the object can fail after that.
@@ -56,21 +56,21 @@ func tokenIn(object []byte) string { return string(bytes.TrimSpace(object)) }
 
 // readOwner returns the content of the owner object, or nil if it does not exist.
 func readOwner(ctx context.Context, folder bucket.Store) ([]byte, error) {
-	reading, cancel := context.WithTimeout(ctx, lookWithin)
+	reading, cancel := context.WithTimeout(ctx, ownerReadWithin)
 	defer cancel()
 	object, err := bucket.Read(reading, folder, ownerKey, 0, bucket.ToEnd)
 	switch {
 	case errors.Is(err, bucket.ErrNotFound):
 		return nil, nil
 	case err != nil && reading.Err() != nil && ctx.Err() == nil:
-		return nil, fmt.Errorf("%s %w within %s", folder, errNoAnswer, lookWithin)
+		return nil, fmt.Errorf("%s %w within %s", folder, errNoResponse, ownerReadWithin)
 	}
 	return object, err
 }
 
-// claim makes this leader the owner of the folder, and finds the place where shipper continues.
+// claim makes this leader the owner of the folder, and finds the index where shipper continues.
 func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
-	return l.owner.turn.do(ctx, func() error {
+	return l.owner.lock.do(ctx, func() error {
 		found, err := readOwner(ctx, l.folder)
 		if err == nil && found == nil { // this node may be the only one that sees an empty folder
 			var peers map[string]string
@@ -116,7 +116,8 @@ func (l *leader) conflictWith(ctx context.Context, found []byte) error {
 	})
 }
 
-// resume is [backup.Shipper.Resume]. It finds a copy of the cluster that was made during a term, which knows the token.
+// resume calls [backup.Shipper.Resume], and returns errConflict if the backup has another history. This detects a copy of the
+// cluster that was made during a term. The owner object does not show such a copy, because the copy knows the token.
 func (l *leader) resume(ctx context.Context, shipper *backup.Shipper) error {
 	err := shipper.Resume(ctx)
 	if errors.Is(err, backup.ErrOtherHistory) {
@@ -183,7 +184,7 @@ func (l *leader) checkInherited(ctx context.Context) error {
 	return err
 }
 
-// replaceOwner writes this leader's token to the owner object, which has the content found. The caller has the turn.
+// replaceOwner writes this leader's token to the owner object, which has the content found. The caller holds owner.lock.
 func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
 	if err := l.confirmTerm(ctx); err != nil {
 		return err
@@ -199,8 +200,8 @@ func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
 		}
 		l.owner.token.Store(&claim.Token)
 	}
-	if mine := l.owner.object(); !bytes.Equal(found, mine) {
-		err := l.folder.Swap(ctx, ownerKey, found, mine)
+	if ownToken := l.owner.object(); !bytes.Equal(found, ownToken) {
+		err := l.folder.Swap(ctx, ownerKey, found, ownToken)
 		if errors.Is(err, bucket.ErrLocked) && l.State.Archive().Knows(tokenIn(found)) {
 			l.owner.locked.Store(&found) // the backup must not stop because somebody has locked the bucket
 			return nil
@@ -219,7 +220,7 @@ func (l *leader) replaceLockedOwner(ctx context.Context) error {
 	if l.owner.locked.Load() == nil {
 		return nil
 	}
-	return l.owner.turn.do(ctx, func() error {
+	return l.owner.lock.do(ctx, func() error {
 		if found := l.owner.locked.Load(); found != nil {
 			return l.replaceOwner(ctx, *found)
 		}

@@ -30,8 +30,8 @@ func TestConflict(t *testing.T) {
 		must(t, c.trySet(takeOver)) // there is no conflict, and the permission must not stay for a later one
 		for i, owner := range [][]byte{[]byte("another token\n"), {}, nil} {
 			c.bucket.SetObject(c.folder()+"owner", owner)
-			foreign := []string{c.folder() + "log/00000000000000009000-00000000000000009001", c.folder() + "packs/999-1"}
-			for _, key := range foreign {
+			otherClusterKeys := []string{c.folder() + "log/00000000000000009000-00000000000000009001", c.folder() + "packs/999-1"}
+			for _, key := range otherClusterKeys {
 				c.bucket.SetObject(key, []byte("of another history"))
 			}
 			c.end(fmt.Sprint("run", i))
@@ -57,7 +57,7 @@ func TestConflict(t *testing.T) {
 				t.Errorf("owner %q: after taking over: %+v", owner, c.status())
 			}
 			c.awaitTidy()
-			c.checkGone(foreign)
+			c.checkGone(otherClusterKeys)
 		}
 		c.verify()
 	})

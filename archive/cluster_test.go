@@ -38,7 +38,7 @@ type cluster struct {
 	*testing.T
 	*testcluster.Cluster
 	bucket *faultybucket.Bucket
-	// transcripts has what each run that is not deleted must answer.
+	// transcripts has what each run that is not deleted must return.
 	transcripts map[string]string
 }
 
@@ -183,7 +183,7 @@ func rowsIn(t *testing.T, objects map[string][]byte, folder string) (ids []strin
 	return ids
 }
 
-// checkReads checks that each node answers as before the runs moved.
+// checkReads checks that each node responds as before the runs moved.
 func (c *cluster) checkReads() {
 	c.Helper()
 	c.Settle()

@@ -48,8 +48,8 @@ type Log interface {
 	Propose(ctx context.Context, cmd event.Command) (event.Result, error)
 	ReadIndex(ctx context.Context) error
 	Peers() (map[string]string, error)
-	Ask(ctx context.Context, addr string, question []byte) ([]byte, error)
-	AskLeader(ctx context.Context, question []byte) ([]byte, error)
+	Ask(ctx context.Context, addr string, request []byte) ([]byte, error)
+	AskLeader(ctx context.Context, request []byte) ([]byte, error)
 }
 
 // Node is the open node to which an archive belongs. All fields except Disk and Secure are required.
@@ -76,6 +76,6 @@ type node struct {
 	Node
 	reader *reader
 	logger *slog.Logger
-	// misplaced says why this node cannot use the cluster's folder. See [node.findFolder].
+	// misplaced says why this node does not find the cluster's folder, or cannot read it. See [node.findFolder].
 	misplaced atomic.Pointer[error]
 }

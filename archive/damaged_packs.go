@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
+// A pack is damaged if its object is missing or was changed. The leader then saves the runs that can still be read, and makes
+// sure that deleted runs leave the damaged object too.
+
 // repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.
 func (s *session) repairDamaged(ctx context.Context) error {
 	var unread unreadPacks
@@ -30,7 +33,7 @@ func (s *session) repairPack(ctx context.Context, id event.PackID) error {
 		return s.rewrite(ctx, id)
 	case err == nil:
 		s.logger.Info("a pack of the archive is intact again", "pack", packPath(id))
-		s.noteIntact(id)
+		s.clearDamaged(id)
 		signal(s.leftovers) // it may have lost its tables
 	}
 	return err
@@ -53,13 +56,14 @@ func (s *session) checkPack(ctx context.Context, id event.PackID) error {
 	return err
 }
 
-// eraseInDamaged blanks the damaged packs among stale ones, if they hold up a deletion that has left the backup. Until
-// then, an operator has time to examine the object. It returns the packs that can still have deleted content.
+// eraseInDamaged erases deleted runs in those of the stale packs that are damaged, and so cannot be rewritten. It does this
+// only when such a pack is the last thing that delays an erasure. Until then, an operator has time to examine the object. It
+// returns the packs that can still have deleted content.
 func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased uint64) (left []fsm.Pack, first error) {
 	a := s.State.Archive()
 	for _, pack := range stale {
 		if pack.RetiredAt == 0 && s.isDamaged(pack.ID) && a.Erasable(erased, pack.StaleSince) < a.Erasable(erased, 0) {
-			err := s.blank(ctx, &pack)
+			err := s.zeroDeletedRuns(ctx, &pack)
 			if err == nil {
 				continue
 			}
@@ -70,12 +74,12 @@ func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased u
 	return left, first
 }
 
-// blank overwrites the runs that have left a damaged pack with zeros, and deletes the pack's tables.
+// zeroDeletedRuns overwrites the runs that have left a damaged pack with zeros, and deletes the pack's tables.
 //
-// The damaged runs keep their bytes and their place, and the state keeps the pack's SHA-256. So nodes that still have
+// The damaged runs keep their bytes and their position, and the state keeps the pack's SHA-256. So nodes that still have
 // these runs do not drop them, and an operator can still put the original object back. A new pack with the damaged bytes
 // would pass every check, and would lose both.
-func (s *session) blank(ctx context.Context, pack *fsm.Pack) error {
+func (s *session) zeroDeletedRuns(ctx context.Context, pack *fsm.Pack) error {
 	needed, err := s.State.PackBlocks(ctx, pack.ID)
 	if err != nil {
 		return err

@@ -15,6 +15,10 @@
 // state (orphan_objects.go). It also saves what it can of damaged packs (damaged_packs.go). Between the rounds, an audit looks for
 // objects that the bucket has lost (audit.go). An operator can ask for an erasure ahead of the rounds (erasure.go).
 //
+// Words of this package: "the setting" is the replicated configuration that `runlog cluster archive` sends. A pack is stale if
+// one of its runs was deleted or changed, and retired if it has no runs any more. It is inherited if it is in the folder of the
+// cluster from which this one was restored.
+//
 // A leader can die between any two steps. So it keeps nothing in memory that the next leader needs. An object is
 // uploaded before the state refers to it, and deleted before the state forgets it. Each session begins with a listing,
 // which finds what an earlier one left unfinished.

@@ -9,8 +9,11 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// followWithin is how long [Archive.Set] waits for the leader to act on a new setting.
-const followWithin = 3 * time.Second
+// This file switches the archive on and off. Before it is switched on, and before a node joins, the leader checks that the nodes
+// see the same bucket.
+
+// applySettingWithin is how long [Archive.Set] waits for the leader to act on a new setting.
+const applySettingWithin = 3 * time.Second
 
 // Set changes the cluster's setting. If the archive is on afterwards, all ended runs begin to move. Besides the errors of a
 // proposal, Set returns *[event.ArchiveMismatch] and [event.ErrArchiveUnavailable] if it cannot switch the archive on.
@@ -28,7 +31,7 @@ func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 		return result.Refusal
 	}
 	// The operator reads the status next. It should show a conflict at once, and no conflict that has just ended.
-	_, _ = a.askLeader(ctx, question{Follow: result.Index}) // the setting is changed in any case
+	_, _ = a.callLeader(ctx, request{Follow: result.Index}) // the setting is changed in any case
 	return nil
 }
 
@@ -40,7 +43,7 @@ func (a *Archive) checkOn(ctx context.Context) error {
 	if a.State.Roster().Level < event.LevelArchive {
 		return raftlog.ErrUpgrading
 	}
-	_, err := a.askLeader(ctx, question{CheckMembers: true})
+	_, err := a.callLeader(ctx, request{CheckMembers: true})
 	if errors.Is(err, event.ErrArchiveUnavailable) && a.State.Archive().Enabled {
 		return nil // the bucket has worked before, and the status shows its problem
 	}
@@ -48,7 +51,7 @@ func (a *Archive) checkOn(ctx context.Context) error {
 }
 
 // Admit returns *[event.ArchiveMismatch] if a node that wants to join does not see the cluster's bucket. raftAddr is its
-// address for other nodes. If the node does not answer, Admit returns nil, because adding it fails with a better error.
+// address for other nodes. If the node does not respond, Admit returns nil, because adding it fails with a better error.
 func (a *Archive) Admit(ctx context.Context, id, raftAddr string) error {
 	if err := a.Log.ReadIndex(ctx); err != nil {
 		return err
@@ -56,6 +59,6 @@ func (a *Archive) Admit(ctx context.Context, id, raftAddr string) error {
 	if s := a.State.Archive(); !s.Enabled && !hasPacks(s) {
 		return nil
 	}
-	_, err := a.askLeader(ctx, question{CheckNew: map[string]string{id: raftAddr}})
+	_, err := a.callLeader(ctx, request{CheckNew: map[string]string{id: raftAddr}})
 	return err
 }

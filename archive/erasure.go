@@ -13,8 +13,11 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// erasureQuestion asks the leader whether the deletions up to Index have left the bucket. With Start, it erases them now.
-type erasureQuestion struct {
+// Deleted content normally leaves the bucket within two maintenance rounds. With `runlog erase --wait`, an operator asks the
+// leader to erase it at once, and polls the progress.
+
+// erasureRequest asks the leader whether the deletions up to Index have left the bucket. With Start, it erases them now.
+type erasureRequest struct {
 	Index uint64 `json:"index"`
 	Start bool   `json:"start,omitempty"`
 }
@@ -26,8 +29,8 @@ func (a *Archive) Erasure(ctx context.Context, index uint64, start bool) (*event
 	if !a.State.Archive().Used {
 		return nil, nil
 	}
-	reply, err := a.askLeader(ctx, question{Erasure: &erasureQuestion{index, start}})
-	if err == nil && reply.Erasure == nil { // it has taken the question for that of the status
+	reply, err := a.callLeader(ctx, request{Erasure: &erasureRequest{index, start}})
+	if err == nil && reply.Erasure == nil { // an older leader has taken this for a status request
 		return &event.ArchiveErasure{ErasureProgress: blocked("the leader's version cannot erase on request: upgrade the leader")}, nil
 	}
 	return reply.Erasure, err
@@ -37,9 +40,9 @@ func blocked(why string) event.ErasureProgress {
 	return event.ErasureProgress{State: event.ErasureBlocked, Detail: why}
 }
 
-// erasureRequests are the requests of one term for an erasure ahead of the rounds. The next leader gets them again, because
-// the asking client repeats them.
-type erasureRequests struct {
+// erasureQueue are the requests of one term for an erasure ahead of the rounds. The next leader gets them again, because
+// the client repeats them.
+type erasureQueue struct {
 	arrived chan struct{} // capacity 1
 	serving atomic.Bool   // an attempt is running
 
@@ -50,7 +53,7 @@ type erasureRequests struct {
 
 // serve calls erase if a request is not done yet. erase returns the index up to which the deletions have left the bucket.
 // After an error the requests are dropped, because each attempt writes bases. So it is repeated only while a client waits.
-func (e *erasureRequests) serve(erase func() (index uint64, err error)) error {
+func (e *erasureQueue) serve(erase func() (index uint64, err error)) error {
 	select {
 	case <-e.arrived:
 	default:
@@ -74,8 +77,8 @@ func (e *erasureRequests) serve(erase func() (index uint64, err error)) error {
 	return err
 }
 
-// ask returns how far the deletions of a question are, and takes it as a request if it says so.
-func (e *erasureRequests) ask(q erasureQuestion) event.ErasureState {
+// submit returns how far the erasure up to q.Index is. With q.Start, it also requests that erasure.
+func (e *erasureQueue) submit(q erasureRequest) event.ErasureState {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
@@ -92,7 +95,7 @@ func (e *erasureRequests) ask(q erasureQuestion) event.ErasureState {
 }
 
 // mayRetry reports whether a request may end the pauses after failures. It allows this once in each interval.
-func (e *erasureRequests) mayRetry(interval time.Duration) bool {
+func (e *erasureQueue) mayRetry(interval time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if time.Since(e.retried) < interval {
@@ -106,8 +109,8 @@ func (e *erasureRequests) mayRetry(interval time.Duration) bool {
 // the pauses grow to half an hour.
 const erasureRetryEvery = 10
 
-// answerErasure answers a question about erasure.
-func (l *leader) answerErasure(ctx context.Context, q erasureQuestion) (*event.ArchiveErasure, error) {
+// handleErasure handles a node's request about an erasure.
+func (l *leader) handleErasure(ctx context.Context, q erasureRequest) (*event.ArchiveErasure, error) {
 	if err := l.State.WaitApplied(ctx, q.Index); err != nil {
 		return nil, err
 	}
@@ -122,7 +125,7 @@ func (l *leader) answerErasure(ctx context.Context, q erasureQuestion) (*event.A
 	return reply, nil
 }
 
-func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureQuestion) event.ErasureProgress {
+func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureRequest) event.ErasureProgress {
 	switch _, pending := state.OldestErasure(); {
 	case !pending:
 		return event.ErasureProgress{State: event.ErasureDone}
@@ -131,10 +134,10 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureQuestion) eve
 	case l.Store == nil:
 		return blocked("the leader was started without --archive")
 	}
-	p := event.ErasureProgress{State: l.erasures.ask(q)}
+	p := event.ErasureProgress{State: l.erasures.submit(q)}
 	problem := l.problems.first()
 	// A running attempt may have passed the problem. But in a directory that hangs, the attempt never ends.
-	hangs := errors.Is(problem, errNoAnswer)
+	hangs := errors.Is(problem, errNoResponse)
 	if problem == nil || p.State == event.ErasureDone || l.erasures.serving.Load() && !hangs {
 		return p
 	}
@@ -147,8 +150,8 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureQuestion) eve
 	return event.ErasureProgress{State: event.ErasureFailing, Detail: problem.Error()}
 }
 
-// mostBases is how many bases one attempt of eraseNow writes. Two are enough, unless the log objects are behind.
-const mostBases = 3
+// maxBases is how many bases one attempt of eraseNow writes. Two are enough, unless the log objects are behind.
+const maxBases = 3
 
 // eraseNow does the work of two rounds at once. It returns the index up to which the deletions have left the bucket. Under
 // load there are always newer deletions. So the state cannot say when the work is done, and eraseNow checks this itself.
@@ -172,7 +175,7 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	r.dropUnfinished(ctx, began)
-	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
+	if err := stepIfDue(ctx, &r.erase, r.eraseOld); err != nil {
 		return 0, err
 	}
 	return index, r.checkPacks(ctx, deleted)
@@ -182,7 +185,7 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 func (r *rounds) replaceBackup(ctx context.Context) error {
 	r.erase = true
 	for index, bases := r.State.Applied(), 0; r.backup.Status().Erased < index; bases++ {
-		if bases == mostBases {
+		if bases == maxBases {
 			return errors.New("the continuous backup is behind, so its old objects cannot be deleted yet")
 		}
 		if err := r.writeBase(ctx); err != nil {

@@ -24,7 +24,8 @@ func (a *Archive) FinishBackup() {
 	}
 }
 
-// awaitClaim gives a leader that has just been elected the time to claim the folder. Otherwise it may not write to it.
+// awaitClaim gives a leader that has just been elected the time to claim the folder. Without the claim, it could not ship its
+// last entries.
 func (a *Archive) awaitClaim() {
 	l := a.leader.Load()
 	if l == nil || !a.State.Archive().Enabled {
@@ -32,8 +33,8 @@ func (a *Archive) awaitClaim() {
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, finishWithin)
 	defer cancel()
-	for a.leader.Load() == l && l.followed.Load() < a.State.Archive().SetAt && ctx.Err() == nil {
-		sleep.For(ctx, lookEvery/10)
+	for a.leader.Load() == l && l.settingApplied.Load() < a.State.Archive().SetAt && ctx.Err() == nil {
+		sleep.For(ctx, checkEvery/10)
 	}
 }
 

@@ -20,16 +20,16 @@ const (
 
 var jobNames = [jobs]string{"check the owner", "pack ended runs", "clean up", "look for lost objects"}
 
-// problems has the result of the last attempt of each job.
-type problems struct {
+// jobErrors has the result of the last attempt of each job. The status of the archive shows the first error.
+type jobErrors struct {
 	logger *slog.Logger
 
 	mu   sync.Mutex
 	last [jobs]error
 }
 
-// note stores the result of an attempt, unless ctx has ended. It logs only changes between success and failure.
-func (p *problems) note(ctx context.Context, j job, err error) {
+// record stores the result of an attempt, unless ctx has ended. It logs only changes between success and failure.
+func (p *jobErrors) record(ctx context.Context, j job, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -45,14 +45,14 @@ func (p *problems) note(ctx context.Context, j job, err error) {
 }
 
 // first returns the error of the most important job that has failed, or nil.
-func (p *problems) first() error {
+func (p *jobErrors) first() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return cmp.Or(p.last[:]...)
 }
 
 // clear forgets all errors.
-func (p *problems) clear() {
+func (p *jobErrors) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last = [jobs]error{}

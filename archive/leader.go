@@ -28,24 +28,25 @@ type leader struct {
 	folder  bucket.Store // of the cluster. nil: the node has no bucket
 	owner   owner
 
-	// followed is a log index. The leader has acted on the setting as it was there.
-	followed atomic.Uint64
-	// doubt is set if a pack was proposed, and may still be committed.
-	doubt atomic.Bool
+	// settingApplied is the log index of the latest setting on which the leader has acted.
+	settingApplied atomic.Uint64
+	// packOutcomeUnknown is set if the proposal of a pack has an unknown outcome, so that the pack may still be committed.
+	packOutcomeUnknown atomic.Bool
 	// lastPack is the number of the last pack. Only the holder of session.writing uses it.
 	lastPack uint64
 	// lastBackup is the shipper of the session that owned the folder when run returned. nil: there was none.
 	lastBackup *backup.Shipper
 
-	// auditWanted is read while an audit is allowed and has no other reason. The value is closed after the audit.
+	// auditWanted takes requests for an audit. It is read only while the leader waits for a reason to audit. The channel that
+	// is sent is closed after the audit.
 	auditWanted chan chan struct{}
 	// retryRound ends the pause after a failed round. Its capacity is 1.
 	retryRound chan struct{}
-	erasures   erasureRequests
+	erasures   erasureQueue
 	unindexed  unindexedPacks
 
 	// These fields are for the status.
-	problems      problems
+	problems      jobErrors
 	shipper       atomic.Pointer[backup.Shipper] // of the last session
 	warnings      atomic.Pointer[[]string]
 	withoutTables atomic.Int64 // runs that are being packed and are not yet in the tables
@@ -57,9 +58,9 @@ type leader struct {
 
 func newLeader(n *node, term uint64) *leader {
 	l := &leader{
-		node: n, term: term, cluster: n.State.ClusterID(), owner: owner{turn: newTurn()}, problems: problems{logger: n.logger},
+		node: n, term: term, cluster: n.State.ClusterID(), owner: owner{lock: newContextLock()}, problems: jobErrors{logger: n.logger},
 		damaged: make(map[event.PackID]struct{}), newDamage: make(chan struct{}, 1), auditWanted: make(chan chan struct{}),
-		retryRound: make(chan struct{}, 1), erasures: erasureRequests{arrived: make(chan struct{}, 1)},
+		retryRound: make(chan struct{}, 1), erasures: erasureQueue{arrived: make(chan struct{}, 1)},
 		unindexed: unindexedPacks{added: make(chan struct{}, 1), ids: make(map[event.PackID]bool)},
 	}
 	if n.Store != nil {
@@ -71,7 +72,7 @@ func newLeader(n *node, term uint64) *leader {
 // run runs a session whenever the archive is on, until ctx ends.
 func (l *leader) run(ctx context.Context) {
 	if l.Store == nil {
-		l.followed.Store(^uint64(0))
+		l.settingApplied.Store(^uint64(0))
 		<-ctx.Done()
 		return
 	}
@@ -93,24 +94,24 @@ func (l *leader) run(ctx context.Context) {
 // isOn reports whether the archive is on. It is called while no session runs.
 func (l *leader) isOn(s *fsm.ArchiveState) bool {
 	if !s.Enabled {
-		l.followed.Store(s.SetAt)
+		l.settingApplied.Store(s.SetAt)
 	}
 	return s.Enabled
 }
 
-// awaitFollowed waits for a short time until the leader has acted on the setting at a log index.
-func (l *leader) awaitFollowed(ctx context.Context, index uint64) {
-	ctx, cancel := context.WithTimeout(ctx, followWithin)
+// awaitSettingApplied waits for a short time until the leader has acted on the setting at a log index.
+func (l *leader) awaitSettingApplied(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, applySettingWithin)
 	defer cancel()
-	for l.followed.Load() < index && ctx.Err() == nil {
-		sleep.For(ctx, lookEvery/10)
+	for l.settingApplied.Load() < index && ctx.Err() == nil {
+		sleep.For(ctx, checkEvery/10)
 	}
 }
 
 // readWarnings asks the bucket for dangerous settings: at once, after each change of the setting, and as often as there
 // are rounds. It also does this while the archive is off, because archived runs stay in danger.
 func (l *leader) readWarnings(ctx context.Context) {
-	for retry, known := l.backoff(mostCleaningPause), false; ctx.Err() == nil; {
+	for retry, known := l.backoff(maxMaintenancePause), false; ctx.Err() == nil; {
 		setAt := l.State.Archive().SetAt
 		warnings, err := l.folder.Warnings(ctx, "")
 		if err != nil {
@@ -149,8 +150,8 @@ func (l *leader) commit(ctx context.Context, cmd event.Command) error {
 	return nil
 }
 
-// noteDamaged notes that a pack seems to be missing or changed. The session checks it, and saves what it can.
-func (l *leader) noteDamaged(id event.PackID) {
+// markDamaged marks a pack as damaged, because it seems to be missing or changed. The session checks it, and saves what it can.
+func (l *leader) markDamaged(id event.PackID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.damaged[id]; known {
@@ -161,8 +162,8 @@ func (l *leader) noteDamaged(id event.PackID) {
 	signal(l.newDamage)
 }
 
-// noteIntact notes that a pack is not damaged, or is no longer needed.
-func (l *leader) noteIntact(id event.PackID) {
+// clearDamaged clears the mark of a pack that is not damaged, or is no longer needed.
+func (l *leader) clearDamaged(id event.PackID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.damaged, id)

@@ -23,7 +23,7 @@ type session struct {
 	end    context.CancelFunc
 	// writing is held from the upload of a pack until it has its tables, and during a comparison with a listing. So the
 	// comparison never sees work in progress.
-	writing turn
+	writing contextLock
 
 	requested  chan struct{} // capacity 1: an operator has sent the setting
 	leftovers  chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
@@ -32,7 +32,7 @@ type session struct {
 
 func newSession(l *leader) *session {
 	s := &session{
-		leader: l, writing: newTurn(),
+		leader: l, writing: newContextLock(),
 		requested: make(chan struct{}, 1), leftovers: make(chan struct{}, 1), retryAudit: make(chan struct{}, 1),
 	}
 	s.backup = backup.New(backup.Config{
@@ -59,7 +59,7 @@ func (s *session) run(ctx context.Context) (owned bool) {
 		return false
 	}
 	work.Go(func() { s.backup.Run(ctx) })
-	work.Go(func() { s.noteOrigin(ctx) })
+	work.Go(func() { s.writeOrigin(ctx) })
 	work.Go(func() { s.packEndedRuns(ctx) })
 	work.Go(func() { newRounds(s).run(ctx) })
 	work.Go(func() { packIndexer{s}.run(ctx) })
@@ -70,12 +70,12 @@ func (s *session) run(ctx context.Context) (owned bool) {
 
 // becomeOwner claims the folder until it succeeds or ctx ends. It returns the index of the setting at that time.
 func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
-	retry := s.backoff(mostCheckPause)
+	retry := s.backoff(maxCheckPause)
 	for ctx.Err() == nil {
 		setAt = s.State.Archive().SetAt
 		err := s.claim(ctx, s.backup)
-		s.problems.note(ctx, jobOwner, err)
-		s.followed.Store(setAt)
+		s.problems.record(ctx, jobOwner, err)
+		s.settingApplied.Store(setAt)
 		if err == nil {
 			return setAt, true
 		}
@@ -87,7 +87,7 @@ func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
 // stayOwner checks the owner object after each change of the setting, and regularly while the cluster is not idle.
 func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
-	retry := bucket.Backoff{First: checkOwnerEvery * s.ShipEvery, Most: mostCheckPause * s.ShipEvery}
+	retry := bucket.Backoff{First: checkOwnerEvery * s.ShipEvery, Most: maxCheckPause * s.ShipEvery}
 	for err := error(nil); ctx.Err() == nil; {
 		applied, next := s.State.Applied(), time.Now().Add(retry.First)
 		if again := retry.After(err); bucket.Refused(err) {
@@ -104,7 +104,7 @@ func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 		if err = s.checkOwner(ctx); errors.Is(err, errNotOwner) || ctx.Err() != nil {
 			return
 		}
-		s.problems.note(ctx, jobOwner, err)
+		s.problems.record(ctx, jobOwner, err)
 		if err == nil && retry.Failing() || changed(now) { // the cause of other failures may be gone too
 			signal(s.retryRound)
 			signal(s.retryAudit)
@@ -113,7 +113,7 @@ func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 		if changed(now) {
 			setAt = now.SetAt
 			signal(s.requested)
-			s.followed.Store(setAt)
+			s.settingApplied.Store(setAt)
 		}
 	}
 }

@@ -16,8 +16,8 @@ const checkDamagedEvery = 10 * time.Minute
 // dropLocalCopies removes this node's copies of archived runs when they are old enough, until ctx ends. The state machine
 // checks each pack first.
 func (n *node) dropLocalCopies(ctx context.Context) {
-	retry := n.backoff(mostPackPause)
-	for n.await(ctx, drops) == nil {
+	retry := n.backoff(maxPackPause)
+	for n.await(ctx, dropsLocalCopies) == nil {
 		before := n.State.Archive()
 		damaged, next, err := n.dropDue(ctx)
 		if err != nil && !retry.Failing() && ctx.Err() == nil {
@@ -28,10 +28,10 @@ func (n *node) dropLocalCopies(ctx context.Context) {
 			again = earliest(again, time.Now().Add(next.Sub(n.Now())))
 		}
 		for _, id := range damaged {
-			n.reader.suspect(id)
+			n.reader.reportDamaged(id)
 			again = earliest(again, time.Now().Add(checkDamagedEvery))
 		}
-		sleep.For(ctx, lookEvery)
+		sleep.For(ctx, checkEvery)
 		n.awaitUntil(ctx, again, func(s *fsm.ArchiveState) bool {
 			return s.SetAt != before.SetAt || s.Bytes != before.Bytes || s.RetiredPacks != before.RetiredPacks
 		})
@@ -47,7 +47,7 @@ func (n *node) dropDue(ctx context.Context) (damaged []event.PackID, next time.T
 	return damaged, next, err
 }
 
-// drops reports whether nodes drop their copies.
-func drops(s *fsm.ArchiveState) bool {
+// dropsLocalCopies reports whether nodes drop their copies.
+func dropsLocalCopies(s *fsm.ArchiveState) bool {
 	return s.Enabled && s.KeepLocalMs != event.KeepLocalForever && s.Packs > 0
 }

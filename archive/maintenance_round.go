@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// A maintenance round is the leader's periodic work on the bucket. It compares a listing with the state, repairs damaged packs,
+// rewrites the packs that have deleted runs, writes a base, and deletes what is no longer needed.
+//
 // A deletion needs two rounds to leave the bucket. The first one rewrites the pack and writes a base without the content. The
 // second one writes another base, and deletes the old pack, the old base and the log objects between them.
 
@@ -24,7 +27,7 @@ const (
 	maxForgotten = 1000
 )
 
-// rounds keeps the bucket clean during a session. Its flags say which steps are to be done. A step that fails keeps its flag.
+// rounds does the maintenance rounds of a session. Its flags say which steps are due. A step that fails keeps its flag.
 type rounds struct {
 	*session
 	next      time.Time // of the next round
@@ -41,7 +44,7 @@ func newRounds(s *session) *rounds { return &rounds{session: s, next: time.Now()
 // run does a round every Config.RoundEvery, until ctx ends. At the beginning and when an operator sends the setting, it does
 // all steps except the base.
 func (r *rounds) run(ctx context.Context) {
-	retry := r.backoff(mostCleaningPause)
+	retry := r.backoff(maxMaintenancePause)
 	r.wantAll()
 	for ctx.Err() == nil {
 		if reached(r.next) {
@@ -49,7 +52,7 @@ func (r *rounds) run(ctx context.Context) {
 			r.base, r.hurry, r.next = true, true, time.Now().Add(r.RoundEvery)
 		}
 		err := r.work(ctx)
-		r.problems.note(ctx, jobRound, err)
+		r.problems.record(ctx, jobRound, err)
 		if again := retry.After(err); err != nil {
 			pause(ctx, again, r.retryRound)
 		}
@@ -81,16 +84,16 @@ func (r *rounds) wait(ctx context.Context) {
 // work does the steps that are to be done. The steps of erasure need each other. They do not wait for the comparison, the
 // repair, or a pack that cannot be read now. So a problem with one object cannot delay them.
 func (r *rounds) work(ctx context.Context) error {
-	compared := step(ctx, &r.compare, r.compareListing)
-	repaired := step(ctx, &r.repair, r.repairDamaged)
+	compared := stepIfDue(ctx, &r.compare, r.compareListing)
+	repaired := stepIfDue(ctx, &r.repair, r.repairDamaged)
 	var unread unreadPacks
 	if err := unread.skip(r.rewriteStale(ctx)); err != nil {
 		return err
 	}
-	if err := step(ctx, &r.base, r.writeBase); err != nil {
+	if err := stepIfDue(ctx, &r.base, r.writeBase); err != nil {
 		return err
 	}
-	erased := step(ctx, &r.erase, r.eraseOld)
+	erased := stepIfDue(ctx, &r.erase, r.eraseOld)
 	if erased == nil {
 		erased = r.erasures.serve(func() (uint64, error) { return r.eraseNow(ctx) })
 	}
@@ -105,8 +108,8 @@ func (r *rounds) signalled() bool {
 	return len(r.requested)+len(r.leftovers)+len(r.newDamage)+len(r.erasures.arrived) > 0
 }
 
-// step calls do if the flag is set, and clears the flag after a success.
-func step(ctx context.Context, wanted *bool, do func(context.Context) error) error {
+// stepIfDue calls do if the flag is set, and clears the flag after a success.
+func stepIfDue(ctx context.Context, wanted *bool, do func(context.Context) error) error {
 	if !*wanted {
 		return nil
 	}
@@ -239,7 +242,7 @@ func (s *session) forget(ctx context.Context, packs []fsm.Pack) error {
 		return err
 	}
 	for _, id := range cmd.Packs {
-		s.noteIntact(id)
+		s.clearDamaged(id)
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func TestOnlyAnUnreadablePackIsTriedAgain(t *testing.T) {
 // death lets the leader die at one of its steps.
 type death struct {
 	mu    sync.Mutex
-	left  int // points until the death. Each write has two: before it, and after it without an answer
+	left  int // points until the death. Each write has two: before it, and after it without a response
 	where string
 	dead  bool
 	dies  chan struct{}
@@ -148,7 +148,7 @@ func (d *death) set(left int) {
 // The distance is odd, so the leader dies both before and after writes.
 func TestLeaderDiesAtSomeSteps(t *testing.T) { testLeaderDies(t, 5) }
 
-// testLeaderDies packs two runs, deletes one, and waits for its erasure. Each repetition lets the leader die some steps
+// testLeaderDies packs two runs, deletes one, and waits for its erasure. Each round of the test lets the leader die some steps
 // later, until it survives.
 func testLeaderDies(t *testing.T, distance int) {
 	bubble(t, func(t *testing.T) {

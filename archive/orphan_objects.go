@@ -14,27 +14,30 @@ import (
 	"github.com/runlog/runlog/fsm/index"
 )
 
+// A leader that dies can leave an uploaded pack that was never committed, or a committed pack without its tables. So the leader
+// compares a listing of the folder with the state, deletes the orphans, and writes what is missing.
+
 // parallelDeletes is how many objects are deleted at the same time.
 const parallelDeletes = 16
 
-// compareListing makes the packs and tables in the folder agree with the state. It notes missing packs, deletes objects that
-// the state does not know, and writes missing tables.
+// compareListing makes the packs and tables in the folder agree with the state. It marks missing packs as damaged, deletes
+// objects that the state does not know, and writes missing tables.
 func (s *session) compareListing(ctx context.Context) error {
 	var objects map[string]int64
 	var incomplete []fsm.Pack
 	err := s.writing.do(ctx, func() (err error) {
-		if err := s.endDoubt(ctx); err != nil {
+		if err := s.awaitProposedPacks(ctx); err != nil {
 			return err
 		}
 		if objects, err = s.list(ctx); err != nil {
 			return err
 		}
-		// An empty listing of the wrong place must not look like damage.
+		// An empty listing of the wrong location must not look like damage.
 		if err := s.mayWrite(ctx); err != nil {
 			return err
 		}
 		var unknown []string
-		if incomplete, unknown, err = s.examine(ctx, objects); err != nil {
+		if incomplete, unknown, err = s.compareWithState(ctx, objects); err != nil {
 			return err
 		}
 		return s.deleteAll(ctx, unknown)
@@ -45,14 +48,14 @@ func (s *session) compareListing(ctx context.Context) error {
 	return s.completeTables(ctx, incomplete, objects)
 }
 
-// endDoubt waits until all packs that this leader has proposed are committed or never will be. Otherwise a pack could be
+// awaitProposedPacks waits until all packs that this leader has proposed are committed or never will be. Otherwise a pack could be
 // deleted as unknown, and be committed afterwards. The log keeps the order of proposals, so any later command is enough.
-func (s *session) endDoubt(ctx context.Context) error {
-	if !s.doubt.Load() {
+func (s *session) awaitProposedPacks(ctx context.Context) error {
+	if !s.packOutcomeUnknown.Load() {
 		return nil
 	}
 	err := s.commit(ctx, &event.ForgetPacks{})
-	s.doubt.Store(err != nil)
+	s.packOutcomeUnknown.Store(err != nil)
 	return err
 }
 
@@ -71,10 +74,10 @@ func (l *leader) list(ctx context.Context) (map[string]int64, error) {
 	return sizes, nil
 }
 
-// examine compares objects with the state, and notes packs that are damaged or lack their index. It returns the packs that
+// compareWithState compares objects with the state, and records packs that are damaged or lack their index. It returns the packs that
 // lack tables, and the objects that can be deleted. These are never objects of a later term, because this leader's state may
 // not know them yet.
-func (s *session) examine(ctx context.Context, objects map[string]int64) (incomplete []fsm.Pack, unknown []string, err error) {
+func (s *session) compareWithState(ctx context.Context, objects map[string]int64) (incomplete []fsm.Pack, unknown []string, err error) {
 	known := make(map[string]bool, len(objects))
 	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		if s.inherited(&pack) {
@@ -85,7 +88,7 @@ func (s *session) examine(ctx context.Context, objects map[string]int64) (incomp
 			return nil // a base may need the pack, but nobody needs its tables
 		}
 		if objects[packKey(pack.ID)] != int64(pack.Size) {
-			s.noteDamaged(pack.ID)
+			s.markDamaged(pack.ID)
 		}
 		known[index.Key(pack.ID)] = true
 		if objects[index.Key(pack.ID)] == 0 {
@@ -122,7 +125,7 @@ func (s *session) completeTables(ctx context.Context, packs []fsm.Pack, objects 
 		}
 		err := s.writeTables(ctx, &pack, nil, objects)
 		if errors.Is(err, event.ErrArchiveDamaged) {
-			s.noteDamaged(pack.ID)
+			s.markDamaged(pack.ID)
 		} else {
 			first = cmp.Or(first, err)
 		}

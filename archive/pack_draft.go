@@ -63,7 +63,8 @@ func (d *draft) content() (io.Reader, error) {
 	return io.NewSectionReader(d.file, 0, d.writer.Size()), nil
 }
 
-// limitedWriter keeps a pack from filling the disk. The leader would hand over or be suspended, and so would each next one.
+// limitedWriter keeps a pack from filling the disk. With a full disk, the leader would give up its leadership or be suspended.
+// Each following leader would then fail in the same way.
 type limitedWriter struct {
 	w           io.Writer
 	size, limit int64

@@ -193,7 +193,7 @@ func TestLargeRunIsNotHeldInMemory(t *testing.T) {
 	}
 	for size, want := range map[uint64]bool{packBytes: true, 1 << 30: false} {
 		pack := &fsm.Pack{Size: size}
-		if held := l.withPackIfSmall(t.Context(), pack).Value(heldKey{pack.ID}) != nil; held != want {
+		if held := l.withPackIfSmall(t.Context(), pack).Value(prefetchKey{pack.ID}) != nil; held != want {
 			t.Errorf("a pack of %d bytes is downloaded as a whole: %v", size, held)
 		}
 	}

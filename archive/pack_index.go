@@ -18,9 +18,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Each pack has a catalog of the search index beside it. The state does not refer to it, and a restore does not need it. It
-// has the words of the pack's runs, so it is deleted whenever the pack's tables are. Only the catalog's key has a version. So
-// the tables are written again with each missing catalog, and an upgrade corrects both.
+// Each pack has a catalog beside it, which is the pack's file of the search index. The state does not refer to the catalog, and
+// a restore does not need it. It has the words of the pack's runs, so it is deleted whenever the pack's tables are.
+//
+// The key of a catalog has a format version, and the keys of tables have none. So the leader also writes the tables again
+// whenever a catalog is missing, and an upgrade corrects both.
 
 // indexLevel is the level from which the leader writes catalogs. An older leader would not delete them.
 const indexLevel = event.LevelRetries
@@ -65,13 +67,13 @@ func (r *reader) readIndex(ctx context.Context, id event.PackID) (*index.Catalog
 		}
 		if waiting.Err() == nil {
 			err := r.readError(ctx, id, f.err)
-			r.note(err)
+			r.recordResult(err)
 			return nil, err
 		}
 	case <-waiting.Done():
 	}
 	if ctx.Err() == nil && wait == fetchWithin {
-		r.note(errStalled)
+		r.recordResult(errStalled)
 	}
 	return nil, cmp.Or(ctx.Err(), errStalled)
 }
@@ -113,8 +115,8 @@ func (u *unindexedPacks) add(id event.PackID) {
 	signal(u.added)
 }
 
-// take removes all packs and returns them, the newest first.
-func (u *unindexedPacks) take() []event.PackID {
+// drain removes all packs and returns them, the newest first.
+func (u *unindexedPacks) drain() []event.PackID {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	defer clear(u.ids)
@@ -126,16 +128,16 @@ func (u *unindexedPacks) take() []event.PackID {
 // indexRest is the pause after a catalog was written, as a multiple of the time that it took, while entries are applied.
 const indexRest = 9
 
-// packIndexer writes the catalogs that are missing or damaged during a session. After an upgrade, these are all. So it works
-// beside the rounds, and cannot delay an erasure.
+// packIndexer writes the catalogs that are missing or damaged during a session. After an upgrade, all of them can be missing.
+// So it has its own goroutine beside the maintenance rounds, and cannot delay an erasure.
 type packIndexer struct{ *session }
 
 // run works until ctx ends.
 func (s packIndexer) run(ctx context.Context) {
 	_ = s.await(ctx, func(*fsm.ArchiveState) bool { return s.writesIndexes() }) // or ctx has ended
-	for retry := s.backoff(mostCleaningPause); ctx.Err() == nil; {
+	for retry := s.backoff(maxMaintenancePause); ctx.Err() == nil; {
 		var failure error
-		for _, id := range s.unindexed.take() {
+		for _, id := range s.unindexed.drain() {
 			began, applied := time.Now(), s.State.Applied()
 			// An error of one pack must not stop the others. Any other error would be repeated for each pack.
 			if failure == nil || errors.Is(failure, errPackUnread) {
@@ -164,7 +166,7 @@ func (s packIndexer) run(ctx context.Context) {
 // writesIndexes reports whether the cluster has [indexLevel].
 func (n *node) writesIndexes() bool { return n.State.Roster().Level >= indexLevel }
 
-// errPackUnread says that the bucket answers, but does not give one pack.
+// errPackUnread says that the bucket responds, but does not give one pack.
 var errPackUnread = errors.New("the pack cannot be read")
 
 // indexPack writes the tables and the catalog of a pack, unless it has an intact catalog.
@@ -179,7 +181,7 @@ func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 		}
 		switch err := s.writeDerived(ctx, pack); {
 		case errors.Is(err, event.ErrArchiveDamaged):
-			s.noteDamaged(id)
+			s.markDamaged(id)
 			return nil
 		case errors.Is(err, event.ErrArchiveUnavailable):
 			return errors.Join(errPackUnread, err)

@@ -17,6 +17,9 @@ import (
 	"github.com/runlog/runlog/internal/detour"
 )
 
+// Every node reads archived runs from the bucket, one block of a pack at a time. Blocks are checked and cached, and each read
+// has a time limit, so that a bucket that hangs causes an error.
+
 // The limits of reads.
 const (
 	// fetchWithin limits the time for one block, with the wait for a free request.
@@ -83,15 +86,15 @@ func (r *reader) close() {
 
 // ReadBlock returns the checked bytes of a block. The caller must not change them.
 func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
-	if held, ok := ctx.Value(heldKey{b.Pack}).(heldPack); ok {
-		return held.block(b)
+	if prefetched, ok := ctx.Value(prefetchKey{b.Pack}).(prefetchedPack); ok {
+		return prefetched.block(b)
 	}
 	data, f, wait, err := r.find(b)
 	if f == nil {
 		return data, err
 	}
-	if patience, ok := detour.Patience(ctx); ok {
-		wait = min(wait, patience-time.Since(f.began)) // not from now, because a request can ask for a block twice
+	if timeout, ok := detour.Patience(ctx); ok {
+		wait = min(wait, timeout-time.Since(f.began)) // not from now, because a request can ask for a block twice
 	}
 	// The fetch has a limit of its own, but a directory on a network can hang in spite of it.
 	waiting, cancel := context.WithTimeout(ctx, wait)
@@ -108,7 +111,7 @@ func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
 		return nil, ctx.Err()
 	}
 	if time.Since(f.began) >= fetchWithin {
-		r.note(errStalled)
+		r.recordResult(errStalled)
 	}
 	return nil, errStalled
 }
@@ -143,9 +146,9 @@ func (r *reader) fetch(b fsm.Block, f *fetch) {
 	defer close(f.done)
 	f.data, f.err = r.get(b)
 	if errors.Is(f.err, event.ErrArchiveDamaged) {
-		r.suspect(b.Pack)
+		r.reportDamaged(b.Pack)
 	}
-	r.note(f.err)
+	r.recordResult(f.err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.fetches, b)
@@ -169,13 +172,13 @@ func (r *reader) get(b fsm.Block) (data []byte, err error) {
 	case err != nil:
 		return nil, r.readError(ctx, b.Pack, err)
 	case !b.Matches(data):
-		return nil, changed(b)
+		return nil, changedBlockError(b)
 	}
 	return data, nil
 }
 
-// note records the result of a fetch. Readers do not learn the cause of an error, so the log must have it.
-func (r *reader) note(err error) {
+// recordResult records the result of a fetch. Readers do not learn the cause of an error, so the log must have it.
+func (r *reader) recordResult(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failure, r.failedAt = err, time.Now()
@@ -198,8 +201,8 @@ func (r *reader) recentFailure() error {
 	return r.failure
 }
 
-// suspect tells the leader of a damaged pack.
-func (r *reader) suspect(id event.PackID) {
+// reportDamaged tells the leader of a damaged pack.
+func (r *reader) reportDamaged(id event.PackID) {
 	select {
 	case r.damaged <- id:
 	default: // the next read reports it again
@@ -221,8 +224,8 @@ func (r *reader) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, 
 // readError converts an error of the store. It does not wrap it: a missing object must never look like a missing run, and
 // the bucket's timeout never like that of a request.
 //
-// A folder with packs also has an owner object. If both are missing, the node probably looks at the wrong place. That is no
-// damage, and another node can answer.
+// A folder with packs also has an owner object. If both are missing, the node probably uses the wrong location. That is no
+// damage, and another node can serve the read.
 func (r *reader) readError(ctx context.Context, id event.PackID, err error) error {
 	if errors.Is(err, bucket.ErrNotFound) {
 		folder := bucket.Sub(r.store, id.Cluster)
@@ -236,6 +239,6 @@ func (r *reader) readError(ctx context.Context, id event.PackID, err error) erro
 	return fmt.Errorf("%w: %v", event.ErrArchiveUnavailable, err)
 }
 
-func changed(b fsm.Block) error {
+func changedBlockError(b fsm.Block) error {
 	return fmt.Errorf("%w: %s was changed in the %d bytes from offset %d", event.ErrArchiveDamaged, packPath(b.Pack), b.Size, b.Offset)
 }

@@ -10,10 +10,13 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
+// A pack never changes. To remove deleted runs from it, the leader copies its other runs to a new pack. The same rewrite saves
+// the runs of a damaged pack, and moves inherited packs to the cluster's own folder.
+
 // inherited reports whether a pack is in the folder of the cluster from whose backup this one was restored.
 func (l *leader) inherited(pack *fsm.Pack) bool { return pack.ID.Cluster != l.cluster }
 
-// unreadPacks lets work continue after a pack that the bucket has, but does not give. A lifecycle rule can have moved
+// unreadPacks lets a loop over packs continue when one of them exists but cannot be read. A lifecycle rule can have moved
 // just this one to cold storage. If the whole bucket is down, the check of the owner fails first.
 type unreadPacks struct{ first error }
 
@@ -123,7 +126,7 @@ func (s *session) copyReadable(ctx context.Context, pack *fsm.Pack) (*draft, err
 		case !errors.Is(err, event.ErrArchiveDamaged):
 			d.close()
 		default:
-			s.noteDamaged(pack.ID)
+			s.markDamaged(pack.ID)
 			runs, err = slices.Delete(runs, i, i+1), nil
 			if d.writer.Err() != nil { // it has a part of the run
 				d.close()

@@ -10,13 +10,15 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// The leader collects ended runs into packs. It uploads a pack first, and then commits it to the Raft log.
+
 // packBytes is the size at which a pack gets no more runs.
 const packBytes = 64 << 20
 
 // packEndedRuns moves ended runs to the bucket until ctx ends. A full pack is written at once. All other runs move when the
 // session begins, when an operator sends the setting, and at the latest after Config.PackEvery.
 func (s *session) packEndedRuns(ctx context.Context) {
-	retry := s.backoff(mostPackPause)
+	retry := s.backoff(maxPackPause)
 	var setAt uint64
 	var due time.Time // when all runs move. Zero: no run waits
 	for ctx.Err() == nil {
@@ -28,13 +30,13 @@ func (s *session) packEndedRuns(ctx context.Context) {
 		case now.WaitingRuns >= event.MaxPackRuns:
 			err = s.packUntil(ctx, 0)
 		}
-		s.problems.note(ctx, jobPacks, err)
+		s.problems.record(ctx, jobPacks, err)
 		if again := retry.After(err); err != nil {
 			due = again
 		} else if due.IsZero() && s.State.Archive().WaitingRuns > 0 {
 			due = time.Now().Add(s.PackEvery)
 		}
-		sleep.For(ctx, lookEvery)
+		sleep.For(ctx, checkEvery)
 		s.awaitUntil(ctx, due, func(now *fsm.ArchiveState) bool {
 			return now.SetAt != setAt || err == nil && now.WaitingRuns >= event.MaxPackRuns || due.IsZero() && now.WaitingRuns > 0
 		})
@@ -93,8 +95,8 @@ func (s *session) withPackIfSmall(ctx context.Context, pack *fsm.Pack) context.C
 // dayOf returns the number of a time's day in UTC.
 func dayOf(t event.Time) int64 { return int64(t) / (24 * time.Hour).Milliseconds() }
 
-// publish uploads a pack, commits it and writes its index and tables. If its runs come from another pack, those of that one are
-// deleted before the commit, so that no row is ever in two files. The caller holds s.writing.
+// publish uploads a pack, commits it and writes its index and tables. If the pack replaces another one, the index and the
+// tables of the old pack are deleted before the commit, so that no row is ever in two files. The caller holds s.writing.
 func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (err error) {
 	defer func() {
 		if err != nil {
@@ -127,7 +129,7 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 		}
 	}
 	if err := s.commit(ctx, cmd); err != nil {
-		s.doubt.Store(true)
+		s.packOutcomeUnknown.Store(true)
 		return err
 	}
 	s.logger.Debug("pack written", "pack", id.Name(), "runs", len(cmd.Runs), "bytes", cmd.Size)

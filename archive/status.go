@@ -9,12 +9,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file builds the status that `runlog cluster archive` shows. Each node knows the replicated figures and its own problems.
+// Only the leader knows the progress of the backup and the damaged packs.
+
 // Status returns the leader's view of the archive. It waits at most a second for the bucket, if an audit is due.
 func (a *Archive) Status(ctx context.Context) (event.ArchiveStatus, error) {
 	if a.State.Roster().Level < event.LevelArchive {
-		return a.Local(), nil // nothing is archived, and the leader may not know the question
+		return a.Local(), nil // nothing is archived, and the leader may not know the request
 	}
-	reply, err := a.askLeader(ctx, question{})
+	reply, err := a.callLeader(ctx, request{})
 	if err != nil {
 		return event.ArchiveStatus{}, err
 	}

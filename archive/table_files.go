@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/fsm/index"
 )
 
+// Each pack has three Parquet files for SQL engines (package tables). The leader writes them after the pack's commit, and
+// deletes them before it replaces the pack.
+
 func tableKeys(pack *fsm.Pack) [tables.Count]string { return tables.Keys(pack.LastEnd, pack.ID.Name()) }
 
 // packRows has the rows of the runs that a pack writer has read.

@@ -10,18 +10,21 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// lookEvery is the minimum time between two looks at the state. So the archive's work does not grow with the number of
-// appends.
-const lookEvery = 100 * time.Millisecond
+// This file has the ways in which the archive's goroutines wait: for a condition on the state, for the end of a backoff, and for
+// a lock.
 
-// await returns nil when holds is true of the state, or the error of ctx. It has no timer while nothing is applied.
-func (n *node) await(ctx context.Context, holds func(*fsm.ArchiveState) bool) error {
+// checkEvery is the minimum time between two checks of the state. So the archive's work does not grow with the number of
+// appends.
+const checkEvery = 100 * time.Millisecond
+
+// await returns nil when the condition is true of the state, or the error of ctx. It has no timer while nothing is applied.
+func (n *node) await(ctx context.Context, condition func(*fsm.ArchiveState) bool) error {
 	for ctx.Err() == nil {
 		applied := n.State.Applied()
-		if holds(n.State.Archive()) {
+		if condition(n.State.Archive()) {
 			return nil
 		}
-		sleep.For(ctx, lookEvery)
+		sleep.For(ctx, checkEvery)
 		if n.State.WaitApplied(ctx, applied+1) != nil {
 			<-ctx.Done() // if the state has failed, the node closes
 		}
@@ -30,13 +33,13 @@ func (n *node) await(ctx context.Context, holds func(*fsm.ArchiveState) bool) er
 }
 
 // awaitUntil is like await, but also returns at a deadline, unless that is zero.
-func (n *node) awaitUntil(ctx context.Context, deadline time.Time, holds func(*fsm.ArchiveState) bool) {
+func (n *node) awaitUntil(ctx context.Context, deadline time.Time, condition func(*fsm.ArchiveState) bool) {
 	if !deadline.IsZero() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	_ = n.await(ctx, holds) // the caller looks at the state and the time itself
+	_ = n.await(ctx, condition) // the caller checks the state and the time itself
 }
 
 // age returns how long ago a time of the log was.
@@ -44,9 +47,9 @@ func (n *node) age(t event.Time) time.Duration { return n.Now().Sub(time.UnixMil
 
 // The longest pauses after a failure, as multiples of Config.ShipEvery. Sending the setting ends each of them.
 const (
-	mostCheckPause    = 60   // reading the owner object
-	mostPackPause     = 300  // writing or reading a pack
-	mostCleaningPause = 1800 // work that lists the folder or reads the bucket's settings
+	maxCheckPause       = 60   // reading the owner object
+	maxPackPause        = 300  // writing or reading a pack
+	maxMaintenancePause = 1800 // work that lists the folder or reads the bucket's settings
 )
 
 // backoff returns the pauses for work that fails. most is one of the constants above.
@@ -82,13 +85,13 @@ func earliest(a, b time.Time) time.Time {
 // reached reports whether a deadline is set and has passed.
 func reached(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
 
-// turn is a lock. Waiting for it ends with a context, and callers get it in the order of their arrival.
-type turn chan struct{}
+// contextLock is a mutex whose waiters give up when their context ends. They get it in the order of their arrival.
+type contextLock chan struct{}
 
-func newTurn() turn { return make(turn, 1) }
+func newContextLock() contextLock { return make(contextLock, 1) }
 
 // do calls f with the lock held.
-func (t turn) do(ctx context.Context, f func() error) error {
+func (t contextLock) do(ctx context.Context, f func() error) error {
 	select {
 	case t <- struct{}{}:
 		defer func() { <-t }()

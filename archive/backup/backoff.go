@@ -7,28 +7,29 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 )
 
-// mostPause is the longest pause after a failure, in intervals. It is short, because writes are not backed up meanwhile.
-const mostPause = 60
+// maxPause is the longest pause after a failure, as a multiple of Config.Interval. It is short, because writes are not
+// backed up meanwhile.
+const maxPause = 60
 
-// pause is the time between the attempts of one goroutine.
-type pause struct {
+// retryPause makes one goroutine wait between failed attempts, with a backoff. Another goroutine can end the wait early.
+type retryPause struct {
 	backoff bucket.Backoff
 	ended   chan struct{} // capacity 1
 }
 
-func newPause(interval time.Duration) pause {
-	return pause{bucket.Backoff{First: interval, Most: mostPause * interval}, make(chan struct{}, 1)}
+func newRetryPause(interval time.Duration) retryPause {
+	return retryPause{bucket.Backoff{First: interval, Most: maxPause * interval}, make(chan struct{}, 1)}
 }
 
 // after waits after an attempt with the result err. It returns at once after a success.
-func (p *pause) after(ctx context.Context, err error) {
+func (p *retryPause) after(ctx context.Context, err error) {
 	if again := p.backoff.After(err); err != nil {
 		p.until(ctx, again)
 	}
 }
 
 // until waits until a time, or until the pause is ended.
-func (p *pause) until(ctx context.Context, t time.Time) {
+func (p *retryPause) until(ctx context.Context, t time.Time) {
 	timer := time.NewTimer(time.Until(t))
 	defer timer.Stop()
 	select {
@@ -39,7 +40,7 @@ func (p *pause) until(ctx context.Context, t time.Time) {
 }
 
 // end ends the present pause, or else the next one. Any goroutine can call it.
-func (p *pause) end() {
+func (p *retryPause) end() {
 	select {
 	case p.ended <- struct{}{}:
 	default:

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
+// A restored or recovered cluster stores its origin in its folder: from which cluster it comes, and at which index. So an
+// operator can tell the copy from the original.
+
 // originKey is the object with the origin of a restored or recovered cluster. A restore does not need it.
 const originKey = "origin"
 

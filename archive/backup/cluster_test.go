@@ -77,9 +77,9 @@ func (c *cluster) add(kind raft.LogType, data []byte) any {
 	if kind == raft.LogNoop {
 		return nil
 	}
-	answer := c.state.ApplyBatch([]*raft.Log{l})[0]
+	result := c.state.ApplyBatch([]*raft.Log{l})[0]
 	_, c.hashes[c.index] = c.state.StateHash()
-	return answer
+	return result
 }
 
 func (c *cluster) commit(command event.Command) {

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 )
 
+// The key of a base or a log object says which Raft indexes it covers. So a listing of the bucket is enough to tell how far
+// a restore gets, and which objects can be deleted.
+
 const (
 	baseFolder = "base/"
 	logFolder  = "log/"

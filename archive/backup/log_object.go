@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
-// A log object. The format must stay readable for ever. Numbers of fixed size are big endian.
+// A log object is a range of Raft entries in the continuous backup. Its format must stay readable for ever. Numbers of fixed
+// size are big endian.
 //
 //	magic       8 bytes   "RUNLOGL1"
 //	first       uint64    index of the first entry that the object covers

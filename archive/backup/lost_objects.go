@@ -18,18 +18,19 @@ import (
 // new base. Check returns the number of listed objects. It does nothing while a base is written or the backup is pruned,
 // because both end with a listing.
 func (s *Shipper) Check(ctx context.Context) (objects int, err error) {
-	if !s.basesTurn.tryTake() {
+	if !s.basesLock.tryAcquire() {
 		return 0, nil
 	}
-	defer s.basesTurn.release()
+	defer s.basesLock.release()
 	l, err := s.survey(ctx)
 	return len(l.sizes), err
 }
 
-// findings is the result of a survey.
-type findings struct {
+// surveyResult is the result of a survey: a listing, and how far a restore from it gets.
+type surveyResult struct {
 	listing
-	// next and losses are those of the progress when the listing began.
+	// next and losses are copied from the [progress] when the listing begins: the first entry that was not shipped yet, and
+	// how often the last object was missing.
 	next   uint64
 	losses int
 	// reach is the last entry that a restore includes, and end the object that has it. reach is 0 without a usable base.
@@ -39,7 +40,7 @@ type findings struct {
 	baseAt event.Time
 }
 
-// survey lists the whole backup and updates the progress. The caller holds basesTurn.
+// survey lists the whole backup and updates the progress. The caller holds basesLock.
 func (s *Shipper) survey(ctx context.Context) (listing, error) {
 	f := s.progress.beginSurvey()
 	var err error
@@ -47,23 +48,23 @@ func (s *Shipper) survey(ctx context.Context) (listing, error) {
 		return f.listing, err
 	}
 	if n := len(f.bases); n > 0 {
-		if err := s.examine(ctx, &f, f.bases[n-1]); err != nil {
+		if err := s.findReach(ctx, &f, f.bases[n-1]); err != nil {
 			return f.listing, err
 		}
 	}
 	if err := s.cfg.CheckFolder(ctx); err != nil {
 		return f.listing, err
 	}
-	_, known := errors.AsType[lostEntries](s.Status().Err)
-	s.progress.noteSurvey(f)
-	if lost, found := errors.AsType[lostEntries](s.Status().Err); found && !known {
+	_, alreadyLost := errors.AsType[lostEntries](s.Status().Err)
+	s.progress.recordSurvey(f)
+	if lost, found := errors.AsType[lostEntries](s.Status().Err); found && !alreadyLost {
 		s.cfg.Logger.Error("the continuous backup has a gap", "error", lost)
 	}
 	return f.listing, nil
 }
 
-// examine finds how far a restore from the newest base gets.
-func (s *Shipper) examine(ctx context.Context, f *findings, newest baseName) error {
+// findReach finds how far a restore from the newest base gets.
+func (s *Shipper) findReach(ctx context.Context, f *surveyResult, newest baseName) error {
 	base := f.object(newest.key(), newest.index)
 	if s.progress.changed(base) {
 		return nil

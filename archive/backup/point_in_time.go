@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
+// A point-in-time restore is given a time, but a replay needs a Raft index. This file finds that index.
+
 // searchedAtOnce is how many log objects the search for a time downloads together.
 const searchedAtOnce = 64
 
@@ -75,10 +77,10 @@ func baseAt(ctx context.Context, objects downloads, l listing, t event.Time) (ui
 	if oldest == 0 {
 		return 0, &LossError{Cause: fmt.Errorf("%s/%s has no base with a valid header", objects.store, baseFolder)}
 	}
-	return 0, fmt.Errorf("the backup begins at %s, after %s", exactly(oldest), exactly(t))
+	return 0, fmt.Errorf("the backup begins at %s, after %s", formatTime(oldest), formatTime(t))
 }
 
-func exactly(t event.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339Nano) }
+func formatTime(t event.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339Nano) }
 
 func keysOf(logs []logName) []string {
 	keys := make([]string, len(logs))

@@ -15,11 +15,11 @@ const parallelRequests = 16
 // Prune deletes the bases and log objects that the two newest bases do not need. If it finds a gap after the newest
 // base, [Shipper.Run] writes a new one.
 func (s *Shipper) Prune(ctx context.Context) error {
-	if err := s.basesTurn.take(ctx); err != nil {
+	if err := s.basesLock.acquire(ctx); err != nil {
 		return err
 	}
-	defer s.basesTurn.release()
-	// Otherwise a log object with erased text could arrive after the listing.
+	defer s.basesLock.release()
+	// First ship the log up to the newest base. Otherwise a log object with erased text could arrive after the listing.
 	for newest := s.Status().BaseIndex; s.progress.next() <= newest; {
 		if err := s.logs.ship(ctx); err != nil {
 			return fmt.Errorf("prune the backup: %w", err)

@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A replay turns the continuous backup into a backup file. It restores a base, and applies the log objects after it.
+
 // Source says which backup is read.
 type Source struct {
 	// Archive contains the folders of the clusters.
@@ -80,7 +82,7 @@ func replay(ctx context.Context, src Source, w io.Writer, target func(downloads,
 		return Replayed{}, err
 	}
 	defer os.RemoveAll(objects.dir)
-	var state *rebuilt
+	var state *replayState
 	var how Replayed
 	var until uint64
 	err = withListing(ctx, objects.store, func(l listing) (err error) {
@@ -100,7 +102,7 @@ func replay(ctx context.Context, src Source, w io.Writer, target func(downloads,
 		return how, err
 	}
 	if err := state.confirm(ctx); err != nil {
-		return how, cmp.Or[error](ctx.Err(), &LossError{LastGood: state.good, End: until, Cause: err})
+		return how, cmp.Or[error](ctx.Err(), &LossError{LastGood: state.verifiedIndex, End: until, Cause: err})
 	}
 	return how, nil
 }
@@ -135,7 +137,7 @@ func withListing(ctx context.Context, store bucket.Store, f func(listing) error)
 }
 
 // rebuild rebuilds the state at until, or at the end of the listing, from the newest base that leads there.
-func rebuild(ctx context.Context, objects downloads, cluster string, l listing, until uint64) (*rebuilt, Replayed, error) {
+func rebuild(ctx context.Context, objects downloads, cluster string, l listing, until uint64) (*replayState, Replayed, error) {
 	var how Replayed
 	switch {
 	case len(l.bases) == 0:
@@ -160,7 +162,7 @@ func rebuild(ctx context.Context, objects downloads, cluster string, l listing, 
 			how.Base, how.LogObjects, how.LogTime = base.key(), state.logs, state.LogTime()
 			return state, how, nil
 		} else {
-			loss.LastGood = max(loss.LastGood, state.good)
+			loss.LastGood = max(loss.LastGood, state.verifiedIndex)
 			state.close()
 		}
 		if ctx.Err() != nil || errors.Is(err, errNewerLevel) {

@@ -18,23 +18,23 @@ var errDiverged = errors.New("the entries do not lead to the state that the clus
 // errNewerLevel means that this build could misread the backup.
 var errNewerLevel = errors.New("the cluster has reached a level that this build does not know: use a newer version of runlog")
 
-// rebuilt is a state that is being rebuilt from a base and log objects. It must be closed.
-type rebuilt struct {
+// replayState is a state that is being rebuilt from a base and log objects. It must be closed.
+type replayState struct {
 	*fsm.Machine
 	dir     string
 	objects downloads
 	decoder *logDecoder
 
-	base   baseName
-	logs   int     // how many log objects were applied
-	good   uint64  // the state hash was right up to this entry
-	rest   logName // the log object that is applied only in part. Zero: none
-	secure *bool   // as the last object said
-	broken bool    // Apply has panicked, so the machine cannot be used or closed
+	base          baseName
+	logs          int     // how many log objects were applied
+	verifiedIndex uint64  // the state hash was right up to this entry
+	partialLog    logName // the log object that is applied only in part. Zero: none
+	secure        *bool   // the security setting in the last object that was read
+	broken        bool    // Apply has panicked, so the machine cannot be used or closed
 }
 
 // openBase restores a base that was fetched.
-func openBase(ctx context.Context, objects downloads, cluster string, base baseName) (_ *rebuilt, err error) {
+func openBase(ctx context.Context, objects downloads, cluster string, base baseName) (_ *replayState, err error) {
 	f, err := objects.open(base.key())
 	if err != nil {
 		return nil, err
@@ -63,11 +63,11 @@ func openBase(ctx context.Context, objects downloads, cluster string, base baseN
 	if err != nil {
 		return nil, err
 	}
-	return &rebuilt{Machine: m, dir: dir, objects: objects, decoder: newLogDecoder(), base: base, good: base.index, secure: info.Secure}, nil
+	return &replayState{Machine: m, dir: dir, objects: objects, decoder: newLogDecoder(), base: base, verifiedIndex: base.index, secure: info.Secure}, nil
 }
 
 // close discards the state.
-func (r *rebuilt) close() {
+func (r *replayState) close() {
 	r.decoder.close()
 	if !r.broken {
 		r.Close() // nobody needs what it could not write
@@ -76,14 +76,14 @@ func (r *rebuilt) close() {
 }
 
 // advance applies the log objects, which were fetched, up to the entry at target. If that entry is inside an object,
-// only [rebuilt.confirm] checks the state hash.
-func (r *rebuilt) advance(ctx context.Context, logs []logName, target uint64) error {
+// only [replayState.confirm] checks the state hash.
+func (r *replayState) advance(ctx context.Context, logs []logName, target uint64) error {
 	var damage error // of an object that no other has replaced
 	for _, o := range logs {
-		if r.good >= target || o.first > r.good+1 {
+		if r.verifiedIndex >= target || o.first > r.verifiedIndex+1 {
 			break
 		}
-		if o.last <= r.good {
+		if o.last <= r.verifiedIndex {
 			continue
 		}
 		if err := checkLogObject(r.objects, o); err != nil {
@@ -94,18 +94,18 @@ func (r *rebuilt) advance(ctx context.Context, logs []logName, target uint64) er
 			return err
 		}
 		if o.last > target {
-			r.rest = o
+			r.partialLog = o
 			return nil
 		}
 		damage = nil
 	}
 	switch {
-	case r.good >= target:
+	case r.verifiedIndex >= target:
 		return nil
 	case damage != nil:
 		return damage
 	}
-	return &gapError{r.good + 1}
+	return &gapError{r.verifiedIndex + 1}
 }
 
 // gapError means that no log object has the entry at index.
@@ -114,15 +114,15 @@ type gapError struct{ index uint64 }
 func (e *gapError) Error() string { return fmt.Sprintf("no log object has entry %d", e.index) }
 
 // confirm applies the rest of the last log object. The state hash after it also proves the earlier states.
-func (r *rebuilt) confirm(ctx context.Context) error {
-	if r.rest == (logName{}) {
+func (r *replayState) confirm(ctx context.Context) error {
+	if r.partialLog == (logName{}) {
 		return nil
 	}
-	return r.apply(ctx, r.rest, r.rest.last)
+	return r.apply(ctx, r.partialLog, r.partialLog.last)
 }
 
 // apply applies the entries of a checked object up to target. At the object's end it compares the state hash.
-func (r *rebuilt) apply(ctx context.Context, o logName, target uint64) error {
+func (r *replayState) apply(ctx context.Context, o logName, target uint64) error {
 	f, err := r.objects.open(o.key())
 	if err != nil {
 		return err
@@ -147,13 +147,13 @@ func (r *rebuilt) apply(ctx context.Context, o logName, target uint64) error {
 	if _, hash := r.StateHash(); hash != h.hash {
 		return fmt.Errorf("%s: %w: the state hash is %016x instead of %016x", o.key(), errDiverged, hash, h.hash)
 	}
-	r.good = o.last
+	r.verifiedIndex = o.last
 	r.logs++
 	return nil
 }
 
 // applyEntry turns the panics with which Apply stops a node into errors.
-func (r *rebuilt) applyEntry(e applied.Entry) (err error) {
+func (r *replayState) applyEntry(e applied.Entry) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			r.broken, err = true, fmt.Errorf("%v", p)
@@ -181,6 +181,6 @@ func checkLogObject(objects downloads, name logName) error {
 }
 
 // write writes the state as a backup file that points to the packs.
-func (r *rebuilt) write(ctx context.Context, w io.Writer) error {
+func (r *replayState) write(ctx context.Context, w io.Writer) error {
 	return r.Base(ctx, w, r.secure)
 }

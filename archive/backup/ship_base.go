@@ -12,23 +12,26 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// A base is a copy of the state, from which a restore begins. The shipper writes one when its caller asks for it, and
+// whenever the log objects after the newest base have a gap.
+
 // WriteBase writes a base, unless [Status.Settled] is true.
 func (s *Shipper) WriteBase(ctx context.Context) error {
 	return s.writeBaseIf(ctx, func() bool { return !s.Status().Settled })
 }
 
-// freeRepairs is how many bases can close gaps in quick succession. After that, each one waits for mostPause. So a bucket
+// freeRepairs is how many bases can close gaps in quick succession. After that, each one waits for maxPause. So a bucket
 // that loses objects all the time does not get one base after the other.
 const freeRepairs = 8
 
-// mendGaps writes a base whenever the backup needs one, until ctx ends.
-func (s *Shipper) mendGaps(ctx context.Context) {
-	every := mostPause * s.cfg.Interval
+// repairGaps writes a base whenever the backup needs one, until ctx ends.
+func (s *Shipper) repairGaps(ctx context.Context) {
+	every := maxPause * s.cfg.Interval
 	for allowed := (time.Time{}); ctx.Err() == nil; {
 		needed := false
 		err := s.writeBaseIf(ctx, func() bool { needed = s.progress.needsBase(); return needed })
-		report(ctx, s.cfg.Logger, s.progress, &s.progress.baseErr, "bases", err)
-		if s.mendPause.after(ctx, err); err != nil {
+		recordAttempt(ctx, s.cfg.Logger, s.progress, &s.progress.baseErr, "bases", err)
+		if s.repairPause.after(ctx, err); err != nil {
 			continue
 		}
 		if needed {
@@ -36,7 +39,7 @@ func (s *Shipper) mendGaps(ctx context.Context) {
 		}
 		select {
 		case <-s.progress.gap:
-			s.mendPause.until(ctx, allowed)
+			s.repairPause.until(ctx, allowed)
 		case <-ctx.Done():
 		}
 	}
@@ -45,10 +48,10 @@ func (s *Shipper) mendGaps(ctx context.Context) {
 // writeBaseIf writes a base if it is wanted. It lists the backup first, because an upload that has failed can have arrived.
 // The base counts only when another listing shows it.
 func (s *Shipper) writeBaseIf(ctx context.Context, wanted func() bool) error {
-	if err := s.basesTurn.take(ctx); err != nil {
+	if err := s.basesLock.acquire(ctx); err != nil {
 		return err
 	}
-	defer s.basesTurn.release()
+	defer s.basesLock.release()
 	if s.Status().Listed && !wanted() {
 		return nil
 	}

@@ -20,11 +20,11 @@ import (
 // It reads the entries from the Raft log, so appends do no work for it. It builds each object in a file, so its memory
 // does not depend on the load or on the length of an outage.
 type logShipper struct {
-	cfg      *Config
-	progress *progress
-	refusals pause
+	cfg           *Config
+	progress      *progress
+	rejectedPause retryPause // the backoff while the bucket rejects uploads
 
-	turn      turn // protects the fields below
+	lock      contextLock // protects the fields below
 	encoder   *logEncoder
 	pending   *pendingLog // nil: none
 	notBefore time.Time   // of the next upload
@@ -41,15 +41,15 @@ type pendingLog struct {
 // run ships until ctx ends or the state is closed.
 func (s *logShipper) run(ctx context.Context) {
 	for s.cfg.State.WaitApplied(ctx, s.progress.next()) == nil && ctx.Err() == nil {
-		s.progress.noteApplied()
+		s.progress.recordApplied()
 		err := s.ship(ctx)
-		report(ctx, s.cfg.Logger, s.progress, &s.progress.logErr, "log objects", err)
+		recordAttempt(ctx, s.cfg.Logger, s.progress, &s.progress.logErr, "log objects", err)
 		if err == nil || bucket.Refused(err) { // other failures are repeated in each interval
-			s.refusals.after(ctx, err)
+			s.rejectedPause.after(ctx, err)
 		}
 	}
-	s.turn <- struct{}{}
-	defer s.turn.release()
+	s.lock <- struct{}{}
+	defer s.lock.release()
 	s.dropPending()
 }
 
@@ -62,10 +62,10 @@ func (s *logShipper) finish(ctx context.Context) error {
 
 // ship writes one log object, if there are new entries. It first waits for the interval after the last attempt.
 func (s *logShipper) ship(ctx context.Context) error {
-	if err := s.turn.take(ctx); err != nil {
+	if err := s.lock.acquire(ctx); err != nil {
 		return err
 	}
-	defer s.turn.release()
+	defer s.lock.release()
 	if s.pending == nil {
 		s.cfg.Log.Keep(s.progress.next())
 	}
@@ -80,7 +80,7 @@ func (s *logShipper) ship(ctx context.Context) error {
 	}
 	p := s.pending
 	s.notBefore = time.Now().Add(s.cfg.Interval)
-	if err := s.checkEnd(ctx); err != nil { // so that nothing is written to the wrong place
+	if err := s.checkEnd(ctx); err != nil { // so that nothing is written to the wrong location
 		return err
 	}
 	if err := s.cfg.Store.Put(ctx, p.name.key(), io.NewSectionReader(p.file, 0, p.size)); err != nil {
@@ -89,13 +89,13 @@ func (s *logShipper) ship(ctx context.Context) error {
 	if err := s.checkEnd(ctx); err != nil { // so that the status does not pass a gap
 		return err
 	}
-	s.progress.noteLog(object{p.name.key(), p.size, p.name.last}, p.newestAt)
+	s.progress.recordLog(object{p.name.key(), p.size, p.name.last}, p.newestAt)
 	s.dropPending()
 	return nil
 }
 
-// checkEnd returns an error if the bucket no longer has the object at the end of the backup. If the bucket gives no quick
-// answer, it returns nil: a bucket that only accepts writes must get them, and the next survey reports the failure.
+// checkEnd returns an error if the bucket no longer has the object at the end of the backup. If the bucket does not respond
+// quickly, it returns nil: a bucket that only accepts writes must get them, and the next survey reports the failure.
 func (s *logShipper) checkEnd(ctx context.Context) error {
 	end := s.progress.lastObject()
 	if end.key == "" {
@@ -106,7 +106,7 @@ func (s *logShipper) checkEnd(ctx context.Context) error {
 	if _, err := bucket.Read(reading, s.cfg.Store, end.key, end.size-1, 1); !absent(err) {
 		return nil
 	}
-	s.progress.noteLoss()
+	s.progress.recordLoss()
 	if err := s.cfg.CheckFolder(ctx); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type Status struct {
 // progress is what a shipper knows about the bucket.
 //
 // The shipper has written the entries from `from` to `shipped` without a gap. The bucket's other objects lead to the
-// state at `reach`. If the two parts meet, the backup is whole. Otherwise it needs a new base.
+// state at `reach`. If the two parts meet, the backup is complete. Otherwise it needs a new base.
 type progress struct {
 	state State
 	gap   chan struct{} // capacity 1: the backup may need a base
@@ -46,10 +46,10 @@ type progress struct {
 	shippedAt     time.Time
 	behindSince   time.Time // zero: the backup includes all applied entries
 
-	once   uint64           // the highest index that the backup is known to have had
-	end    object           // the last object that a restore needs
-	sizes  map[string]int64 // of the objects, when they were written or first listed
-	losses int              // how often the end was missing
+	highestBackedUp uint64           // the highest index that the backup is known to have had
+	end             object           // the last object that a restore needs
+	sizes           map[string]int64 // of the objects, when they were written or first listed
+	losses          int              // how often the end was missing
 
 	listed bool
 	bases  []baseName // the newest one last
@@ -70,27 +70,27 @@ func (p *progress) status() Status {
 	s := Status{
 		Listed: p.listed, BackedUpIndex: p.backedUp(), BaseAt: p.baseAt, Erased: p.erased, Err: cmp.Or(p.logErr, p.baseErr),
 	}
-	if (p.listed || p.losses > 0) && s.BackedUpIndex < p.once {
-		s.Err = lostEntries{reach: s.BackedUpIndex, once: p.once, repair: p.baseErr}
+	if (p.listed || p.losses > 0) && s.BackedUpIndex < p.highestBackedUp {
+		s.Err = lostEntries{reach: s.BackedUpIndex, highestBackedUp: p.highestBackedUp, repair: p.baseErr}
 	}
 	if s.BackedUpIndex < applied {
 		s.Lag = max(time.Since(cmp.Or(p.behindSince, time.Now())), time.Millisecond)
 	}
 	if n := len(p.bases); n > 0 {
 		s.BaseIndex = p.bases[n-1].index
-		s.Settled = n > 1 && p.bases[n-2].index >= applied && p.whole()
+		s.Settled = n > 1 && p.bases[n-2].index >= applied && p.complete()
 	}
 	return s
 }
 
 // lostEntries means that the bucket has lost objects of the backup.
 type lostEntries struct {
-	reach, once uint64
-	repair      error // why the last attempt to close the gap has failed
+	reach, highestBackedUp uint64
+	repair                 error // why the last attempt to close the gap has failed
 }
 
 func (e lostEntries) Error() string {
-	text := fmt.Sprintf("%v: objects of the backup are missing or were changed. It had the entries up to %d, and ", event.ErrArchiveDamaged, e.once)
+	text := fmt.Sprintf("%v: objects of the backup are missing or were changed. It had the entries up to %d, and ", event.ErrArchiveDamaged, e.highestBackedUp)
 	if e.reach == 0 {
 		text += "now it may not be restorable"
 	} else {
@@ -104,12 +104,12 @@ func (e lostEntries) Error() string {
 
 func (lostEntries) Unwrap() error { return event.ErrArchiveDamaged }
 
-// whole reports whether a restore includes all that the shipper has written. The caller holds mu.
-func (p *progress) whole() bool { return p.reach > 0 && p.reach+1 >= p.from }
+// complete reports whether a restore includes all that the shipper has written. The caller holds mu.
+func (p *progress) complete() bool { return p.reach > 0 && p.reach+1 >= p.from }
 
 // backedUp returns the last entry that a restore includes. The caller holds mu.
 func (p *progress) backedUp() uint64 {
-	if p.whole() {
+	if p.complete() {
 		return max(p.reach, p.shipped)
 	}
 	return p.reach
@@ -118,7 +118,7 @@ func (p *progress) backedUp() uint64 {
 func (p *progress) needsBase() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.whole()
+	return !p.complete()
 }
 
 // next returns the first entry of the next log object.
@@ -144,8 +144,8 @@ func (p *progress) signalGap() {
 	}
 }
 
-// noteApplied notes that there are entries to ship.
-func (p *progress) noteApplied() {
+// recordApplied records that there are entries to ship.
+func (p *progress) recordApplied() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.behindSince.IsZero() {
@@ -153,15 +153,15 @@ func (p *progress) noteApplied() {
 	}
 }
 
-// noteFound notes that the backup of earlier leaders ends at index.
-func (p *progress) noteFound(index uint64) {
+// recordEarlierEnd records that the backup of earlier leaders ends at index.
+func (p *progress) recordEarlierEnd(index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.once = index
+	p.highestBackedUp = index
 }
 
-// noteLog notes a written log object. Its last entry was the newest one at the given time.
-func (p *progress) noteLog(o object, newestAt time.Time) {
+// recordLog records a written log object. Its last entry was the newest one at the given time.
+func (p *progress) recordLog(o object, newestAt time.Time) {
 	applied, _ := p.state.StateHash()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,8 +178,8 @@ func (p *progress) lastObject() object {
 	return p.end
 }
 
-// noteLoss notes that the last object is missing. Nothing counts until a survey shows what is left.
-func (p *progress) noteLoss() {
+// recordLoss records that the last object is missing. Nothing counts until a survey shows what is left.
+func (p *progress) recordLoss() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.losses++
@@ -204,14 +204,14 @@ func (p *progress) changed(o object) bool {
 	return known && size != o.size
 }
 
-func (p *progress) beginSurvey() findings {
+func (p *progress) beginSurvey() surveyResult {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return findings{next: p.shipped + 1, losses: p.losses}
+	return surveyResult{next: p.shipped + 1, losses: p.losses}
 }
 
-// noteSurvey replaces what is known about the bucket, except the log objects that were written during the survey.
-func (p *progress) noteSurvey(f findings) {
+// recordSurvey replaces what is known about the bucket, except the log objects that were written during the survey.
+func (p *progress) recordSurvey(f surveyResult) {
 	applied, _ := p.state.StateHash()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -231,13 +231,13 @@ func (p *progress) noteSurvey(f findings) {
 		}
 	}
 	p.sizes = sizes
-	if !p.whole() {
+	if !p.complete() {
 		p.fallBehind()
 	}
 	p.caughtUp(applied)
 }
 
-// fallBehind notes a gap. The caller holds mu.
+// fallBehind records a gap. The caller holds mu.
 func (p *progress) fallBehind() {
 	p.signalGap()
 	if p.behindSince.IsZero() {
@@ -247,11 +247,11 @@ func (p *progress) fallBehind() {
 
 // caughtUp updates the lag after the bucket got more entries. The caller holds mu.
 func (p *progress) caughtUp(applied uint64) {
-	p.once = max(p.once, p.backedUp())
+	p.highestBackedUp = max(p.highestBackedUp, p.backedUp())
 	switch {
 	case p.backedUp() >= applied:
 		p.behindSince = time.Time{}
-	case p.whole():
+	case p.complete():
 		p.behindSince = latest(p.behindSince, p.shippedAt)
 	}
 }

@@ -45,7 +45,7 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if len(bases) == 0 { // the first base will include everything up to here
 		end = index
 	} else {
-		s.progress.noteFound(end)
+		s.progress.recordEarlierEnd(end)
 	}
 	s.cfg.Log.Keep(end + 1)
 	s.progress.continueAfter(end)
@@ -93,12 +93,12 @@ func (s *Shipper) checkHistory(end, term uint64) error {
 	if term == 0 {
 		return nil
 	}
-	own := uint64(0)
-	err := s.cfg.Log.Read(end, end, func(e applied.Entry) error { own = e.Term; return nil })
+	localTerm := uint64(0)
+	err := s.cfg.Log.Read(end, end, func(e applied.Entry) error { localTerm = e.Term; return nil })
 	switch {
 	case errors.Is(err, applied.ErrTrimmed): // it cannot be compared
 		return nil
-	case err == nil && own != term:
+	case err == nil && localTerm != term:
 		return fmt.Errorf("%w: its entry %d is of term %d", ErrOtherHistory, end, term)
 	}
 	return err

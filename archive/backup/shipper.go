@@ -58,12 +58,12 @@ type Shipper struct {
 	cfg      Config
 	progress *progress
 	logs     *logShipper
-	// basesTurn is held while a base is written, and while the whole backup is listed or pruned.
-	basesTurn turn
-	// readBase is the last base whose header was read, and readBaseAt its log time. basesTurn protects them.
-	readBase   object
-	readBaseAt event.Time
-	mendPause  pause
+	// basesLock is held while a base is written, and while the whole backup is listed or pruned.
+	basesLock contextLock
+	// readBase is the last base whose header was read, and readBaseAt its log time. basesLock protects them.
+	readBase    object
+	readBaseAt  event.Time
+	repairPause retryPause
 }
 
 // New returns a shipper. It sends no request.
@@ -77,8 +77,8 @@ func New(cfg Config) *Shipper {
 	if cfg.CheckFolder == nil {
 		cfg.CheckFolder = func(context.Context) error { return nil }
 	}
-	s := &Shipper{cfg: cfg, progress: newProgress(cfg.State), basesTurn: newTurn(), mendPause: newPause(cfg.Interval)}
-	s.logs = &logShipper{cfg: &s.cfg, progress: s.progress, turn: newTurn(), refusals: newPause(cfg.Interval)}
+	s := &Shipper{cfg: cfg, progress: newProgress(cfg.State), basesLock: newContextLock(), repairPause: newRetryPause(cfg.Interval)}
+	s.logs = &logShipper{cfg: &s.cfg, progress: s.progress, lock: newContextLock(), rejectedPause: newRetryPause(cfg.Interval)}
 	return s
 }
 
@@ -86,7 +86,7 @@ func New(cfg Config) *Shipper {
 // newest base have a gap. It repeats what fails, and writes nothing while nothing is applied.
 func (s *Shipper) Run(ctx context.Context) {
 	var bases sync.WaitGroup
-	bases.Go(func() { s.mendGaps(ctx) })
+	bases.Go(func() { s.repairGaps(ctx) })
 	defer bases.Wait()
 	s.logs.run(ctx)
 }
@@ -104,16 +104,16 @@ func (s *Shipper) Finish(ctx context.Context) error {
 
 // Retry ends the pauses after failures. Call it when their cause may have been corrected.
 func (s *Shipper) Retry() {
-	s.logs.refusals.end()
-	s.mendPause.end()
+	s.logs.rejectedPause.end()
+	s.repairPause.end()
 }
 
 // Status returns the progress. It does not wait.
 func (s *Shipper) Status() Status { return s.progress.status() }
 
-// report stores the result of an attempt in *last, which is a field of the progress. It logs only changes between
+// recordAttempt stores the result of an attempt in *last, which is a field of the progress. It logs only changes between
 // success and failure, because attempts are repeated often.
-func report(ctx context.Context, log *slog.Logger, p *progress, last *error, what string, err error) {
+func recordAttempt(ctx context.Context, log *slog.Logger, p *progress, last *error, what string, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -129,12 +129,12 @@ func report(ctx context.Context, log *slog.Logger, p *progress, last *error, wha
 	}
 }
 
-// turn is a lock. Waiting for it ends with a context.
-type turn chan struct{}
+// contextLock is a mutex whose waiters give up when their context ends.
+type contextLock chan struct{}
 
-func newTurn() turn { return make(turn, 1) }
+func newContextLock() contextLock { return make(contextLock, 1) }
 
-func (t turn) take(ctx context.Context) error {
+func (t contextLock) acquire(ctx context.Context) error {
 	select {
 	case t <- struct{}{}:
 		return nil
@@ -143,7 +143,7 @@ func (t turn) take(ctx context.Context) error {
 	}
 }
 
-func (t turn) tryTake() bool {
+func (t contextLock) tryAcquire() bool {
 	select {
 	case t <- struct{}{}:
 		return true
@@ -152,4 +152,4 @@ func (t turn) tryTake() bool {
 	}
 }
 
-func (t turn) release() { <-t }
+func (t contextLock) release() { <-t }

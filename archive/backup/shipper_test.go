@@ -242,7 +242,7 @@ func TestStatusIsTrue(t *testing.T) {
 						t.Fatalf("step %d at index %d: %+v, but the bucket has %d to %d", step, c.index, s, l.start(), reach)
 					}
 				}
-				pass(mostPause * time.Second)
+				pass(maxPause * time.Second)
 				c.caughtUp()
 				c.replays(0, c.index)
 			})

@@ -23,8 +23,8 @@ type Summary struct {
 	Origin *datadir.Origin
 }
 
-// mostSearched limits how many log objects [Summarize] reads.
-const mostSearched = 1000
+// maxSearched limits how many log objects [Summarize] reads.
+const maxSearched = 1000
 
 // Summarize lists the backup of a cluster and reads its newest log objects.
 func Summarize(ctx context.Context, src Source) (s Summary, err error) {
@@ -54,7 +54,7 @@ func (s *Summary) findLastWrite(ctx context.Context, objects downloads, l listin
 	defer decoder.close()
 	unread := l.end() // no write is known after this index
 	s.OrEarlier = true
-	logs := l.logs[max(0, len(l.logs)-mostSearched):]
+	logs := l.logs[max(0, len(l.logs)-maxSearched):]
 	fetched := len(logs) // the objects from here on
 	for i, o := range slices.Backward(logs) {
 		if slices.ContainsFunc(l.bases, func(b baseName) bool { return o.last < b.index && b.index <= unread }) {

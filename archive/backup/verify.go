@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// This file is the work of `runlog verify --archive`: a trial restore, and a check of each object in the archive.
+
 // Report is the result of [Verify].
 type Report struct {
 	// Replayed and State describe the restore that was tried. State.Index is 0 if it failed.
@@ -43,16 +45,16 @@ func Verify(ctx context.Context, src Source) (Report, error) {
 	v := &verifier{src: src, objects: objects, intactPacks: map[string]bool{}}
 	err = withListing(ctx, objects.store, func(l listing) error {
 		v.Report, v.tabled = Report{LostRuns: map[string][]fsm.ArchiveRun{}}, nil
-		if err := v.backup(ctx, l); err != nil || len(v.Problems) == 0 {
+		if err := v.checkListing(ctx, l); err != nil || len(v.Problems) == 0 {
 			return err
 		}
 		return errProblems
 	})
 	if err == nil || err == errProblems {
-		err = v.tables(ctx)
+		err = v.checkTables(ctx)
 	}
 	if err == nil {
-		err = v.indexes(ctx)
+		err = v.checkIndexes(ctx)
 	}
 	return v.Report, err
 }
@@ -66,15 +68,15 @@ type verifier struct {
 	tabled      []tabledPack    // of the newest state
 }
 
-// problem adds a problem, unless the report has it. A damaged object can stop a replay and also fail its own check.
-func (v *verifier) problem(err error) {
+// addProblem adds a problem, unless the report has it. A damaged object can stop a replay and also fail its own check.
+func (v *verifier) addProblem(err error) {
 	if !slices.ContainsFunc(v.Problems, func(p error) bool { return strings.Contains(p.Error(), err.Error()) }) {
 		v.Problems = append(v.Problems, err)
 	}
 }
 
-// backup checks the objects of one listing, and the packs that they point to.
-func (v *verifier) backup(ctx context.Context, l listing) error {
+// checkListing checks the objects of one listing, and the packs that they point to.
+func (v *verifier) checkListing(ctx context.Context, l listing) error {
 	var keys []string
 	for _, b := range slices.Backward(l.bases) {
 		keys = append(keys, b.key())
@@ -85,20 +87,20 @@ func (v *verifier) backup(ctx context.Context, l listing) error {
 	if err := v.objects.fetch(ctx, keys); err != nil {
 		return err
 	}
-	used, err := v.newest(ctx, l)
+	used, err := v.checkNewest(ctx, l)
 	if err != nil {
 		return err
 	}
 	for i, base := range l.bases {
 		if base == used {
 			v.Bases++
-		} else if err := v.otherBase(ctx, l, i); err != nil {
+		} else if err := v.checkOtherBase(ctx, l, i); err != nil {
 			return err
 		}
 	}
 	for _, o := range l.logs {
 		if err := checkLogObject(v.objects, o); err != nil {
-			v.problem(err)
+			v.addProblem(err)
 		} else {
 			v.LogObjects++
 		}
@@ -106,12 +108,12 @@ func (v *verifier) backup(ctx context.Context, l listing) error {
 	return ctx.Err()
 }
 
-// newest restores the newest state and checks its packs. It returns the base that it used, if there is one.
-func (v *verifier) newest(ctx context.Context, l listing) (baseName, error) {
+// checkNewest restores the newest state and checks its packs. It returns the base that it used, if there is one.
+func (v *verifier) checkNewest(ctx context.Context, l listing) (baseName, error) {
 	state, how, err := rebuild(ctx, v.objects, v.src.Cluster, l, 0)
 	loss, lost := errors.AsType[*LossError](err)
 	if lost {
-		v.problem(loss)
+		v.addProblem(loss)
 		if loss.LastGood == 0 {
 			return baseName{}, nil
 		}
@@ -124,17 +126,17 @@ func (v *verifier) newest(ctx context.Context, l listing) (baseName, error) {
 	if !lost {
 		v.Replayed = how
 		for _, err := range how.Skipped {
-			v.problem(err)
+			v.addProblem(err)
 		}
 		if err := v.restore(ctx, state); err != nil {
 			return baseName{}, err
 		}
 	}
-	return state.base, v.packs(ctx, state.Machine)
+	return state.base, v.checkPacks(ctx, state.Machine)
 }
 
 // restore writes the state to a backup file and restores that.
-func (v *verifier) restore(ctx context.Context, state *rebuilt) error {
+func (v *verifier) restore(ctx context.Context, state *replayState) error {
 	dir, err := os.MkdirTemp(v.objects.dir, "restore-")
 	if err != nil {
 		return err
@@ -151,7 +153,7 @@ func (v *verifier) restore(ctx context.Context, state *rebuilt) error {
 	}
 	switch {
 	case errors.Is(err, stored.ErrDamaged):
-		v.problem(fmt.Errorf("the replayed state cannot be restored: %w", err))
+		v.addProblem(fmt.Errorf("the replayed state cannot be restored: %w", err))
 		return nil
 	case err == nil:
 		v.State = report
@@ -159,13 +161,13 @@ func (v *verifier) restore(ctx context.Context, state *rebuilt) error {
 	return err
 }
 
-// otherBase restores a base that the newest state does not need, and replays the log up to the next base. So a restore
+// checkOtherBase restores a base that the newest state does not need, and replays the log up to the next base. So a restore
 // can use it if the next base is damaged.
-func (v *verifier) otherBase(ctx context.Context, l listing, i int) error {
+func (v *verifier) checkOtherBase(ctx context.Context, l listing, i int) error {
 	base := l.bases[i]
 	state, err := openBase(ctx, v.objects, v.src.Cluster, base)
 	if err != nil {
-		v.problem(fmt.Errorf("%s: %w", base.key(), err))
+		v.addProblem(fmt.Errorf("%s: %w", base.key(), err))
 		return ctx.Err()
 	}
 	defer state.close()
@@ -180,7 +182,7 @@ func (v *verifier) otherBase(ctx context.Context, l listing, i int) error {
 	if _, gap := errors.AsType[*gapError](err); gap { // an outage of the bucket leaves such a gap
 		v.Notes = append(v.Notes, fmt.Sprintf("%s cannot replace %s, because %v", base.key(), next.key(), err))
 	} else if err != nil {
-		v.problem(err)
+		v.addProblem(err)
 	}
 	return ctx.Err()
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/runlog/runlog/fsm/index"
 )
 
-// indexes reads the catalogs of the search index. Damage is only a note, and a missing one not even that: no data is lost, and
-// the leader writes such a catalog again.
-func (v *verifier) indexes(ctx context.Context) error {
+// checkIndexes checks the catalogs, which are the files of the search index. They have no data of their own, and the leader writes
+// them again. So a damaged catalog is only a note in the report, and a missing one is not reported.
+func (v *verifier) checkIndexes(ctx context.Context) error {
 	objects, err := v.src.Archive.List(ctx, v.src.Cluster+"/"+index.VersionFolder)
 	if err != nil {
 		return err
 	}
 	for _, o := range objects {
-		damage, err := v.examine(ctx, o.Key, func(f *os.File, _ int64) error {
+		damage, err := v.downloadAndCheck(ctx, o.Key, func(f *os.File, _ int64) error {
 			data, err := io.ReadAll(f)
 			if err == nil {
 				_, err = index.Parse(data)

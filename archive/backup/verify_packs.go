@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// packs checks the packs of a state. Inherited ones are in the folder of an earlier cluster.
-func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
+// checkPacks downloads each pack of a state, and compares it with its checksum. A restored cluster can have inherited packs, which
+// are in the folder of the earlier cluster.
+func (v *verifier) checkPacks(ctx context.Context, state *fsm.Machine) error {
 	packs, err := livePacks(ctx, state)
 	if err != nil {
 		return err
@@ -19,12 +20,12 @@ func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
 	for _, p := range packs {
 		key := packPath(p.ID)
 		if !v.intactPacks[key] {
-			damage, err := v.examine(ctx, key, func(f *os.File, _ int64) error { return fsm.CheckPack(p, f) })
+			damage, err := v.downloadAndCheck(ctx, key, func(f *os.File, _ int64) error { return fsm.CheckPack(p, f) })
 			if err != nil {
 				return err
 			}
 			if damage != nil {
-				v.problem(fmt.Errorf("%s: %w", key, damage))
+				v.addProblem(fmt.Errorf("%s: %w", key, damage))
 				if v.LostRuns[key], err = state.PackRuns(ctx, p.ID); err != nil {
 					return err
 				}
@@ -38,9 +39,9 @@ func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
 	return err
 }
 
-// examine downloads an object of the archive, and returns the result of check as damage. A missing object is damage,
+// downloadAndCheck downloads an object of the archive, and returns the result of check as damage. A missing object is damage,
 // too. The download comes first, so that a broken connection never looks like damage.
-func (v *verifier) examine(ctx context.Context, key string, check func(f *os.File, size int64) error) (damage, err error) {
+func (v *verifier) downloadAndCheck(ctx context.Context, key string, check func(f *os.File, size int64) error) (damage, err error) {
 	file := filepath.Join(v.objects.dir, "object")
 	if err := download(ctx, v.src.Archive, key, file); absent(err) {
 		return bucket.ErrNotFound, nil

@@ -13,8 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// A healthy cluster lacks table files for a moment. The leader writes them after a pack's commit, and deletes them before
-// it replaces the pack. If it stops in between, the next leader writes them. A restore does not need them.
+// Each pack should have its Parquet table files, and this file checks them. But even a healthy cluster lacks them for a
+// moment. The leader writes them after a pack's commit, and deletes them before it replaces the pack. If it stops in between,
+// the next leader writes them. A restore does not need them.
 
 // A missing file gets tablesWithin to appear, and tablesPerMiB for each MiB of its pack.
 const (
@@ -63,9 +64,9 @@ func (p *tabledPack) missing(files map[string]bool) (keys []string, expected boo
 	return keys, p.StaleSince != 0 || p.newest && inOrder
 }
 
-// tables reads every file of the tables, and reports those that are missing. If one is missing without a reason, it
-// waits, and looks at the files and the state again.
-func (v *verifier) tables(ctx context.Context) error {
+// checkTables reads every file of the tables, and reports those that are missing. If one is missing without a reason, it
+// waits, and checks the files and the state again.
+func (v *verifier) checkTables(ctx context.Context) error {
 	files := map[string]bool{}
 	if err := v.readTables(ctx, files); err != nil {
 		return err
@@ -132,7 +133,7 @@ func (v *verifier) readTables(ctx context.Context, seen map[string]bool) error {
 			continue
 		}
 		seen[o.Key] = true
-		damage, err := v.examine(ctx, o.Key, func(f *os.File, size int64) error {
+		damage, err := v.downloadAndCheck(ctx, o.Key, func(f *os.File, size int64) error {
 			_, err := tables.Check(f, size)
 			return err
 		})
@@ -142,7 +143,7 @@ func (v *verifier) readTables(ctx context.Context, seen map[string]bool) error {
 		case damage == nil:
 			v.Tables++
 		case !absent(damage):
-			v.problem(fmt.Errorf("%s: %w", o.Key, damage))
+			v.addProblem(fmt.Errorf("%s: %w", o.Key, damage))
 		}
 	}
 	return nil

@@ -13,8 +13,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// Before the archive is switched on, the leader tries each kind of request that it will need. So an operator learns at once
+// which permission is missing.
+
 const (
-	// tryAttempts is how often [Try] makes a request that fails and is not refused.
+	// tryAttempts is how often [Try] makes a request that fails and is not rejected.
 	tryAttempts = 3
 	// tryPause is the time between them. Google Cloud Storage and R2 accept one change of an object in a second.
 	tryPause = time.Second
@@ -40,7 +43,7 @@ func Try(ctx context.Context, s Store, key string) (err error) {
 		{"read objects", func() error { return expectBytes(ctx, s, key, 1, first[1:]) }},
 		{"list objects", func() error { return expectListed(ctx, s, key, true) }},
 		{"replace objects", func() error {
-			if err := s.Swap(ctx, key, first, second); err != nil && !errors.Is(err, ErrChanged) { // an answer can get lost
+			if err := s.Swap(ctx, key, first, second); err != nil && !errors.Is(err, ErrChanged) { // a response can get lost
 				return err
 			}
 			return expectBytes(ctx, s, key, 0, second)

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// refusal is a refusal for which callers need no error of their own.
-type refusal struct{ error }
+// permanentError marks an error as one that a retry does not cure. It is for causes that have no exported error, as ErrDenied is.
+type permanentError struct{ error }
 
-// Refused reports whether err is an answer that the store repeats until an operator changes something.
+// Refused reports whether the store has rejected a request, and will do so until an operator changes something.
 func Refused(err error) bool {
-	_, refused := errors.AsType[refusal](err)
-	return refused || errors.Is(err, ErrDenied) || errors.Is(err, ErrLocked) || errors.Is(err, ErrNoBucket) && !errors.Is(err, ErrNoDirectory)
+	_, permanent := errors.AsType[permanentError](err)
+	return permanent || errors.Is(err, ErrDenied) || errors.Is(err, ErrLocked) || errors.Is(err, ErrNoBucket) && !errors.Is(err, ErrNoDirectory)
 }
 
 // Backoff gives the pauses between attempts that fail. Each request costs money, so a failure that lasts is repeated rarely.
 //
-// The pause doubles with each failure. After a refusal it doubles up to Most. Other failures usually end by themselves: their
+// The pause doubles with each failure. After a rejection it doubles up to Most. Other failures usually end by themselves: their
 // pause stays at 8 times First, or at an eighth of the time since the first failure if that is more.
 type Backoff struct {
 	// First and Most are the shortest and the longest pause.

@@ -20,23 +20,23 @@ const (
 	startCheckTime = 3 * time.Second
 )
 
-// abandoning is a store whose methods return when their context ends, even if the store behind it hangs. A context
+// cancellableStore wraps a store, so that its methods return when their context ends, even if the store hangs. A context
 // cannot interrupt a system call on a network file system, nor minio-go while it gets credentials.
 //
 // Nobody waits for an abandoned call. Its context has ended, so it stops after the step in which it hangs.
-type abandoning struct {
+type cancellableStore struct {
 	Store
 	calls chan struct{} // has a token for each call that runs
 }
 
-func newAbandoning(s Store) Store { return abandoning{s, make(chan struct{}, maxCalls)} }
+func newCancellableStore(s Store) Store { return cancellableStore{s, make(chan struct{}, maxCalls)} }
 
 // start runs do in a goroutine of its own, as soon as the limit allows it.
-func (a abandoning) start(ctx context.Context, do func()) error {
+func (a cancellableStore) start(ctx context.Context, do func()) error {
 	select {
 	case a.calls <- struct{}{}:
 	case <-ctx.Done():
-		return a.unanswered(ctx)
+		return a.timeoutError(ctx)
 	}
 	go func() {
 		defer func() { <-a.calls }()
@@ -45,12 +45,12 @@ func (a abandoning) start(ctx context.Context, do func()) error {
 	return nil
 }
 
-func (a abandoning) unanswered(ctx context.Context) error {
+func (a cancellableStore) timeoutError(ctx context.Context) error {
 	return fmt.Errorf("%s did not respond in time: %w", a, ctx.Err())
 }
 
-// wait returns the error that a call sends. When ctx has ended, it waits only for the time of grace.
-func (a abandoning) wait(ctx context.Context, grace time.Duration, done <-chan error) error {
+// wait returns the error that a call sends on done. After ctx has ended, it waits only for the grace period.
+func (a cancellableStore) wait(ctx context.Context, grace time.Duration, done <-chan error) error {
 	select {
 	case err := <-done:
 		return err
@@ -60,12 +60,12 @@ func (a abandoning) wait(ctx context.Context, grace time.Duration, done <-chan e
 	case err := <-done:
 		return err
 	case <-time.After(grace):
-		return a.unanswered(ctx)
+		return a.timeoutError(ctx)
 	}
 }
 
 // run returns the error of do, or abandons it.
-func (a abandoning) run(ctx context.Context, grace time.Duration, do func() error) error {
+func (a cancellableStore) run(ctx context.Context, grace time.Duration, do func() error) error {
 	done := make(chan error, 1)
 	if err := a.start(ctx, func() { done <- do() }); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (a abandoning) run(ctx context.Context, grace time.Duration, do func() erro
 }
 
 // collect runs a call that returns a list.
-func collect[T any](ctx context.Context, a abandoning, do func() ([]T, error)) ([]T, error) {
+func collect[T any](ctx context.Context, a cancellableStore, do func() ([]T, error)) ([]T, error) {
 	var list []T
 	if err := a.run(ctx, explainTime, func() (err error) { list, err = do(); return err }); err != nil {
 		return nil, err
@@ -82,45 +82,45 @@ func collect[T any](ctx context.Context, a abandoning, do func() ([]T, error)) (
 	return list, nil
 }
 
-func (a abandoning) Put(ctx context.Context, key string, r io.Reader) error {
-	lent := &lentReader{r: r}
-	defer lent.takeBack()
-	var content io.Reader = lent
+func (a cancellableStore) Put(ctx context.Context, key string, r io.Reader) error {
+	revocable := &revocableReader{r: r}
+	defer revocable.revoke()
+	var content io.Reader = revocable
 	if data, ok := r.(section); ok {
-		content = lentSection{lent, data}
+		content = revocableSection{revocable, data}
 	}
 	return a.run(ctx, cleanUpTime, func() error { return a.Store.Put(ctx, key, content) })
 }
 
-func (a abandoning) Swap(ctx context.Context, key string, old, next []byte) error {
+func (a cancellableStore) Swap(ctx context.Context, key string, old, next []byte) error {
 	return a.run(ctx, cleanUpTime, func() error { return a.Store.Swap(ctx, key, old, next) })
 }
 
-func (a abandoning) Delete(ctx context.Context, key string) error {
+func (a cancellableStore) Delete(ctx context.Context, key string) error {
 	return a.run(ctx, cleanUpTime, func() error { return a.Store.Delete(ctx, key) })
 }
 
-func (a abandoning) DropUnfinished(ctx context.Context, prefix string, before time.Time) error {
+func (a cancellableStore) DropUnfinished(ctx context.Context, prefix string, before time.Time) error {
 	return a.run(ctx, cleanUpTime, func() error { return a.Store.DropUnfinished(ctx, prefix, before) })
 }
 
-func (a abandoning) List(ctx context.Context, prefix string) ([]Object, error) {
+func (a cancellableStore) List(ctx context.Context, prefix string) ([]Object, error) {
 	return collect(ctx, a, func() ([]Object, error) { return a.Store.List(ctx, prefix) })
 }
 
-func (a abandoning) Folders(ctx context.Context, folder string) ([]string, error) {
+func (a cancellableStore) Folders(ctx context.Context, folder string) ([]string, error) {
 	return collect(ctx, a, func() ([]string, error) { return a.Store.Folders(ctx, folder) })
 }
 
-func (a abandoning) Warnings(ctx context.Context, prefix string) ([]string, error) {
+func (a cancellableStore) Warnings(ctx context.Context, prefix string) ([]string, error) {
 	return collect(ctx, a, func() ([]string, error) { return a.Store.Warnings(ctx, prefix) })
 }
 
 // Get passes the object through a pipe, because reading and closing a file can hang, too.
-func (a abandoning) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+func (a cancellableStore) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
 	r, w := io.Pipe()
 	reading, cancel := context.WithCancel(ctx)
-	context.AfterFunc(reading, func() { w.CloseWithError(a.unanswered(reading)) })
+	context.AfterFunc(reading, func() { w.CloseWithError(a.timeoutError(reading)) })
 	opened := make(chan error, 1)
 	err := a.start(ctx, func() {
 		content, err := a.Store.Get(reading, key, offset, length)
@@ -147,50 +147,51 @@ func (cancel cancelOnClose) Close() error {
 	return nil
 }
 
-// lentReader keeps an abandoned Put from using a reader that belongs to the caller again.
-type lentReader struct {
+// revocableReader wraps the reader that a caller has given to Put. An abandoned Put can still run after it has returned. So the
+// reader is revoked at the return, and the caller can use it again.
+type revocableReader struct {
 	mu sync.Mutex
-	r  io.Reader // nil: it was taken back
+	r  io.Reader // nil: it was revoked
 }
 
-var errTakenBack = errors.New("the write was abandoned")
+var errRevoked = errors.New("the write was abandoned")
 
-func (l *lentReader) takeBack() {
+func (l *revocableReader) revoke() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.r = nil
 }
 
-// whileLent calls use, unless the reader was taken back.
-func whileLent[N int | int64](l *lentReader, use func() (N, error)) (N, error) {
+// unlessRevoked calls use, unless the reader was revoked.
+func unlessRevoked[N int | int64](l *revocableReader, use func() (N, error)) (N, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.r == nil {
-		return 0, errTakenBack
+		return 0, errRevoked
 	}
 	return use()
 }
 
-func (l *lentReader) Read(p []byte) (int, error) {
-	return whileLent(l, func() (int, error) { return l.r.Read(p) })
+func (l *revocableReader) Read(p []byte) (int, error) {
+	return unlessRevoked(l, func() (int, error) { return l.r.Read(p) })
 }
 
-// lentSection is a lentReader that is also a [section].
-type lentSection struct {
-	*lentReader
+// revocableSection is a revocableReader that is also a [section].
+type revocableSection struct {
+	*revocableReader
 	data section
 }
 
-func (l lentSection) ReadAt(p []byte, offset int64) (int, error) {
-	return whileLent(l.lentReader, func() (int, error) { return l.data.ReadAt(p, offset) })
+func (l revocableSection) ReadAt(p []byte, offset int64) (int, error) {
+	return unlessRevoked(l.revocableReader, func() (int, error) { return l.data.ReadAt(p, offset) })
 }
 
-func (l lentSection) Seek(offset int64, whence int) (int64, error) {
-	return whileLent(l.lentReader, func() (int64, error) { return l.data.Seek(offset, whence) })
+func (l revocableSection) Seek(offset int64, whence int) (int64, error) {
+	return unlessRevoked(l.revocableReader, func() (int64, error) { return l.data.Seek(offset, whence) })
 }
 
-func (l lentSection) Size() int64 {
-	size, _ := whileLent(l.lentReader, func() (int64, error) { return l.data.Size(), nil }) // the next read fails
+func (l revocableSection) Size() int64 {
+	size, _ := unlessRevoked(l.revocableReader, func() (int64, error) { return l.data.Size(), nil }) // the next read fails
 	return size
 }
 

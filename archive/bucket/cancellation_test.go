@@ -59,7 +59,7 @@ func TestCallsThatHangAreAbandoned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, content := make(frozen), strings.NewReader("content")
-		s := newAbandoning(f)
+		s := newCancellableStore(f)
 		for name, call := range map[string]func(context.Context) error{
 			"Put":            func(ctx context.Context) error { return s.Put(ctx, "k", content) },
 			"Swap":           func(ctx context.Context) error { return s.Swap(ctx, "k", nil, nil) },

@@ -18,6 +18,9 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
+// This file implements [Store] with a directory, which all nodes must share. A write goes to a temporary file that is then
+// renamed, so an object appears completely or not at all.
+
 const (
 	// The log and the bases contain signing keys, so other users get no access.
 	folderMode = 0o770
@@ -28,7 +31,7 @@ const (
 )
 
 // directory is a store in the directory with this absolute path. Each object is a file. A system call cannot be
-// cancelled, so a file system that hangs also blocks the methods: see [abandoning].
+// cancelled, so a file system that hangs also blocks the methods: see [cancellableStore].
 type directory string
 
 func openDirectory(name string, create bool) (Store, error) {

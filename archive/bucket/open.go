@@ -30,7 +30,7 @@ func Open(c Config) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newAbandoning(s), nil
+	return newCancellableStore(s), nil
 }
 
 func openStore(c Config) (Store, error) {

@@ -16,6 +16,8 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
+// This file implements [Store] with an S3 bucket. The other s3_*.go files have the client's setup, errors and large uploads.
+
 // requestBytes is the most that Put sends in one request. S3 allows 5 GiB.
 const requestBytes = 1 << 30
 
@@ -84,7 +86,7 @@ func (s *s3) put(ctx context.Context, key string, data section, options minio.Pu
 		_, err = s.core.PutObject(ctx, s.bucket, key, io.NewSectionReader(data, from, size), size, sum, "", options)
 	}
 	if locked(responseOf(err)) && s.hasMD5(ctx, key, sum) {
-		return nil // an earlier attempt has written the object, and its answer was lost
+		return nil // an earlier attempt has written the object, and its response was lost
 	}
 	return err
 }
@@ -124,7 +126,7 @@ func (s *s3) swap(ctx context.Context, key string, old, next []byte) error {
 	// The server has rejected the condition. The present content shows why.
 	found, _, readErr := s.readSmall(ctx, key)
 	if readErr == nil && bytes.Equal(found, next) {
-		return nil // the first attempt succeeded, its answer was lost, and the client tried again
+		return nil // the first attempt succeeded, its response was lost, and the client tried again
 	}
 	if err := compare(old, found, readErr); err != nil {
 		return err
@@ -163,7 +165,7 @@ func (s *s3) get(ctx context.Context, key string, offset, length int64) (body io
 	}
 	body, info, header, err := s.core.GetObject(ctx, s.bucket, key, options)
 	switch response := responseOf(err); {
-	case response.Code == minio.NoSuchKey && answeredByS3(response):
+	case response.Code == minio.NoSuchKey && hasS3ErrorBody(response):
 		return nil, "", ErrNotFound
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return nil, "", ErrTooShort
@@ -179,9 +181,9 @@ func (s *s3) get(ctx context.Context, key string, offset, length int64) (body io
 	return body, info.ETag, nil
 }
 
-// checkContentRange checks that an answer of size bytes is the requested range.
+// checkContentRange checks that a response of size bytes is the requested range.
 func checkContentRange(header string, size, offset, length int64) error {
-	first, last, total := int64(0), size-1, size // without the header, the answer is the whole object
+	first, last, total := int64(0), size-1, size // without the header, the response is the whole object
 	if header != "" {
 		if _, err := fmt.Sscanf(header, "bytes %d-%d/%d", &first, &last, &total); err != nil {
 			return fmt.Errorf("the server sent the invalid Content-Range %q", header)
@@ -260,7 +262,7 @@ func (s *s3) Delete(ctx context.Context, key string) error {
 	if err == nil {
 		err = s.core.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
 	}
-	if response := responseOf(err); response.Code == minio.NoSuchKey && answeredByS3(response) {
+	if response := responseOf(err); response.Code == minio.NoSuchKey && hasS3ErrorBody(response) {
 		return nil
 	}
 	return s.failed("delete", key, err)

@@ -15,13 +15,15 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
+// This file builds the minio-go client from the URL, the endpoint, the region and the credentials of the archive.
+
 // attempts is how often a request is sent before it fails. It is low, so that callers soon learn the cause.
 const attempts = 3
 
-// openS3 opens the store at place, which is the URL after "s3://".
-func openS3(c Config, place string) (Store, error) {
-	name, prefix, _ := strings.Cut(strings.TrimRight(place, "/"), "/")
-	if strings.ContainsAny(place, "@?#") { // do not repeat the URL, because it may contain a secret
+// openS3 opens the store at location, which is the URL after "s3://".
+func openS3(c Config, location string) (Store, error) {
+	name, prefix, _ := strings.Cut(strings.TrimRight(location, "/"), "/")
+	if strings.ContainsAny(location, "@?#") { // do not repeat the URL, because it may contain a secret
 		return nil, errors.New("the URL of the archive must be only s3://bucket/prefix: use --archive-endpoint, --archive-region and --archive-credentials for the rest")
 	}
 	if err := s3utils.CheckValidBucketName(name); err != nil || strings.Contains(name, ":") {

@@ -14,7 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-func TestCompletionWithoutAGoodAnswer(t *testing.T) {
+func TestCompletionWithoutAGoodResponse(t *testing.T) {
 	setEnvironment(t)
 	fail := func(status int, code string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { sendError(w, status, code, "") }

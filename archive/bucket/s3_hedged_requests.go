@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// hedgeAfter is the time without an answer after which a request is sent once more. Each hedgeRate bytes of its body
+	// hedgeAfter is the time without a response after which a request is sent once more. Each hedgeRate bytes of its body
 	// add a second. With maxCopies, two hanging requests in a row still keep the backup within its 5 s.
 	hedgeAfter = 1500 * time.Millisecond
 	hedgeRate  = 8 << 20
@@ -22,15 +22,15 @@ const (
 	hedgeRest = 10 * time.Second
 )
 
-// hedger sends a copy of a request that gets no answer, and returns the first answer. A single request to S3 can hang while
+// hedger sends a copy of a request that gets no response, and returns the first response. A single request to S3 can hang while
 // all others are quick. The first request is not cancelled, so a server that is always slow loses no time.
 type hedger struct {
 	next      http.RoundTripper
 	restUntil atomic.Pointer[time.Time]
 }
 
-// reply is the result of one copy of a request.
-type reply struct {
+// copyResult is the result of one copy of a request.
+type copyResult struct {
 	number int // of the copy, from 0
 	resp   *http.Response
 	err    error
@@ -47,7 +47,7 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	var cancels []context.CancelFunc
 	var running sync.WaitGroup
-	replies := make(chan reply, maxCopies)
+	results := make(chan copyResult, maxCopies)
 	send := func() {
 		ctx, cancel := context.WithCancel(r.Context())
 		request, number := r.Clone(ctx), len(cancels)
@@ -56,19 +56,19 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		running.Go(func() {
 			resp, err := h.next.RoundTrip(request)
-			replies <- reply{number, resp, err}
+			results <- copyResult{number, resp, err}
 		})
 	}
-	first := awaitFirst(replies, send, hedgeAfter+time.Duration(len(body))*time.Second/hedgeRate)
+	first := awaitFirst(results, send, hedgeAfter+time.Duration(len(body))*time.Second/hedgeRate)
 	for number, cancel := range cancels {
 		if number != first.number || first.err != nil {
 			cancel()
 		}
 	}
 	running.Wait()
-	for close(replies); len(replies) > 0; {
-		if late := <-replies; late.err == nil {
-			late.resp.Body.Close()
+	for close(results); len(results) > 0; {
+		if loser := <-results; loser.err == nil {
+			loser.resp.Body.Close()
 		}
 	}
 	if len(cancels) > 1 && first.number == 0 && first.err == nil { // the server is slow, and copies only add to its work
@@ -81,18 +81,18 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // awaitFirst calls send now and after each pause, at most maxCopies times, until there is a reply.
-func awaitFirst(replies <-chan reply, send func(), pause time.Duration) reply {
+func awaitFirst(results <-chan copyResult, send func(), pause time.Duration) copyResult {
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	for range maxCopies {
 		send()
 		select {
-		case first := <-replies:
+		case first := <-results:
 			return first
 		case <-ticker.C:
 		}
 	}
-	return <-replies
+	return <-results
 }
 
 // takeBody reads and closes the body of a request.

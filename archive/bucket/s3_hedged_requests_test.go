@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// echo answers each request with its body, after the delay for its number.
+// echo responds to each request with its body, after the delay for its number.
 type echo struct {
 	delays   []time.Duration
 	requests atomic.Int32

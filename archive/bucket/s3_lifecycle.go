@@ -9,19 +9,22 @@ import (
 	"strings"
 )
 
-// rule is what a lifecycle rule does to objects like those of the archive, which have no tags and no custom time.
-type rule struct {
+// A bucket's lifecycle rules can delete objects of the archive, or move them to cold storage. This file parses the rules of
+// Amazon S3 and of Google Cloud Storage into one form, from which s3_warnings.go makes warnings.
+
+// lifecycleRule is what a lifecycle rule does to objects like those of the archive, which have no tags and no custom time.
+type lifecycleRule struct {
 	name     string
 	prefixes []string // it selects the keys that begin with one of them
-	narrow   bool     // it also has a condition that only some of these objects meet
+	narrow   bool     // true if it also has a condition that only some of these objects meet
 
-	deletes        bool     // present objects
-	classes        []string // to which it moves present objects, and which may not be readable
+	deletes        bool     // it deletes the current versions of objects
+	classes        []string // the storage classes to which it moves current versions. They may not be readable
 	oldVersionDays int      // after which it removes old versions. 0: never
 }
 
 // selects reports whether the rule selects all objects below prefix, and whether it can select some.
-func (r rule) selects(prefix string) (all, some bool) {
+func (r lifecycleRule) selects(prefix string) (all, some bool) {
 	for _, selected := range r.prefixes {
 		all = all || strings.HasPrefix(prefix, selected)
 		some = some || all || strings.HasPrefix(selected, prefix)
@@ -30,7 +33,7 @@ func (r rule) selects(prefix string) (all, some bool) {
 }
 
 // parseRules returns the rules of a lifecycle configuration that can concern the archive.
-func parseRules(document []byte) (rules []rule, err error) {
+func parseRules(document []byte) (rules []lifecycleRule, err error) {
 	var config struct {
 		Rule []struct {
 			amazonRule
@@ -82,9 +85,9 @@ func (f amazonFilter) hasTag() bool {
 
 func (f amazonFilter) hasSize() bool { return f.ObjectSizeLessThan > 0 || f.ObjectSizeGreaterThan > 0 }
 
-func (a amazonRule) effect() (r rule, applies bool) {
+func (a amazonRule) effect() (r lifecycleRule, applies bool) {
 	filter := a.Filter
-	r = rule{
+	r = lifecycleRule{
 		prefixes: []string{cmp.Or(filter.Prefix, filter.And.Prefix, a.Prefix)},
 		narrow:   filter.hasSize() || filter.And.hasSize(),
 		deletes:  a.Expiration.Days > 0 || a.Expiration.Date != "" || a.AllVersionsExpiration.Days > 0,
@@ -129,7 +132,7 @@ func valuesOf(elements []googleValues) (values []string) {
 	return values
 }
 
-func (g googleRule) effect() (r rule, applies bool) {
+func (g googleRule) effect() (r lifecycleRule, applies bool) {
 	c := g.Condition
 	suffixes := valuesOf(c.MatchesSuffix)
 	if r.prefixes = valuesOf(c.MatchesPrefix); len(r.prefixes) == 0 {

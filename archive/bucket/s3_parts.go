@@ -13,6 +13,8 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
+// A large object is written with an S3 multipart upload. This file also removes the uploads that a killed process has left.
+
 // partBytes is the size of the parts of a large object. Put holds one part in memory. S3 allows 10,000 parts, so an
 // object can have 625 GiB. Some servers need all parts to have the same size.
 const partBytes = 64 << 20
@@ -64,7 +66,7 @@ func (s *s3) putParts(ctx context.Context, key string, part *bytes.Buffer, r io.
 
 // complete sends the request that joins the parts of an object of the given size.
 //
-// This can take minutes. The answer can get lost, or a proxy can give up. A repeated request then fails while the server still
+// This can take minutes. The response can get lost, or a proxy can give up. A repeated request then fails while the server still
 // works, and finds no upload afterwards. So complete also watches whether the object appears.
 func (s *s3) complete(ctx context.Context, key string, size int64, request func(context.Context) error) error {
 	var requests sync.WaitGroup
@@ -76,25 +78,25 @@ func (s *s3) complete(ctx context.Context, key string, size int64, request func(
 	if earlier || err != nil {
 		return request(ctx)
 	}
-	answers := make(chan error, 1)
-	send := func() { requests.Go(func() { answers <- request(ctx) }) }
+	results := make(chan error, 1)
+	send := func() { requests.Go(func() { results <- request(ctx) }) }
 	send()
-	for looks := (Backoff{First: time.Second, Most: time.Minute}); ; {
+	for checks := (Backoff{First: time.Second, Most: time.Minute}); ; {
 		select {
-		case err = <-answers:
+		case err = <-results:
 			if err == nil {
 				return nil
 			}
-		case <-time.After(time.Until(looks.After(ErrNotFound))):
+		case <-time.After(time.Until(checks.After(ErrNotFound))):
 			if err != nil {
 				err = nil
 				send()
 			}
 		}
-		switch appeared, lookErr := s.hasSize(ctx, key, size); {
+		switch appeared, checkErr := s.hasSize(ctx, key, size); {
 		case appeared:
 			return nil
-		case err != nil && (lookErr != nil || !mayStillComplete(err)):
+		case err != nil && (checkErr != nil || !mayStillComplete(err)):
 			return err
 		}
 	}
@@ -127,7 +129,7 @@ func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time
 	}
 	uploads, err := s.listUploads(ctx, prefix)
 	if err == nil && len(uploads) == 0 {
-		uploads, _ = s.listUploads(ctx, "") // MinIO takes a prefix as a whole key. Other servers may refuse this request
+		uploads, _ = s.listUploads(ctx, "") // MinIO takes a prefix as a whole key. Other servers may reject this request
 	}
 	if err != nil {
 		return s.failed(action, prefix, err)

@@ -144,7 +144,7 @@ func TestPutIsOnePlainRequest(t *testing.T) {
 	}
 }
 
-// None of these answers may look like a damaged object, or like its content.
+// None of these responses may look like a damaged object, or like its content.
 func TestAnswersThatAreNotTheObject(t *testing.T) {
 	setEnvironment(t)
 	for want, h := range map[string]http.HandlerFunc{

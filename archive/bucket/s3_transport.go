@@ -18,14 +18,15 @@ const (
 	completionStallTime = 3 * time.Minute
 	// idleConnections is how many connections stay open for later requests. The runs of a thread are read in parallel.
 	idleConnections = 128
-	// xmlBytes limits an answer with settings of the bucket.
+	// xmlBytes limits a response with settings of the bucket.
 	xmlBytes = 5 << 20
 )
 
-// transport sends each request of minio-go in the way that suits it.
+// transport is the HTTP transport of minio-go. It hedges small requests, and allows a longer stall for the request that
+// completes a multipart upload.
 type transport struct {
-	usual, patient http.RoundTripper
-	hedged         *hedger
+	usual, completion http.RoundTripper
+	hedged            *hedger
 }
 
 func newTransport(secure bool) (*transport, error) {
@@ -33,38 +34,38 @@ func newTransport(secure bool) (*transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	patient, err := newWatchedTransport(secure, completionStallTime)
+	completion, err := newWatchedTransport(secure, completionStallTime)
 	if err != nil {
 		return nil, err
 	}
-	return &transport{usual: usual, patient: patient, hedged: &hedger{next: usual}}, nil
+	return &transport{usual: usual, completion: completion, hedged: &hedger{next: usual}}, nil
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	switch ofUpload := r.URL.Query().Has("uploadId"); {
 	case ofUpload && r.Method == http.MethodPost:
-		return t.patient.RoundTrip(r)
+		return t.completion.RoundTrip(r)
 	case ofUpload, r.Method == http.MethodPost, r.ContentLength < 0, r.ContentLength > hedgedBytes:
 		return t.usual.RoundTrip(r) // a late copy of a part could change its ETag
 	}
 	resp, err = t.hedged.RoundTrip(r)
-	if answer, ok := r.Context().Value(answerKey{}).(*[]byte); ok && err == nil {
+	if body, ok := r.Context().Value(responseBodyKey{}).(*[]byte); ok && err == nil {
 		defer resp.Body.Close()
-		if *answer, err = io.ReadAll(io.LimitReader(resp.Body, xmlBytes)); err != nil {
+		if *body, err = io.ReadAll(io.LimitReader(resp.Body, xmlBytes)); err != nil {
 			return nil, err
 		}
-		resp.Body = io.NopCloser(bytes.NewReader(*answer))
+		resp.Body = io.NopCloser(bytes.NewReader(*body))
 	}
 	return resp, err
 }
 
-type answerKey struct{}
+type responseBodyKey struct{}
 
-// keepAnswer returns a context in which each request stores the body of its answer. minio-go drops the XML that it does
-// not know.
-func keepAnswer(ctx context.Context, body *[]byte) context.Context {
-	return context.WithValue(ctx, answerKey{}, body)
+// captureResponseBody returns a context in which each request stores the raw body of its response. The caller needs it because
+// minio-go drops the XML elements that it does not know.
+func captureResponseBody(ctx context.Context, body *[]byte) context.Context {
+	return context.WithValue(ctx, responseBodyKey{}, body)
 }
 
 // newWatchedTransport returns a transport whose requests fail when they make no progress for the given time. A limit for
@@ -88,7 +89,7 @@ func newWatchedTransport(secure bool, stall time.Duration) (*http.Transport, err
 	return transport, nil
 }
 
-// watchedConn moves both deadlines with every read and write. So the wait for an answer begins with the last write.
+// watchedConn moves both deadlines with every read and write. So the wait for a response begins with the last write.
 type watchedConn struct {
 	net.Conn
 	stall time.Duration

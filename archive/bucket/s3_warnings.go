@@ -12,9 +12,12 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
+// Some settings of a bucket destroy archived data, or keep data that was erased: lifecycle rules, versioning and Object Lock.
+// This file reads them, and words the warnings for the operator.
+
 // settings are those settings of a bucket that concern the archive.
 type settings struct {
-	rules       []rule
+	rules       []lifecycleRule
 	versioning  string // "", "Enabled" or "Suspended"
 	lockDays    int    // for which Object Lock keeps each new version
 	lockUnknown bool
@@ -35,7 +38,7 @@ func (s *s3) readSettings(ctx context.Context) (found settings, err error) {
 	check := func(setting, permission string, err error) error {
 		_, otherDocument := errors.AsType[xml.UnmarshalError](err) // a server that ignores the query lists the bucket
 		switch r := responseOf(err); {
-		case otherDocument, r.StatusCode == http.StatusNotFound && answeredByS3(r) && r.Code != minio.NoSuchBucket,
+		case otherDocument, r.StatusCode == http.StatusNotFound && hasS3ErrorBody(r) && r.Code != minio.NoSuchBucket,
 			r.StatusCode == http.StatusNotImplemented, r.StatusCode == http.StatusMethodNotAllowed:
 			return nil
 		case r.Code == minio.AccessDenied:
@@ -45,7 +48,7 @@ func (s *s3) readSettings(ctx context.Context) (found settings, err error) {
 		return s.failed("read the "+setting+" of", "", err)
 	}
 	var document []byte
-	if _, err = s.core.GetBucketLifecycle(keepAnswer(ctx, &document), s.bucket); err == nil {
+	if _, err = s.core.GetBucketLifecycle(captureResponseBody(ctx, &document), s.bucket); err == nil {
 		found.rules, err = parseRules(document)
 	}
 	if err := check("lifecycle configuration", "s3:GetLifecycleConfiguration", err); err != nil {

@@ -2,9 +2,10 @@ package tables
 
 import "github.com/parquet-go/parquet-go"
 
-// The library copies the smallest and the largest text of each page about ten times, for the page index and the footer.
-// The types of this file show it only the beginning of these texts. That is enough for the page index, which has
-// their first 16 bytes. [withoutLongBounds] removes from the footer what was shortened here.
+// The bounds of a Parquet column are its smallest and its largest value. parquet-go copies the bounds of each page about ten
+// times, for the page index and the footer, which is costly for long texts. The wrappers in this file give it only the beginning
+// of these texts. That is enough for the page index, which has their first 16 bytes. [withoutLongBounds] removes from the footer
+// what was shortened here.
 
 // shortBoundsSchema is a row whose columns of text have short bounds.
 type shortBoundsSchema struct{ parquet.Node }

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file defines the rows of the three tables, and fills them from the JSON of a run, its transcript and its tool history.
+//
 // The names and types of the columns must stay stable: a query reads old and new files together. A nil pointer is
 // NULL. All numbers are signed, because not every engine has unsigned types.
 
@@ -95,9 +97,9 @@ func messageRows(r *event.Run, transcript []byte) []messageRow {
 			RunID:     validUTF8(string(r.RunID)),
 			ThreadID:  validUTF8(string(r.ThreadID)),
 			Position:  int64(len(rows)),
-			MessageID: textOf(member(m, "id")),
-			Role:      textOf(member(m, "role")),
-			Text:      contentText(member(m, "content")),
+			MessageID: textOf(field(m, "id")),
+			Role:      textOf(field(m, "role")),
+			Text:      contentText(field(m, "content")),
 			JSON:      wholeCharacters(m),
 		})
 	}
@@ -110,7 +112,7 @@ func contentText(content []byte) *string {
 	var texts []string
 	parts := scan.Elements(content)
 	for part, ok := parts.Next(); ok; part, ok = parts.Next() {
-		if kind, text := textOf(member(part, "type")), textOf(member(part, "text")); kind != nil && *kind == "text" && text != nil {
+		if kind, text := textOf(field(part, "type")), textOf(field(part, "text")); kind != nil && *kind == "text" && text != nil {
 			texts = append(texts, *text)
 		}
 	}
@@ -129,14 +131,14 @@ func callRows(r *event.Run, history []byte) []callRow {
 			RunID:      validUTF8(string(r.RunID)),
 			ThreadID:   validUTF8(string(r.ThreadID)),
 			Position:   int64(len(rows)),
-			ToolCallID: textOf(member(c, "toolCallId")),
-			Name:       textOf(member(c, "name")),
-			Status:     textOf(member(c, "status")),
-			Arguments:  payloadOf(member(c, "arguments")),
-			Result:     payloadOf(member(c, "result")),
-			StartedAt:  timeOf(member(c, "startedAt")),
-			EndedAt:    timeOf(member(c, "endedAt")),
-			ResultAt:   timeOf(member(c, "resultAt")),
+			ToolCallID: textOf(field(c, "toolCallId")),
+			Name:       textOf(field(c, "name")),
+			Status:     textOf(field(c, "status")),
+			Arguments:  payloadOf(field(c, "arguments")),
+			Result:     payloadOf(field(c, "result")),
+			StartedAt:  timeOf(field(c, "startedAt")),
+			EndedAt:    timeOf(field(c, "endedAt")),
+			ResultAt:   timeOf(field(c, "resultAt")),
 		})
 	}
 	return rows
@@ -163,10 +165,10 @@ func timeOf(value []byte) *int64 {
 	return &ms
 }
 
-// member returns the value of an object's last member with this name, or nil.
-func member(object []byte, name string) (value []byte) {
-	members := scan.Members(object)
-	for n, v, ok := members.Next(); ok; n, v, ok = members.Next() {
+// field returns the value of an object's last field with this name, or nil.
+func field(object []byte, name string) (value []byte) {
+	fields := scan.Members(object)
+	for n, v, ok := fields.Next(); ok; n, v, ok = fields.Next() {
 		if string(scan.Text(n)) == name {
 			value = v
 		}

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// An SQL engine fails a whole query because of one string that is not valid Unicode. Events can contain half of a surrogate
+// pair, so the functions here replace such halves with U+FFFD.
+
 // textOf returns the text of a JSON string as valid Unicode. It returns nil for other values.
 func textOf(value []byte) *string {
 	if len(value) < 2 || !scan.IsString(value) {
@@ -30,7 +33,7 @@ func jsonOf(value []byte) *string {
 	return new(wholeCharacters(value))
 }
 
-// wholeCharacters returns JSON, or the body of a JSON string, with \ufffd in the place of each escaped half of a
+// wholeCharacters returns JSON, or the body of a JSON string, with \ufffd instead of each escaped half of a
 // surrogate pair that lacks its other half.
 func wholeCharacters(raw []byte) string {
 	const escape = len(`\u0000`)

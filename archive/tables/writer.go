@@ -46,7 +46,7 @@ type Writer struct {
 
 // NewWriter returns a writer without rows.
 func NewWriter() *Writer {
-	// The library's own codec shares encoders, whose channels must not pass from one test's bubble to another.
+	// The library's own codec shares encoders, whose channels must not pass from the synctest bubble of one test to that of another.
 	codec := pageCodec{&zstd.Codec{Level: zstd.SpeedFastest}}
 	return &Writer{
 		runs:     newTable[runRow]("runs", codec),

@@ -17,7 +17,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// agentsCmd groups the commands for agents.
+// agentsCmd is `runlog agents`, which lists, pauses and resumes agents, and changes their settings.
 type agentsCmd struct {
 	List   agentsListCmd   `cmd:"" default:"withargs" help:"List the agents with their hosts, open runs and settings. This is the default."`
 	Pause  agentsPauseCmd  `cmd:"" help:"Give no more runs of an agent to hosts. Runs that have a host go on, and new ones wait."`
@@ -142,12 +142,13 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 		return err
 	}
 	printSettings(t.Out, name, s)
-	printSurprises(ctx, t, cl, name)
+	warnIfNoEffect(ctx, t, cl, name)
 	return nil
 }
 
-// printSurprises says why the pause of an agent, or its end, may have no effect. Without the verb observe, it says nothing.
-func printSurprises(ctx context.Context, t *cli.Terminal, cl *client.Client, name event.AgentName) {
+// warnIfNoEffect warns if the pause of an agent, or its end, may have no effect. It prints nothing if the credential lacks the
+// permission "observe".
+func warnIfNoEffect(ctx context.Context, t *cli.Terminal, cl *client.Client, name event.AgentName) {
 	list, err := cl.Agents(ctx)
 	if list.Paused {
 		fmt.Fprintln(t.Out, allPausedNotice)
@@ -164,7 +165,7 @@ func printPauseOfAll(ctx context.Context, w io.Writer, cl *client.Client, paused
 		return
 	}
 	fmt.Fprintln(w, "The pause of all agents has ended.")
-	list, _ := cl.Agents(ctx) // the command needs only the verb operate
+	list, _ := cl.Agents(ctx) // it can fail, because the command needs only the permission "operate"
 	for _, a := range list.Agents {
 		if a.Paused {
 			fmt.Fprintf(w, "agent %s stays paused\n", agentCell(a.Agent))

@@ -30,14 +30,14 @@ type appendCmd struct {
 	Output   string  `short:"o" enum:"text,json" default:"text" help:"text: a summary. json: one line per request."`
 }
 
-// appendPatience is how long an append keeps trying. It is long because the sender of piped input cannot send
+// appendTimeout is how long an append keeps trying. It is long because the sender of piped input cannot send
 // it again.
-const appendPatience = 20 * time.Second
+const appendTimeout = 20 * time.Second
 
 // Run appends until the input ends. It checks a file first, and writes nothing if any line is invalid. It sends
 // events from a pipe as they arrive; events that arrive together are sent together.
 func (c *appendCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.ConnectPatiently(ctx, t, appendPatience)
+	cl, err := c.ConnectWithRetries(ctx, t, appendTimeout)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (c *appendCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := in.Check(); err != nil {
 		return fmt.Errorf("%w; nothing was written", err)
 	}
-	a := &appending{cmd: c, cl: cl, producer: sharedProducer(0), create: c.Create, full: in.File || c.Producer != ""}
+	a := &appender{cmd: c, cl: cl, producer: sharedProducer(0), create: c.Create, full: in.File || c.Producer != ""}
 	a.resumable = a.full
 	if c.Producer != "" {
 		a.producer = parseProducer(c.Producer)
@@ -74,8 +74,8 @@ func (c *appendCmd) epoch() *event.Epoch {
 	return &e
 }
 
-// appending is the state of one append command.
-type appending struct {
+// appender is the state of one append command.
+type appender struct {
 	cmd      *appendCmd
 	cl       *client.Client
 	producer event.Producer
@@ -92,7 +92,7 @@ type appending struct {
 	first, tail event.Offset
 }
 
-func (a *appending) summary() string {
+func (a *appender) summary() string {
 	s := cli.Plural(a.events, "event") + " appended"
 	if a.events > 0 {
 		s += fmt.Sprintf(", offsets %d to %d", a.first, a.tail-1)
@@ -101,24 +101,24 @@ func (a *appending) summary() string {
 }
 
 // send appends the input in batches.
-func (a *appending) send(ctx context.Context, in io.Reader, t *cli.Terminal) error {
+func (a *appender) send(ctx context.Context, in io.Reader, t *cli.Terminal) error {
 	ahead := eventfile.ReadAhead(in)
 	defer ahead.Stop() // a blocked read ends only with the process
 	for {
 		batch, inputErr := ahead.Next(ctx, a.cmd.Batch, a.full)
 		ended := errors.Is(inputErr, io.EOF)
 		if inputErr != nil && !ended && a.full {
-			return a.stopped(inputErr, nil) // do not send this batch: it will be different when the line is corrected
+			return a.explainStop(inputErr, nil) // do not send this batch: it will be different when the line is corrected
 		}
 		if a.create && (len(batch) > 0 || ended) {
 			if err := a.createRun(ctx, batch); err != nil {
-				return a.stopped(err, batch)
+				return a.explainStop(err, batch)
 			}
 		}
 		if len(batch) > 0 {
 			done, err := a.append(ctx, batch)
 			if err != nil {
-				return a.stopped(err, batch)
+				return a.explainStop(err, batch)
 			}
 			if a.cmd.Output == "json" {
 				if err := cli.PrintJSONLine(t.Out, done); err != nil {
@@ -130,13 +130,13 @@ func (a *appending) send(ctx context.Context, in io.Reader, t *cli.Terminal) err
 		case ended:
 			return nil
 		case inputErr != nil:
-			return a.stopped(inputErr, nil)
+			return a.explainStop(inputErr, nil)
 		}
 	}
 }
 
 // createRun creates the run, unless it would reject the first batch. So invalid input leaves no empty run.
-func (a *appending) createRun(ctx context.Context, batch []eventfile.Entry) error {
+func (a *appender) createRun(ctx context.Context, batch []eventfile.Entry) error {
 	a.create = false
 	id, thread := a.cmd.RunID, event.ThreadID(a.cmd.Thread)
 	walk := event.NewWalk(event.Progress{}, event.Rules{
@@ -159,7 +159,7 @@ func (a *appending) createRun(ctx context.Context, batch []eventfile.Entry) erro
 }
 
 // append sends one batch. If another command has taken the shared producer, it continues with another one.
-func (a *appending) append(ctx context.Context, batch []eventfile.Entry) (client.Appended, error) {
+func (a *appender) append(ctx context.Context, batch []eventfile.Entry) (client.Appended, error) {
 	b := event.Batch{Run: a.cmd.RunID, Epoch: a.cmd.epoch(), Producer: &a.producer, Events: make([]event.Event, len(batch))}
 	for i, e := range batch {
 		b.Events[i] = e.Event
@@ -181,8 +181,8 @@ func (a *appending) append(ctx context.Context, batch []eventfile.Entry) (client
 	return done, nil
 }
 
-// stopped adds to an error what is in the run now, and how to continue.
-func (a *appending) stopped(err error, batch []eventfile.Entry) error {
+// explainStop adds to an error what is in the run now, and how to continue.
+func (a *appender) explainStop(err error, batch []eventfile.Entry) error {
 	var invalid *event.InvalidEvent
 	var broken *eventfile.LineError
 	unknown := errors.Is(err, client.ErrOutcomeUnknown)
@@ -224,8 +224,9 @@ func (a *appending) stopped(err error, batch []eventfile.Entry) error {
 	return fmt.Errorf("%w. To continue, %ssend the input again from there", err, correct)
 }
 
-// A run remembers 1,024 producers for a day, so a call must not use a new one. Calls without --producer share a few ids,
-// and each call has its own producer epoch.
+// Each append names a producer, so that a retry is written only once. A run keeps only 1,024 producers, each for a day, so the
+// command must not invent a new one for each call. Calls without --producer share a few ids, and each call has its own producer
+// epoch.
 const (
 	sharedProducers = 128
 	sharedPrefix    = "runlog-append-"

@@ -19,7 +19,7 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// askCmd creates a run with a user's message, for a host to answer.
+// askCmd is `runlog ask`. It creates a run with a user message, which waits for a host.
 type askCmd struct {
 	Text string `arg:"" help:"The user's message."`
 	cli.Connection

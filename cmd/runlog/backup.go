@@ -153,15 +153,15 @@ func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) (how ba
 
 // lostPacksError says which runs a restored cluster could not read.
 func lostPacksError(lost []backup.LostPack) error {
-	const mostNamed = 10
+	const maxNamed = 10
 	var runs uint64
 	var list strings.Builder
 	for i, p := range lost {
-		if runs += p.Runs; i < mostNamed {
+		if runs += p.Runs; i < maxNamed {
 			fmt.Fprintf(&list, "%s (%s)\n", cli.OneLine(p.Key), cli.Plural(p.Runs, "run"))
 		}
 	}
-	if len(lost) > mostNamed {
+	if len(lost) > maxNamed {
 		list.WriteString("and more\n")
 	}
 	return fmt.Errorf("the backup is written, but the archive lacks the events of %s. These packs are missing or have a wrong size:\n%s"+

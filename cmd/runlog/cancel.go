@@ -18,7 +18,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// cancelsAtOnce is how many requests are on their way. The leader commits them together.
+// cancelsAtOnce is how many requests are in flight at a time. The leader commits them together.
 const cancelsAtOnce = 32
 
 // cancelCmd requests the end of a run, or of all open runs of a filter.
@@ -36,17 +36,18 @@ type cancelCmd struct {
 	Output    string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// cancelled is what has become of one run of a filter.
-type cancelled struct {
+// cancelResult is the result for one run that the filters have selected.
+type cancelResult struct {
 	RunID event.RunID `json:"runId"`
 	// Outcome is "cancelled", "ended", "refused" or "selected".
 	Outcome string `json:"outcome"`
 	Detail  string `json:"detail,omitempty"`
-	// Questions says that the run had ended, and that its questions are cancelled.
+	// Interrupts says that the run had ended, and that its interrupts are cancelled.
 	Questions bool `json:"questions,omitempty"`
 }
 
-// AfterApply refuses an empty filter, such as a variable that is not set. It would select more runs. The parser calls it.
+// AfterApply rejects a filter with an empty value, as from a shell variable that is not set. Such a filter would select more
+// runs than intended. The parser calls it.
 func (c *cancelCmd) AfterApply(parsed *kong.Context) error {
 	for _, given := range parsed.Path {
 		if f := given.Flag; f != nil && f.Tag.Get("file") == "-" && f.Target.Kind() == reflect.String && f.Target.IsZero() {
@@ -75,7 +76,7 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.RunID == "":
 		return c.cancelSelected(ctx, cl, t)
 	case c.DryRun:
-		return c.print(t, cancelled{RunID: c.RunID, Outcome: "selected"})
+		return c.print(t, cancelResult{RunID: c.RunID, Outcome: "selected"})
 	}
 	return c.cancelNamed(ctx, cl, t)
 }
@@ -84,8 +85,8 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	run, err := c.send(ctx, cl, c.RunID)
 	if errors.Is(err, event.ErrRunEnded) {
-		if ended, readErr := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest}); readErr == nil && pendingQuestions(&ended) > 0 {
-			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingQuestions(&ended)), "open interrupt"))
+		if ended, readErr := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest}); readErr == nil && pendingInterrupts(&ended) > 0 {
+			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingInterrupts(&ended)), "open interrupt"))
 		}
 	}
 	switch {
@@ -112,7 +113,8 @@ func (c *cancelCmd) send(ctx context.Context, cl *client.Client, id event.RunID)
 	return cl.Cancel(ctx, id, c.Reason, c.Within)
 }
 
-func (c *cancelCmd) spares(run *event.Run) bool { return run.DeferOn != 0 && !c.Deferred }
+// skips reports whether the filters skip a run, because it is a deferred child.
+func (c *cancelCmd) skips(run *event.Run) bool { return run.DeferOn != 0 && !c.Deferred }
 
 func (c *cancelCmd) query() event.RunQuery {
 	q := c.Query()
@@ -151,7 +153,7 @@ func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cl
 		fmt.Fprintf(t.Err, "%s: %d cancelled, %d had ended, %d refused.\n", cli.Plural(uint64(len(runs)), "run"), counts["cancelled"], counts["ended"], counts["refused"])
 	}
 	if !c.DryRun || !c.Questions {
-		c.reportQuestions(ctx, cl, t, slices.DeleteFunc(runs, func(r event.Run) bool { return r.Wait != nil || r.CallerRunID != "" }))
+		c.reportInterrupts(ctx, cl, t, slices.DeleteFunc(runs, func(r event.Run) bool { return r.Wait != nil || r.CallerRunID != "" }))
 	}
 	if counts["refused"] > 0 {
 		return cli.ErrReported
@@ -164,31 +166,31 @@ func (c *cancelCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Te
 	q := c.query()
 	q.Status, q.Limit = event.StatusRunning, event.MaxRunLimit
 	var runs []event.Run
-	var spared uint64
+	var skipped uint64
 	lists := []iter.Seq2[event.Run, error]{cl.RunsWith(ctx, q, cli.Latest)}
 	if c.Questions {
-		lists = append(lists, askers(ctx, cl, q))
+		lists = append(lists, interruptedRuns(ctx, cl, q))
 	}
 	for _, list := range lists {
 		for run, err := range list {
 			switch {
 			case err != nil:
 				return nil, err
-			case c.spares(&run):
-				spared++
+			case c.skips(&run):
+				skipped++
 			default:
 				runs = append(runs, event.Run{RunID: run.RunID, ThreadID: run.ThreadID, CallerRunID: run.CallerRunID, Wait: run.Wait})
 			}
 		}
 	}
-	if spared > 0 {
-		fmt.Fprintf(t.Err, "The filters skip %s of deferred children. --deferred selects them, too.\n", cli.Plural(spared, "run"))
+	if skipped > 0 {
+		fmt.Fprintf(t.Err, "The filters skip %s of deferred children. --deferred selects them, too.\n", cli.Plural(skipped, "run"))
 	}
 	return runs, c.Confirm(ctx, t, cli.Verb{Do: "Cancel", Does: "cancels", Done: "cancelled"}, len(runs))
 }
 
 // cancelRounds orders runs so that the end of one starts no work in another. Runs in the queue of a thread come before
-// the runs that they wait for, and waiting runs before those whose places they would get. Children come after their
+// the runs that they wait for, and waiting runs before those whose slots they would get. Children come after their
 // callers, which would otherwise handle their failure.
 func cancelRounds(runs []event.Run) [][]event.RunID {
 	selected := map[event.RunID]bool{}
@@ -213,24 +215,24 @@ func cancelRounds(runs []event.Run) [][]event.RunID {
 }
 
 // cancel returns an error only if the cluster has not decided about the run.
-func (c *cancelCmd) cancel(ctx context.Context, cl *client.Client, id event.RunID) (cancelled, error) {
+func (c *cancelCmd) cancel(ctx context.Context, cl *client.Client, id event.RunID) (cancelResult, error) {
 	if c.DryRun {
-		return cancelled{RunID: id, Outcome: "selected"}, nil
+		return cancelResult{RunID: id, Outcome: "selected"}, nil
 	}
 	run, err := c.send(ctx, cl, id)
 	if refusal, ok := errors.AsType[event.Refusal](err); ok {
 		if slices.Contains([]string{"run_ended", "run_deleted", "run_not_found"}, refusal.Code()) {
-			return cancelled{RunID: id, Outcome: "ended"}, nil
+			return cancelResult{RunID: id, Outcome: "ended"}, nil
 		}
-		return cancelled{RunID: id, Outcome: "refused", Detail: refusal.Error()}, nil
+		return cancelResult{RunID: id, Outcome: "refused", Detail: refusal.Error()}, nil
 	}
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "forbidden" {
-		return cancelled{RunID: id, Outcome: "refused", Detail: p.Error()}, nil
+		return cancelResult{RunID: id, Outcome: "refused", Detail: p.Error()}, nil
 	}
-	return cancelled{RunID: id, Outcome: "cancelled", Questions: run.Status == event.StatusWaiting}, err
+	return cancelResult{RunID: id, Outcome: "cancelled", Questions: run.Status == event.StatusWaiting}, err
 }
 
-func (c *cancelCmd) print(t *cli.Terminal, r cancelled) error {
+func (c *cancelCmd) print(t *cli.Terminal, r cancelResult) error {
 	if c.Output == "json" {
 		return cli.PrintJSONLine(t.Out, r)
 	}

@@ -10,36 +10,39 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// askers yields the runs of a filter that have ended with questions which are still pending.
-func askers(ctx context.Context, cl *client.Client, q event.RunQuery) iter.Seq2[event.Run, error] {
+// A run that has ended with an interrupt is not open any more, but a later decision continues its work. So `runlog cancel` also
+// cancels pending interrupts (--questions), or else says how many it has left.
+
+// interruptedRuns yields the runs of a filter that have ended with interrupts which are still pending.
+func interruptedRuns(ctx context.Context, cl *client.Client, q event.RunQuery) iter.Seq2[event.Run, error] {
 	q.Status, q.Limit = event.StatusWaiting, event.MaxRunLimit
 	return func(yield func(event.Run, error) bool) {
 		if q.Wait != "" { // it selects only open runs
 			return
 		}
 		for run, err := range cl.RunsWith(ctx, q, cli.Latest) {
-			if (err != nil || pendingQuestions(&run) > 0) && !yield(run, err) {
+			if (err != nil || pendingInterrupts(&run) > 0) && !yield(run, err) {
 				return
 			}
 		}
 	}
 }
 
-func pendingQuestions(run *event.Run) int {
+func pendingInterrupts(run *event.Run) int {
 	if run.PendingInterrupts == nil {
 		return 0
 	}
 	return *run.PendingInterrupts
 }
 
-// reportQuestions says how many questions a cancel has left open. ending has the cancelled runs that were on hosts. The cancel has
-// happened, so a failure is only a warning.
-func (c *cancelCmd) reportQuestions(ctx context.Context, cl *client.Client, t *cli.Terminal, ending []event.Run) {
+// reportInterrupts says how many interrupts a cancel has left pending. ending has the cancelled runs that were on hosts. The
+// cancel has happened, so a failure is only a warning.
+func (c *cancelCmd) reportInterrupts(ctx context.Context, cl *client.Client, t *cli.Terminal, ending []event.Run) {
 	advice := "--questions"
 	if c.Questions {
 		advice, ending = "The same command", nil
 	}
-	switch n, err := c.countQuestions(ctx, cl, ending); {
+	switch n, err := c.countInterrupts(ctx, cl, ending); {
 	case err != nil:
 		fmt.Fprintf(t.Err, "Interrupts can still be open. They cannot be counted: %v\n", err)
 	case n == 1:
@@ -49,9 +52,10 @@ func (c *cancelCmd) reportQuestions(ctx context.Context, cl *client.Client, t *c
 	}
 }
 
-// countQuestions counts the pending questions of the filters, and those that open again when the ending runs have ended.
-func (c *cancelCmd) countQuestions(ctx context.Context, cl *client.Client, ending []event.Run) (total int, err error) {
-	open := map[event.RunID]int{} // by the run that has asked
+// countInterrupts counts the pending interrupts of the filters. It adds those that the ending runs have resumed, because these
+// become pending again when the runs have ended.
+func (c *cancelCmd) countInterrupts(ctx context.Context, cl *client.Client, ending []event.Run) (total int, err error) {
+	open := map[event.RunID]int{} // by the interrupted run
 	for _, run := range ending {
 		for i, err := range cl.InterruptsWith(ctx, event.InterruptQuery{ThreadID: run.ThreadID, Status: event.InterruptResolved}, cli.Latest) {
 			if err != nil {
@@ -62,12 +66,12 @@ func (c *cancelCmd) countQuestions(ctx context.Context, cl *client.Client, endin
 			}
 		}
 	}
-	for run, err := range askers(ctx, cl, c.query()) {
+	for run, err := range interruptedRuns(ctx, cl, c.query()) {
 		if err != nil {
 			return 0, err
 		}
-		if !c.spares(&run) {
-			open[run.RunID] = max(open[run.RunID], pendingQuestions(&run)) // a question can have opened since the loop above
+		if !c.skips(&run) {
+			open[run.RunID] = max(open[run.RunID], pendingInterrupts(&run)) // an interrupt can have opened since the loop above
 		}
 	}
 	for _, n := range open {

@@ -130,13 +130,13 @@ func (c *clusterTransferCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// electionPatience limits the wait for a leader. An election is much faster.
-const electionPatience = 10 * time.Second
+// leaderTimeout limits the wait for a leader. An election is much faster.
+const leaderTimeout = 10 * time.Second
 
-// nextLeader waits until the asked node knows a leader other than old, and returns its id. Right after a
+// nextLeader waits until the client's node knows a leader other than old, and returns its id. Right after a
 // transfer this node may know no leader yet, or still the old one.
 func nextLeader(ctx context.Context, cl *client.Client, old string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, electionPatience)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()

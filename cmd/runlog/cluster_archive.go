@@ -21,8 +21,8 @@ type clusterArchiveCmd struct {
 	Output    string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// archivePatience is the time for a change. The nodes first check the bucket.
-const archivePatience = 30 * time.Second
+// archiveChangeTimeout is the timeout for a change of the setting. It is long, because the nodes first check the bucket.
+const archiveChangeTimeout = 30 * time.Second
 
 // Run changes the setting if the command line asks for it, and prints the status.
 func (c *clusterArchiveCmd) Run(ctx context.Context, t *cli.Terminal) error {
@@ -65,7 +65,7 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 		return change, cli.UsageError("--take-over needs on")
 	}
 	if c.KeepLocal != "" {
-		if change.KeepLocalMs, err = parseTerm(c.KeepLocal, "forever"); err != nil {
+		if change.KeepLocalMs, err = parseDurationMs(c.KeepLocal, "forever"); err != nil {
 			return change, cli.UsageError("--keep-local " + err.Error() + ", or forever")
 		}
 		if change.KeepLocalMs == nil {
@@ -89,12 +89,12 @@ func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change ev
 	if err != nil || change == (event.ArchiveChange{}) {
 		return status, err
 	}
-	if cl, err = c.ConnectPatiently(ctx, t, archivePatience); err != nil {
+	if cl, err = c.ConnectWithRetries(ctx, t, archiveChangeTimeout); err != nil {
 		return status, err
 	}
 	status, err = cl.SetArchive(ctx, change)
 	// The conflict ends when the leader has deleted the objects of the other cluster.
-	until := time.Now().Add(archivePatience)
+	until := time.Now().Add(archiveChangeTimeout)
 	for err == nil && change.TakeOver && status.Problem == event.CodeArchiveConflict && time.Now().Before(until) {
 		if err = sleep.For(ctx, time.Second/4); err == nil {
 			status, err = cl.Archive(ctx)

@@ -19,7 +19,7 @@ type clusterAddCmd struct {
 	Voter bool   `help:"Make the node a voter when it has caught up." default:"true" negatable:""`
 }
 
-// Run sends the request and waits for the answer.
+// Run sends the request and waits for the response.
 func (c *clusterAddCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	err := errors.Join(checkNodeID(c.ID), address.Check(c.Raft))
 	if c.HTTP != "" {
@@ -45,7 +45,7 @@ type clusterRemoveCmd struct {
 	cli.Connection
 }
 
-// Run sends the request and waits for the answer.
+// Run sends the request and waits for the response.
 func (c *clusterRemoveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	cl, err := clientWithLeader(ctx, t, &c.Connection)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/raftlog/repair"
 )
 
-// clusterRecoverCmd makes a new cluster from one stopped node.
+// clusterRecoverCmd makes a new cluster from one stopped node, when the quorum is lost for good.
 type clusterRecoverCmd struct {
 	ID   string `help:"The node's id." type:"word" required:"" placeholder:"n1"`
 	Data string `help:"Directory of the stopped node's data." required:"" placeholder:"DIR"`
@@ -41,20 +41,21 @@ func (c *clusterRecoverCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	id := datadir.NewID()
-	last, kept, err := c.refound(id, state)
+	last, summary, err := c.recoverLog(id, state)
 	if err == nil {
 		err = datadir.Origin{ClusterID: id, From: state.ClusterID, Index: last, Recovered: true}.Write(c.Data)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(t.Out, "node %s is a cluster of its own: %s, was %s. %s\n", cli.OneLine(c.ID), id, cli.OneLine(state.ClusterID), kept)
+	fmt.Fprintf(t.Out, "node %s is a cluster of its own: %s, was %s. %s\n", cli.OneLine(c.ID), id, cli.OneLine(state.ClusterID), summary)
 	fmt.Fprintln(t.Out, "Start it as before, then start new nodes on empty directories with --join.")
 	return nil
 }
 
-// refound changes the node's log. It returns the last entry of the old cluster that stays, and a sentence about it.
-func (c *clusterRecoverCmd) refound(clusterID string, state stored.Report) (last uint64, kept string, err error) {
+// recoverLog changes the node's log, so that the node is the only member of a new cluster. It returns the last entry of the old
+// cluster that stays, and a sentence about it for the operator.
+func (c *clusterRecoverCmd) recoverLog(clusterID string, state stored.Report) (last uint64, summary string, err error) {
 	if c.WithoutLog {
 		err = offline.RecoverWithoutLog(c.Data, c.ID, c.Raft, clusterID, state.Index, state.Term)
 		return state.Index, fmt.Sprintf("Its state up to entry %d is kept. Any later entries are lost.", state.Index), err

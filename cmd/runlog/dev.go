@@ -66,7 +66,7 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) 
 		fmt.Fprintf(t.Err, "the archive is off: %s\n", cli.OneLine(err.Error()))
 	}
 	fmt.Fprintf(t.Out, "ready %s\n", supervise.URLs(group.Nodes, " "))
-	fmt.Fprintf(t.Err, "web UI at %s\ndata and logs in %s; Ctrl-C stops all\n", cli.WebPage(group.Nodes[0].URL()), group.Dir)
+	fmt.Fprintf(t.Err, "web UI at %s\ndata and logs in %s; Ctrl-C stops all\n", cli.WebUIURL(group.Nodes[0].URL()), group.Dir)
 	<-ctx.Done()
 	return group.Stop()
 }

@@ -20,10 +20,12 @@ import (
 	"github.com/runlog/runlog/server"
 )
 
+// `runlog dev --temporary` runs a single node for a test suite. It has a free port and temporary data, and ends with its parent.
+
 // anyPort lets the system choose a free port. A single node never calls its own Raft address.
 const anyPort = "127.0.0.1:0"
 
-// parentEvery is how often a temporary node looks whether its parent still exists.
+// parentEvery is how often a temporary node checks whether its parent still exists.
 const parentEvery = 100 * time.Millisecond
 
 // runTemporary runs one node for a test in this process, until ctx is done or the parent process has ended.

@@ -42,7 +42,7 @@ func startTemporary(t *testing.T) *temporary {
 	return n
 }
 
-// send returns the answer to a request as the host of epoch 1.
+// send returns the response to a request as the host of epoch 1.
 func (n *temporary) send(method, path, body string) gjson.Result {
 	req, err := http.NewRequestWithContext(n.t.Context(), method, n.url+path, strings.NewReader(body))
 	if err != nil {
@@ -58,11 +58,11 @@ func (n *temporary) send(method, path, body string) gjson.Result {
 	return gjson.ParseBytes(b)
 }
 
-func (n *temporary) want(answer gjson.Result, pairs ...string) {
+func (n *temporary) want(response gjson.Result, pairs ...string) {
 	n.t.Helper()
 	for i := 0; i < len(pairs); i += 2 {
-		if got := answer.Get(pairs[i]).String(); got != pairs[i+1] {
-			n.t.Errorf("%s is %q, want %q: %s", pairs[i], got, pairs[i+1], answer)
+		if got := response.Get(pairs[i]).String(); got != pairs[i+1] {
+			n.t.Errorf("%s is %q, want %q: %s", pairs[i], got, pairs[i+1], response)
 		}
 	}
 }
@@ -71,11 +71,11 @@ func TestSkipEndsWaitsButNoLeases(t *testing.T) {
 	tier.Long(t)
 	n := startTemporary(t)
 	hour := time.Hour.Milliseconds()
-	for id, members := range map[string]string{
+	for id, fields := range map[string]string{
 		"held": `"takeoverMs":600000`, "late": `"timeoutMs":60000`, "window": `"agent":"nobody","takeoverMs":600000`,
 		"soon": fmt.Sprintf(`"startAt":%d`, time.Now().UnixMilli()+hour), "later": fmt.Sprintf(`"startAt":%d`, time.Now().UnixMilli()+3*hour),
 	} {
-		n.want(n.send("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%[1]q,"input":{},%s}`, id, members)), "created", "true")
+		n.want(n.send("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%[1]q,"input":{},%s}`, id, fields)), "created", "true")
 	}
 	n.want(n.send("POST", "/v1/claims", `{"holder":"h","max":9,"leaseMs":300000}`), "runs.#", "2", "skippedMs", "0")
 	n.want(n.send("POST", "/v1/test/skip", fmt.Sprintf(`{"ms":%d}`, 2*hour)), "skippedMs", "7200000")

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/gateway"
 )
 
+// A node ignores the fields and parameters that it does not know, so a misspelled name goes unnoticed. In development, the node
+// logs a warning about them.
+
 // In each period, a node warns once of each mistake, and of only a few different ones.
 const (
 	warningPeriod     = time.Minute

@@ -49,7 +49,7 @@ func (c *doctorCmd) Run(ctx context.Context, t *cli.Terminal, all *commandLine) 
 	} else {
 		e.Report.Print(t.Out, cli.OneLine)
 	}
-	return errors.Join(err, verdict(&e.Report))
+	return errors.Join(err, failIfProblems(&e.Report))
 }
 
 // settingsOfNode returns the flags of serve, as a configuration file and the environment set them. It returns nil if they
@@ -78,7 +78,7 @@ func (c *serveCmd) check(ctx context.Context, t *cli.Terminal) error {
 	}
 	e.Cluster(ctx, doctor.Warning)
 	e.Report.Print(t.Out, cli.OneLine)
-	return verdict(&e.Report)
+	return failIfProblems(&e.Report)
 }
 
 // examine adds the findings about this node. An error means that the flags are wrong.
@@ -98,13 +98,13 @@ func (c *serveCmd) examine(ctx context.Context, e *doctor.Examination) error {
 		doctor.NoBucket(&e.Report, dirlock.Taken(c.Data), err)
 	} else if store != nil {
 		doctor.Bucket(ctx, &e.Report, store)
-		doctor.ArchivePlace(&e.Report, store, c.Data)
+		doctor.ArchiveLocation(&e.Report, store, c.Data)
 	}
 	return nil
 }
 
-// verdict returns ErrReported if there is a problem.
-func verdict(r *doctor.Report) error {
+// failIfProblems returns ErrReported if there is a problem.
+func failIfProblems(r *doctor.Report) error {
 	if r.Count(doctor.Problem) > 0 {
 		return cli.ErrReported
 	}

@@ -21,12 +21,12 @@ type eraseCmd struct {
 	Output  string  `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// erasePatience is how long the command waits for a run to end, and for a node or an archive that has a problem.
-const erasePatience = 20 * time.Second
+// eraseTimeout is how long the command waits for a run to end, and for a node or an archive that has a problem.
+const eraseTimeout = 20 * time.Second
 
-// Run deletes the threads and reports where their content still is. It fails if the report has no date.
+// Run deletes the threads and reports where their content still is. It fails if the report cannot say by when it is gone.
 func (c *eraseCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	job := erase.Job{Streams: c.Streams, Partial: c.Partial, Wait: c.Wait, Patience: erasePatience, Progress: t.Err}
+	job := erase.Job{Streams: c.Streams, Partial: c.Partial, Wait: c.Wait, Timeout: eraseTimeout, Progress: t.Err}
 	switch {
 	case c.Prefix == nil && c.Streams:
 		return cli.UsageError("--streams needs --prefix")
@@ -38,7 +38,7 @@ func (c *eraseCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		job.Prefix = *c.Prefix
 	}
 	if !c.Yes && cli.IsKeyboard(t.In) {
-		job.Confirm = func(question string) (bool, error) { return t.Confirm(ctx, question) }
+		job.Confirm = func(prompt string) (bool, error) { return t.Confirm(ctx, prompt) }
 	}
 	var err error
 	if job.Client, err = c.ConnectToOne(ctx, t); err != nil {
@@ -46,7 +46,7 @@ func (c *eraseCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	for _, server := range c.Server {
 		one := cli.Connection{Server: []string{server}, CredentialFile: c.CredentialFile}
-		cl, err := one.PatientClient(time.Second)
+		cl, err := one.RetryingClient(time.Second)
 		if err != nil {
 			return err
 		}

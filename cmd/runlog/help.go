@@ -9,6 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
+// This file helps a user who does not know the commands: it accepts "runlog help", and explains an unknown command.
+
 // withHelpFlag turns "help COMMAND", and an empty command line, into a use of --help.
 func withHelpFlag(args []string) []string {
 	switch {

@@ -25,7 +25,8 @@ import (
 	"github.com/runlog/runlog/internal/address"
 )
 
-// hostCmd runs an agent on a cluster. It starts itself again with --worker: see package process.
+// hostCmd is `runlog host`, which runs an ACP agent under a lease. The process starts itself again with --worker: see package
+// process.
 type hostCmd struct {
 	Listen string `help:"Where clients of the agent connect. Default: ${default}." type:"word" default:"127.0.0.1:2468" placeholder:"HOST:PORT"`
 	cli.Connection
@@ -42,15 +43,15 @@ type hostCmd struct {
 	Command []string `arg:"" optional:"" help:"The agent and its arguments, after --."`
 }
 
-// patience is how long a request waits while the cluster restarts.
-const patience = 45 * time.Second
+// hostRetryTimeout is how long a request waits while the cluster restarts.
+const hostRetryTimeout = 45 * time.Second
 
 // Run serves the agent until ctx is done.
 func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.complete(); err != nil {
 		return err
 	}
-	cl, err := c.PatientClient(patience)
+	cl, err := c.RetryingClient(hostRetryTimeout)
 	if err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		WorkerArgs: c.workerArgs, WorkerLog: stderr, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
 			fmt.Fprintf(stdout, "ready http://%s\n", addr)
-			log.Info("the web UI shows the runs of this host", "address", cli.WebPage(servers[0]))
+			log.Info("the web UI shows the runs of this host", "address", cli.WebUIURL(servers[0]))
 		},
 	}
 	return parent.Run(ctx)

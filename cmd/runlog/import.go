@@ -26,11 +26,11 @@ func (c *importCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(c.Prefix) > importer.MaxPrefixBytes || event.CheckID("prefix", c.Prefix+"x") != nil {
 		return cli.UsageError(fmt.Sprintf("--prefix must have at most %d bytes, and no control characters", importer.MaxPrefixBytes))
 	}
-	cl, err := c.ConnectPatiently(ctx, t, appendPatience)
+	cl, err := c.ConnectWithRetries(ctx, t, appendTimeout)
 	if err != nil {
 		return err
 	}
-	r := &importReport{t: t, json: c.Output == "json", files: len(c.Files), shown: time.Now()}
+	r := &importReport{t: t, json: c.Output == "json", files: len(c.Files), progressAt: time.Now()}
 	err = importer.Import{Client: cl, Prefix: c.Prefix, Stdin: t.In}.Run(ctx, c.Files, r.add)
 	if !r.json {
 		fmt.Fprintln(t.Out, r.summary())
@@ -56,7 +56,7 @@ type importReport struct {
 
 	files, begun int       // the number of all files, and of those that have a result
 	file         string    // of the last result
-	shown        time.Time // when the progress was last shown
+	progressAt   time.Time // when the progress was last shown
 
 	runs, lenient, events, present, failed uint64
 }
@@ -75,8 +75,8 @@ func (r *importReport) add(result importer.Result) {
 	} else if result.Err == nil {
 		printImported(r.t.Out, result)
 	}
-	if time.Since(r.shown) >= progressEvery {
-		r.shown = time.Now()
+	if time.Since(r.progressAt) >= progressEvery {
+		r.progressAt = time.Now()
 		fmt.Fprintf(r.t.Err, "file %d of %d: %s\n", r.begun, r.files, r.summary())
 	}
 }

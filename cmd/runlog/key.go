@@ -135,13 +135,13 @@ func (c *keyCreateCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Err, "This is the only time that the key %s is shown.\n", id)
 		return nil
 	}
-	own, err := c.ReadAccess()
+	callerAccess, err := c.ReadAccess()
 	if err != nil {
 		return err
 	}
 	access := client.Access{Servers: c.Server, Key: key}
-	if own != nil {
-		access.CA = own.CA
+	if callerAccess != nil {
+		access.CA = callerAccess.CA
 	}
 	if err := cli.PrintJSON(file, access); err != nil {
 		return err
@@ -284,7 +284,7 @@ func (c *keyJWKCmd) Run(t *cli.Terminal) error {
 	if access == nil {
 		return cli.UsageError("--access is needed: the file with the key")
 	}
-	key, err := event.ParseAccessKey(strings.TrimSpace(access.Key + access.Ticket)) // a file with only a key has no member names
+	key, err := event.ParseAccessKey(strings.TrimSpace(access.Key + access.Ticket)) // a file with only a key has no field names
 	if err != nil {
 		return fmt.Errorf("the credential in %s %w", cli.OneLine(c.Access), err)
 	}

@@ -153,13 +153,13 @@ type leaseReleaseAllCmd struct {
 	Output   string         `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
-// hookPatience is how long a command of a host's stop hook retries. It is longer than an election, because
+// stopHookTimeout is how long a command of a host's stop hook retries. It is longer than an election, because
 // nobody repeats the command.
-const hookPatience = 20 * time.Second
+const stopHookTimeout = 20 * time.Second
 
 // Run releases the runs and prints them.
 func (c *leaseReleaseAllCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.ConnectPatiently(ctx, t, hookPatience)
+	cl, err := c.ConnectWithRetries(ctx, t, stopHookTimeout)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/logqueue"
 )
 
+// This file sets up the log of the commands that run for long. A reader of their output that blocks must not stop them.
+
 // queueLog puts a queue before the terminal's standard error, so that a blocked log does not stop a server. run flushes it.
 func queueLog(t *cli.Terminal, logger func(io.Writer) *slog.Logger) *logqueue.Queue {
 	queue := logqueue.New(t.Err, func(to io.Writer, lines uint64) {

@@ -177,14 +177,14 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	case errors.As(err, new(cli.UsageError)):
 		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 		return exitUsage
-	case errors.As(err, new(*webproxy.Error)) && cli.Distrust(err) == "": // a failed connection says nothing about the nodes
+	case errors.As(err, new(*webproxy.Error)) && cli.TrustAdvice(err) == "": // a failed connection says nothing about the nodes
 		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNREFUSED):
 		fmt.Fprintf(t.Err, "runlog: %s. Is the cluster running? \"runlog dev\" starts one on this machine\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNRESET):
 		fmt.Fprintf(t.Err, "runlog: %s. Is this the HTTP address of a node? Its port is usually 4437\n", cli.OneLine(err.Error()))
-	case cli.Distrust(err) != "":
-		fmt.Fprintf(t.Err, "runlog: %s. Next: %s\n", cli.OneLine(err.Error()), cli.Distrust(err))
+	case cli.TrustAdvice(err) != "":
+		fmt.Fprintf(t.Err, "runlog: %s. Next: %s\n", cli.OneLine(err.Error()), cli.TrustAdvice(err))
 	default:
 		// An error that quotes a node's log has several lines.
 		fmt.Fprintf(t.Err, "runlog: %s\n", strings.ReplaceAll(cli.Printable(err.Error()), "\n", "\n  "))

@@ -46,7 +46,7 @@ func TestFullOutput(t *testing.T) {
 	}
 }
 
-// TestNodeURL: the address of a node's web page is the address of the node.
+// TestNodeURL: the address of a node's web UI is the address of the node.
 func TestNodeURL(t *testing.T) {
 	t.Parallel()
 	var cl commandLine

@@ -24,8 +24,8 @@ type readyCmd struct {
 	Wait time.Duration `help:"How long to wait until the nodes are ready." default:"0s"`
 }
 
-// readyPatience limits how long one node may take to answer.
-const readyPatience = 3 * time.Second
+// readyTimeout limits how long one node may take to respond.
+const readyTimeout = 3 * time.Second
 
 // Run returns an error that says which node is not ready.
 func (c *readyCmd) Run(ctx context.Context, all *commandLine) error {
@@ -42,7 +42,7 @@ func (c *readyCmd) Run(ctx context.Context, all *commandLine) error {
 	for end := time.Now().Add(c.Wait); ; {
 		var errs []error
 		for _, server := range c.Server {
-			errs = append(errs, answers(ctx, hc, strings.TrimSuffix(server, "/")+path))
+			errs = append(errs, probe(ctx, hc, strings.TrimSuffix(server, "/")+path))
 		}
 		err := errors.Join(errs...)
 		if err == nil || !time.Now().Before(end) {
@@ -83,9 +83,9 @@ func (c *readyCmd) connect(besideNode bool) (*http.Client, error) {
 	return hc, err
 }
 
-// answers returns an error unless a GET of url returns 200.
-func answers(ctx context.Context, hc *http.Client, url string) error {
-	ctx, cancel := context.WithTimeout(ctx, readyPatience)
+// probe returns an error unless a GET of url returns 200.
+func probe(ctx context.Context, hc *http.Client, url string) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -97,7 +97,7 @@ func answers(ctx context.Context, hc *http.Client, url string) error {
 func expectOK(hc *http.Client, req *http.Request) error {
 	resp, err := hc.Do(req)
 	const secured = ". For a secure node, use https:// and its access file with --access, or ask its --metrics-addr"
-	if err != nil && cli.Distrust(err) != "" {
+	if err != nil && cli.TrustAdvice(err) != "" {
 		return errors.New(err.Error() + secured)
 	}
 	if err != nil {

@@ -85,12 +85,12 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 // change returns r with the values of the flags.
 func (c *clusterRetentionCmd) change(r event.Retention) (_ event.Retention, err error) {
 	if c.MaxAge != "" {
-		if r.MaxAgeMs, err = parseTerm(c.MaxAge, "none"); err != nil {
+		if r.MaxAgeMs, err = parseDurationMs(c.MaxAge, "none"); err != nil {
 			return r, cli.UsageError("--max-age " + err.Error() + ", or none")
 		}
 	}
 	if c.ForgetAfter != "" {
-		if r.ForgetAfterMs, err = parseTerm(c.ForgetAfter, "never"); err != nil {
+		if r.ForgetAfterMs, err = parseDurationMs(c.ForgetAfter, "never"); err != nil {
 			return r, cli.UsageError("--forget-after " + err.Error() + ", or never")
 		}
 		if ms := r.ForgetAfterMs; ms != nil && *ms <= (24*time.Hour).Milliseconds() {
@@ -128,7 +128,7 @@ func (c *retainCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	ms := &forever
 	if c.Term != "forever" {
 		var err error
-		if ms, err = parseTerm(c.Term, "default"); err != nil {
+		if ms, err = parseDurationMs(c.Term, "default"); err != nil {
 			return cli.UsageError("the term " + err.Error() + ", forever or default")
 		}
 	}
@@ -152,9 +152,9 @@ func (c *retainCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// parseTerm parses a duration, also in days, and returns it in milliseconds. For the word in absent it returns
+// parseDurationMs parses a duration, also in days, and returns it in milliseconds. For the word in absent it returns
 // nil.
-func parseTerm(s, absent string) (*int64, error) {
+func parseDurationMs(s, absent string) (*int64, error) {
 	if s == absent {
 		return nil, nil
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// confirmMaxAge asks before a retention purges runs by their age that the cluster has kept so far.
+// confirmMaxAge asks the user for confirmation if a new maximum age would purge runs that the cluster has kept so far.
 func confirmMaxAge(ctx context.Context, t *cli.Terminal, cl *client.Client, before, after event.Retention) error {
 	if after.MaxAgeMs == nil || !before.Suspended && before.MaxAgeMs != nil && *before.MaxAgeMs <= *after.MaxAgeMs {
 		return nil
@@ -27,8 +27,8 @@ func confirmMaxAge(ctx context.Context, t *cli.Terminal, cl *client.Client, befo
 	return err
 }
 
-// mostCounted is how many runs the question reads.
-const mostCounted = 10_000
+// maxCounted is how many runs are read at most, to count those that would be purged.
+const maxCounted = 10_000
 
 // countEnded says how many runs without a retention of their own have ended before a time.
 func countEnded(ctx context.Context, cl *client.Client, cutoff event.Time) string {
@@ -40,7 +40,7 @@ func countEnded(ctx context.Context, cl *client.Client, cutoff event.Time) strin
 		if r.EndedAt != nil && *r.EndedAt <= cutoff && r.RetainMs == nil {
 			due++
 		}
-		if seen++; seen == mostCounted {
+		if seen++; seen == maxCounted {
 			return "at least " + cli.Plural(due, "run")
 		}
 	}

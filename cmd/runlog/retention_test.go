@@ -14,13 +14,13 @@ import (
 // it must not say that it is still suspended.
 func TestRetentionAfterRestore(t *testing.T) {
 	t.Parallel()
-	answer := `{"maxAgeMs":86400000,"maxRuns":null,"suspended":true}`
+	response := `{"maxAgeMs":86400000,"maxRuns":null,"suspended":true}`
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
-			answer = `{"maxAgeMs":172800000,"maxRuns":null}`
+			response = `{"maxAgeMs":172800000,"maxRuns":null}`
 		}
 		w.Header().Set("Content-Type", "application/json")
-		io.WriteString(w, answer)
+		io.WriteString(w, response)
 	}))
 	defer server.Close()
 	for _, c := range []struct {

@@ -27,8 +27,8 @@ type retryCmd struct {
 	Output    string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
-// retried is what has become of one run.
-type retried struct {
+// retryResult is the result of the command for one run.
+type retryResult struct {
 	RunID event.RunID `json:"runId"`
 	// Outcome is "retried", "exists", "refused" or "selected".
 	Outcome string           `json:"outcome"`
@@ -121,24 +121,24 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 }
 
 // retry returns an error only if the cluster has not decided about the run.
-func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID) (retried, error) {
+func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID) (retryResult, error) {
 	if c.DryRun {
-		return retried{RunID: id, Outcome: "selected"}, nil
+		return retryResult{RunID: id, Outcome: "selected"}, nil
 	}
 	run, err := c.send(ctx, cl, id)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok {
-		return retried{RunID: id, Outcome: "refused", Reason: string(refusal.Reason), Detail: refusal.Error()}, nil
+		return retryResult{RunID: id, Outcome: "refused", Reason: string(refusal.Reason), Detail: refusal.Error()}, nil
 	}
 	if refusal, ok := errors.AsType[event.Refusal](err); ok {
-		return retried{RunID: id, Outcome: "refused", Reason: refusal.Code(), Detail: refusal.Error()}, nil
+		return retryResult{RunID: id, Outcome: "refused", Reason: refusal.Code(), Detail: refusal.Error()}, nil
 	}
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "forbidden" {
-		return retried{RunID: id, Outcome: "refused", Reason: p.Code, Detail: p.Error()}, nil
+		return retryResult{RunID: id, Outcome: "refused", Reason: p.Code, Detail: p.Error()}, nil
 	}
 	if run.Created {
-		return retried{RunID: id, Outcome: "retried", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
+		return retryResult{RunID: id, Outcome: "retried", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
 	}
-	return retried{RunID: id, Outcome: "exists", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
+	return retryResult{RunID: id, Outcome: "exists", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
 }
 
 func (c *retryCmd) send(ctx context.Context, cl *client.Client, id event.RunID) (client.CreatedRun, error) {
@@ -153,7 +153,7 @@ func (c *retryCmd) send(ctx context.Context, cl *client.Client, id event.RunID) 
 	return cl.Retry(ctx, id)
 }
 
-func (c *retryCmd) print(t *cli.Terminal, r retried) error {
+func (c *retryCmd) print(t *cli.Terminal, r retryResult) error {
 	if c.Output == "json" {
 		return cli.PrintJSONLine(t.Out, r)
 	}

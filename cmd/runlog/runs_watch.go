@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// watch prints changes, one per line, until ctx is done.
+// watch is `runlog runs --watch`. It prints the change feed, one change per line, until ctx is done.
 func (c *runsCmd) watch(ctx context.Context, cl *client.Client, w io.Writer) error {
 	from, err := cl.ChangesTail(ctx)
 	if err != nil {
@@ -50,11 +50,11 @@ func (c *runsCmd) wants(change *event.Change) bool {
 
 func (c *runsCmd) changePrinter(w io.Writer) func(client.PlacedChange) error {
 	if c.Output == "json" {
-		type placed struct {
+		type changeWithOffset struct {
 			Offset event.Offset `json:"offset"`
 			event.Change
 		}
-		return func(p client.PlacedChange) error { return cli.PrintJSONLine(w, placed(p)) }
+		return func(p client.PlacedChange) error { return cli.PrintJSONLine(w, changeWithOffset(p)) }
 	}
 	return func(p client.PlacedChange) error {
 		if p.Change.Change.IsEdit() {

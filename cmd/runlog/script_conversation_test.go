@@ -108,7 +108,7 @@ type tab struct {
 
 func (t *tab) follow(ctx context.Context) error {
 	for done := false; !done; t.reloads++ {
-		// A reloaded page has a new client and may ask another node.
+		// A reloaded frontend has a new client and may ask another node.
 		cl, err := client.New(client.Config{Servers: slices.Concat(t.urls[t.reloads%3:], t.urls[:t.reloads%3]), RetryFor: 30 * time.Second})
 		if err != nil {
 			return err

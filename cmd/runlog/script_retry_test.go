@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// shop answers the oldest ready run at a node. Its agent charges a card, and then calls a model. With the second argument
+// shop executes the oldest ready run at a node. Its agent charges a card, and then calls a model. With the second argument
 // "outage", the model fails twice. With "refund", the agent then also refunds the charge.
 func shop(ts *testscript.TestScript, neg bool, args []string) {
 	c, err := client.New(client.Config{Servers: args[:1], RetryFor: time.Minute})

@@ -107,7 +107,7 @@ func writeConfig(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b, 0o644))
 }
 
-// waitReady waits until each URL answers /readyz with 200.
+// waitReady waits until each URL responds to /readyz with 200.
 func waitReady(ts *testscript.TestScript, neg bool, urls []string) {
 	for _, url := range urls {
 		await.Until(waiter{ts}, url+" is ready", func() bool {

@@ -51,7 +51,7 @@ func (c *searchCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if q.Cursor != "" {
 		fmt.Fprintln(t.Err, "There can be more hits. --max 0 shows all.")
 	}
-	noteArchived(t.Err, archived)
+	warnSkippedRuns(t.Err, archived)
 	return nil
 }
 
@@ -64,8 +64,8 @@ func (c *searchCmd) print(w io.Writer, hit event.Hit) error {
 	return err
 }
 
-// noteArchived says how many runs a search or the statistics have skipped.
-func noteArchived(w io.Writer, runs uint64) {
+// warnSkippedRuns says how many runs a search or the statistics have skipped.
+func warnSkippedRuns(w io.Writer, runs uint64) {
 	if runs > 0 {
 		fmt.Fprintf(w, "Skipped %s that the archive does not give. \"runlog cluster archive\" shows its state.\n", cli.Plural(runs, "run"))
 	}

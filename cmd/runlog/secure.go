@@ -47,16 +47,16 @@ func (c *securePKICmd) Run(t *cli.Terminal) error {
 	}
 	fmt.Fprintf(t.Out, "\n  %s  has the root key, which may do everything. Keep it secret: RUNLOG_ACCESS=%[1]s runlog runs\n", cli.OneLine(filepath.Join(c.Out, pki.FileOperator)))
 	fmt.Fprintf(t.Out, "  %s  creates further certificates. Do not copy it to the nodes\n", cli.OneLine(filepath.Join(c.Out, pki.FileAuthority)))
-	step(t, "CA", "--new-ca", c.NewCA, r.CAStep)
-	step(t, "root key", "--new-root", c.NewRoot, r.RootStep)
+	printReplacementStep(t, "CA", "--new-ca", c.NewCA, r.CAStep)
+	printReplacementStep(t, "root key", "--new-root", c.NewRoot, r.RootStep)
 	if r.CAStep == 0 && r.CAUntil.Before(time.Now().AddDate(2, 0, 0)) {
 		fmt.Fprintf(t.Out, "\nThe CA is valid until %s. Replace it with --new-ca.\n", r.CAUntil.Format(time.DateOnly))
 	}
 	return nil
 }
 
-// step explains the step that the replacement of the CA or of the root key has reached. done says that this call did it.
-func step(t *cli.Terminal, what, flag string, done bool, n int) {
+// printReplacementStep explains the step that the replacement of the CA or of the root key has reached. done says that this call did it.
+func printReplacementStep(t *cli.Terminal, what, flag string, done bool, n int) {
 	still := ""
 	if !done {
 		still = "The " + what + " is still being replaced. "

@@ -152,8 +152,8 @@ func withFlags(err error) error {
 		return fmt.Errorf("%w: start it with the same --archive as the other nodes", err)
 	case errors.Is(err, server.ErrNoRepair):
 		return fmt.Errorf("%w: --no-repair forbids it", err)
-	case cli.Distrust(err) != "":
-		return fmt.Errorf("%w. Next: %s", err, cli.Distrust(err))
+	case cli.TrustAdvice(err) != "":
+		return fmt.Errorf("%w. Next: %s", err, cli.TrustAdvice(err))
 	}
 	return err
 }
@@ -206,12 +206,12 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair, IndexBytes: int64(c.IndexSize << 20),
 		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
-		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.Distrust,
+		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.TrustAdvice,
 		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
 		VerifyState: func(ctx context.Context) (uint64, error) {
 			var state stored.Report
-			err := (&verifyCmd{Path: c.Data}).apart(ctx, &state, "--part", "state")
+			err := (&verifyCmd{Path: c.Data}).checkInSubprocess(ctx, &state, "--part", "state")
 			return state.Index, err
 		},
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
+// This file checks the addresses in the flags of `runlog serve`, and chooses those that the node advertises to others.
+
 // checkAddresses rejects addresses that other machines can reach, unless the node is secure or --insecure is set.
 func (c *serveCmd) checkAddresses() error {
 	for _, a := range [][2]string{{"--http", c.HTTP}, {"--raft", c.Raft}} {
@@ -89,19 +91,19 @@ func (c *serveCmd) advertise(ctx context.Context, members []raftlog.Member) erro
 // machine to itself. It works only if all nodes are on one machine. own is this node's address for the others, raft
 // has the addresses of --bootstrap, and others has an address of each other node that is known.
 func checkReach(ctx context.Context, own string, raft, others []string) error {
-	leadsHome := func(addr string) bool { return address.Any(addr) || address.Loopback(addr) }
-	home := slices.IndexFunc(raft, leadsHome)
-	if !leadsHome(own) && home < 0 {
+	isLocalOnly := func(addr string) bool { return address.Any(addr) || address.Loopback(addr) }
+	localOnly := slices.IndexFunc(raft, isLocalOnly)
+	if !isLocalOnly(own) && localOnly < 0 {
 		return nil
 	}
 	for _, other := range others {
 		if onThisMachine(ctx, other) {
 			continue
 		}
-		if leadsHome(own) {
+		if isLocalOnly(own) {
 			return cli.UsageError(fmt.Sprintf("%s leads every machine to itself, so the node at %s cannot reach this one: set --advertise-raft to a name or an address that the other machines can reach", own, other))
 		}
-		return cli.UsageError(fmt.Sprintf("--bootstrap: %s leads every machine to itself, and %s is another machine: use a name or an address that all machines can reach", raft[home], other))
+		return cli.UsageError(fmt.Sprintf("--bootstrap: %s leads every machine to itself, and %s is another machine: use a name or an address that all machines can reach", raft[localOnly], other))
 	}
 	return nil
 }

@@ -143,10 +143,10 @@ func TestCommandsWithoutMajority(t *testing.T) {
 // net/http reads the variables once, so each command needs a process.
 func TestErrorsNameTheProxy(t *testing.T) {
 	t.Parallel()
-	page := listen(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no route", http.StatusBadGateway) })
+	failingProxy := listen(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no route", http.StatusBadGateway) })
 	node := strings.Replace(refusingURL(t), "127.0.0.1", "LOCALHOST", 1) // only the usual spelling bypasses a proxy
 	var commands sync.WaitGroup
-	for _, proxy := range []string{page, refusingURL(t)} {
+	for _, proxy := range []string{failingProxy, refusingURL(t)} {
 		host := strings.TrimPrefix(proxy, "http://")
 		for _, command := range []string{"runs", "tail r", "backup", "ready"} {
 			commands.Go(func() {

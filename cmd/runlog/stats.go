@@ -31,7 +31,7 @@ func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	defer c.noteChildren(t.Err)
+	defer c.warnAboutChildren(t.Err)
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, stats)
 	}
@@ -41,12 +41,12 @@ func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if !stats.Complete {
 		fmt.Fprintf(t.Err, "The node had no time for older runs. Repeat the command, or count them with --until %d.\n", stats.Since)
 	}
-	noteArchived(t.Err, stats.ArchivedRuns)
+	warnSkippedRuns(t.Err, stats.ArchivedRuns)
 	return nil
 }
 
-// noteChildren says how to count the children that a filter can leave out. A child has its own id, thread, agent and metadata.
-func (c *statsCmd) noteChildren(w io.Writer) {
+// warnAboutChildren says how to count the children that a filter can leave out. A child has its own id, thread, agent and metadata.
+func (c *statsCmd) warnAboutChildren(w io.Writer) {
 	switch {
 	case c.Thread != "":
 		fmt.Fprintf(w, "Child runs are not counted. Count them with --thread-prefix %q in place of --thread.\n", c.Thread+"/")
@@ -86,7 +86,7 @@ func printTokens(w io.Writer, usage []event.ModelUsage) {
 }
 
 // runCounts returns a line such as "3 runs since 2026-01-02 15:04:05: 2 completed, 1 failed". Open runs without a host are
-// "queued", because "waiting" is the status of a run that has asked a question.
+// "queued", because "waiting" is the status of a run that has ended with an interrupt.
 func runCounts(stats *event.Stats) string {
 	var total, queued uint64
 	var counts []string

@@ -22,7 +22,7 @@ type tailCmd struct {
 	Output string         `short:"o" enum:"text,json" default:"text" help:"text, or json: the events as they were appended, one per line."`
 }
 
-// Run prints events until the run ends. An interrupt also ends the command. That is an error only with --no-follow.
+// Run prints events until the run ends. Ctrl-C also ends the command. That is an error only with --no-follow.
 func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case (c.RunID == "") == (c.Thread == ""):
@@ -44,7 +44,7 @@ func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.thread(ctx, cl, t, out, print)
 	}
 	if !c.Follow {
-		return c.page(ctx, cl, print)
+		return c.printExisting(ctx, cl, print)
 	}
 	for rec, err := range cl.Tail(ctx, c.RunID, event.Offset(c.From)) {
 		if err != nil {
@@ -103,8 +103,8 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 	return nil
 }
 
-// page prints the existing events of the run.
-func (c *tailCmd) page(ctx context.Context, cl *client.Client, print func(event.Record)) error {
+// printExisting prints the existing events of the run.
+func (c *tailCmd) printExisting(ctx context.Context, cl *client.Client, print func(event.Record)) error {
 	for from := event.Offset(c.From); ; {
 		page, err := cl.Events(ctx, c.RunID, client.EventsQuery{From: from})
 		if err != nil {

@@ -70,7 +70,7 @@ func (c *transcriptCmd) print(w io.Writer, kind, id string, messages []client.Me
 	}{r.System, r.Messages})
 }
 
-// thread prints the transcript of a thread. The text form also lists the questions that wait for an answer, and
+// thread prints the transcript of a thread. The text form also lists the interrupts that wait for a decision, and
 // the queue.
 func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Head: c.Head, Read: c.view.view().Read})
@@ -115,7 +115,7 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	return nil
 }
 
-// newestBranch returns the messages of a thread without the answers that the user has replaced.
+// newestBranch returns the messages of a thread without the replies that the user has replaced.
 func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thread *client.Thread) ([]client.Message, error) {
 	for _, r := range thread.Runs {
 		if r.Skipped || r.Wait != nil && r.Wait.For == event.WaitThread {

@@ -70,13 +70,13 @@ func (c *verifyCmd) directory(ctx context.Context, t *cli.Terminal) error {
 	defer lock.Release()
 	var state stored.Report
 	var log offline.Report
-	stateErr := c.apart(ctx, &state, "--part", "state")
+	stateErr := c.checkInSubprocess(ctx, &state, "--part", "state")
 	args := []string{"--part", "log"}
 	if stateErr == nil {
 		printReport(t, state)
 		args = append(args, "--applied", strconv.FormatUint(state.Index, 10))
 	}
-	logErr := c.apart(ctx, &log, args...)
+	logErr := c.checkInSubprocess(ctx, &log, args...)
 	if logErr == nil {
 		fmt.Fprintf(t.Out, "log    node %s, entries %d to %d, term %d, snapshot at %d: every checksum fits\n",
 			cli.OneLine(log.NodeID), log.First, log.Last, log.Term, log.Snapshot)
@@ -84,8 +84,8 @@ func (c *verifyCmd) directory(ctx context.Context, t *cli.Terminal) error {
 	return errors.Join(stateErr, logErr)
 }
 
-// apart checks one part in another process, which prints its report as JSON.
-func (c *verifyCmd) apart(ctx context.Context, report any, args ...string) error {
+// checkInSubprocess checks one part in another process, which prints its report as JSON.
+func (c *verifyCmd) checkInSubprocess(ctx context.Context, report any, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
@@ -100,8 +100,8 @@ func (c *verifyCmd) apart(ctx context.Context, report any, args ...string) error
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	if said, ok := strings.CutPrefix(errorText.String(), "runlog: "); ok {
-		return errors.New(strings.TrimSpace(said))
+	if message, ok := strings.CutPrefix(errorText.String(), "runlog: "); ok {
+		return errors.New(strings.TrimSpace(message))
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(errorText.String()), "\n")
 	return fmt.Errorf("%s: damaged; reading it ended the process: %s", args[1], first)

@@ -24,15 +24,15 @@ func Begin(ctx context.Context) error {
 	return nil
 }
 
-type patienceKey struct{}
+type timeoutKey struct{}
 
 // WithPatience returns a context in which [Patience] returns d.
 func WithPatience(ctx context.Context, d time.Duration) context.Context {
-	return context.WithValue(ctx, patienceKey{}, d)
+	return context.WithValue(ctx, timeoutKey{}, d)
 }
 
-// Patience returns how long the other server may take for one answer. ok is false if the caller has set no limit.
+// Patience returns the timeout for one response of the other server. ok is false if the caller has set no limit.
 func Patience(ctx context.Context) (d time.Duration, ok bool) {
-	d, ok = ctx.Value(patienceKey{}).(time.Duration)
+	d, ok = ctx.Value(timeoutKey{}).(time.Duration)
 	return d, ok
 }

@@ -20,8 +20,8 @@ const (
 	blocks    = 84 // up to 31,744
 )
 
-// held has the blocks of this process. It keeps all ports that it took until it ends.
-var held struct {
+// reserved has the blocks of this process. It keeps all ports that it took until it ends.
+var reserved struct {
 	sync.Mutex
 	locks []net.Listener // one listener on the first port of each block; they are kept here because a garbage-collected listener is closed
 	next  int            // port of the newest block
@@ -34,16 +34,16 @@ func Take(n int) (int, error) {
 	if n < 1 || n >= blockSize {
 		return 0, fmt.Errorf("%d ports in a row: not between 1 and %d", n, blockSize-1)
 	}
-	held.Lock()
-	defer held.Unlock()
+	reserved.Lock()
+	defer reserved.Unlock()
 	for {
-		if held.next+n > held.end {
+		if reserved.next+n > reserved.end {
 			if err := takeBlock(); err != nil {
 				return 0, err
 			}
 		}
-		port := held.next
-		held.next += n
+		port := reserved.next
+		reserved.next += n
 		if free(port, n) {
 			return port, nil
 		}
@@ -63,7 +63,7 @@ func takeBlock() error {
 	for i := range blocks {
 		port := first + (os.Getpid()+i)%blocks*blockSize
 		if l, err := net.Listen("tcp", addr(port)); err == nil {
-			held.locks, held.next, held.end = append(held.locks, l), port+1, port+blockSize
+			reserved.locks, reserved.next, reserved.end = append(reserved.locks, l), port+1, port+blockSize
 			return nil
 		}
 	}

@@ -8,19 +8,21 @@ import (
 	"time"
 )
 
+// This file adapts GOGC while the node runs: a busy node collects garbage less often, and an idle node keeps its heap small.
+
 const (
 	// paceEvery is how often the pace of the garbage collector is adapted.
 	paceEvery = time.Second
-	// leastGrowth and mostGrowth limit by how much the heap can grow between two collections.
-	leastGrowth = 16 << 20
-	mostGrowth  = 128 << 20
+	// minGrowth and maxGrowth limit by how much the heap can grow between two collections.
+	minGrowth = 16 << 20
+	maxGrowth = 128 << 20
 	// growthLoss is how much smaller the growth becomes in a second without a collection.
 	growthLoss = 2 << 20
-	// enough is the size above which the heap grows only by leastGrowth, or by as much as the collector has to read. So the time
+	// largeHeapBytes is the size above which the heap grows only by minGrowth, or by as much as the collector has to read. So the time
 	// for collections stays in proportion to the data. The whole process needs about 60 MiB more.
-	enough = 176 << 20
-	// mostPercent limits the growth of a heap that becomes much larger before the pace is adapted again.
-	mostPercent = 400
+	largeHeapBytes = 176 << 20
+	// maxPercent limits the growth of a heap that becomes much larger before the pace is adapted again.
+	maxPercent = 400
 )
 
 // Pace adapts how often the runtime collects garbage until ctx is done: under load, about once a second. An idle node's heap
@@ -33,7 +35,7 @@ func Pace(ctx context.Context) {
 	defer debug.SetGCPercent(before)
 	tick := time.NewTicker(paceEvery)
 	defer tick.Stop()
-	p := pace{growth: leastGrowth}
+	p := pace{growth: minGrowth}
 	debug.SetGCPercent(p.next(readHeap()))
 	collected := nextCollection()
 	for {
@@ -74,9 +76,9 @@ type pace struct {
 func (p *pace) next(h heap) int {
 	switch n := h.collections - p.collections; {
 	case n > 1:
-		p.growth = min(p.growth*3/2, mostGrowth)
+		p.growth = min(p.growth*3/2, maxGrowth)
 	case n == 0:
-		p.growth = max(p.growth-growthLoss, leastGrowth)
+		p.growth = max(p.growth-growthLoss, minGrowth)
 	}
 	p.collections = h.collections
 	return p.percent(h)
@@ -84,8 +86,8 @@ func (p *pace) next(h heap) int {
 
 // percent returns the growth as the percentage that [debug.SetGCPercent] needs.
 func (p *pace) percent(h heap) int {
-	growth := max(min(p.growth, enough-h.live), leastGrowth, h.read)
-	return int(min(growth*100/max(h.live, 1<<20)+1, mostPercent))
+	growth := max(min(p.growth, largeHeapBytes-h.live), minGrowth, h.read)
+	return int(min(growth*100/max(h.live, 1<<20)+1, maxPercent))
 }
 
 // readHeap asks the runtime. The names are those of runtime/metrics.

@@ -18,14 +18,14 @@ func TestPace(t *testing.T) {
 		live, read int64
 		want       int64
 	}{
-		{"idle", 0, 20 * mib, 5 * mib, leastGrowth},
-		{"some appends", 10 * mib, 20 * mib, 5 * mib, leastGrowth},
+		{"idle", 0, 20 * mib, 5 * mib, minGrowth},
+		{"some appends", 10 * mib, 20 * mib, 5 * mib, minGrowth},
 		{"many appends", 60 * mib, 20 * mib, 5 * mib, 60 * mib},
-		{"more than that", 1000 * mib, 40 * mib, 5 * mib, mostGrowth},
+		{"more than that", 1000 * mib, 40 * mib, 5 * mib, maxGrowth},
 		{"much data", 1000 * mib, 150 * mib, 20 * mib, 26 * mib},
 		{"much data with pointers", 60 * mib, 500 * mib, 200 * mib, 200 * mib},
 	} {
-		p, h, since := pace{growth: leastGrowth}, heap{live: c.live, read: c.read}, int64(0)
+		p, h, since := pace{growth: minGrowth}, heap{live: c.live, read: c.read}, int64(0)
 		growth := int64(0)
 		for range 60 {
 			growth = int64(p.next(h)) * c.live / 100

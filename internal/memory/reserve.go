@@ -5,9 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// Need describes the data from which a request is about to compute its answer.
+// A request that reads much data first reserves memory for it, so that many such requests cannot exhaust the node. The budget
+// travels in the request's context.
+
+// Need describes the data from which a request is about to compute its response.
 type Need struct {
-	// Bytes is the size of the data. Whoever has the budget adds the copies that an answer needs.
+	// Bytes is the size of the data. The owner of the budget adds the copies that a response needs.
 	Bytes int64
 	// Remote says that the request can wait for another server while it holds the memory.
 	Remote bool
@@ -20,8 +23,8 @@ type budgetKey struct{}
 
 // budget belongs to one request.
 type budget struct {
-	reserve func(context.Context, Need) error
-	kept    atomic.Int64
+	reserve   func(context.Context, Need) error
+	keptBytes atomic.Int64
 }
 
 // WithBudget returns a context in which [Reserve] calls reserve.
@@ -41,10 +44,10 @@ func Reserve(ctx context.Context, need Need) error {
 	return nil
 }
 
-// Keep is [Reserve] for one of many values in an answer. Their sizes add up.
+// Keep is [Reserve] for one of many values in a response. Their sizes add up.
 func Keep(ctx context.Context, bytes int) error {
 	if b, ok := ctx.Value(budgetKey{}).(*budget); ok {
-		return Reserve(ctx, Need{Bytes: b.kept.Add(int64(bytes))})
+		return Reserve(ctx, Need{Bytes: b.keptBytes.Add(int64(bytes))})
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// Share says who may hold how many of a process's file descriptors. Invariant: Readers < Clients < Limit.
+// Share divides the file descriptors of a process among their uses. Invariant: Readers < Clients < Limit.
 type Share struct {
 	Limit   int // of the process
 	Clients int // connections of clients
@@ -16,8 +16,8 @@ type Share struct {
 // forNode is how many descriptors a node has for itself, at least: for its databases, the log and the other members.
 const forNode = 64
 
-// mostGreeted is enough for any number of clients: a handshake takes some milliseconds.
-const mostGreeted = 1000
+// maxHandshakes is enough for any number of clients: a handshake takes some milliseconds.
+const maxHandshakes = 1000
 
 // Own is this process's share.
 func Own() Share {
@@ -32,7 +32,7 @@ func Own() Share {
 func shareOf(limit uint64) Share {
 	all := int(min(limit, math.MaxInt32)) // "unlimited" is a very large number
 	clients := all - max(all/4, min(forNode, all/2))
-	greeted := min(mostGreeted, (clients+7)/8)
-	clients -= greeted
-	return Share{Limit: all, Clients: clients, Readers: clients - (clients+3)/4, Greeted: greeted}
+	handshakes := min(maxHandshakes, (clients+7)/8)
+	clients -= handshakes
+	return Share{Limit: all, Clients: clients, Readers: clients - (clients+3)/4, Greeted: handshakes}
 }

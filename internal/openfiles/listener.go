@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// retryEvery paces the attempts to find a place for a new connection.
+	// retryEvery paces the attempts to find a slot for a new connection.
 	retryEvery = 20 * time.Millisecond
-	// logEvery bounds how often the log tells the same.
+	// logEvery is the minimum time between two equal log messages.
 	logEvery = 10 * time.Second
 )
 
 // Guard returns a listener for s that gives it at most share.Clients connections at a time. It sets s.ConnState.
 //
-// When all of them are taken, a new client gets the place of the connection that has been idle for the longest time. While
+// When all of them are taken, a new client gets the slot of the connection that has been idle for the longest time. While
 // none is idle, new clients wait, and the log says why. The same happens when the process has no descriptor left.
 func Guard(l net.Listener, s *http.Server, share Share, logger *slog.Logger) net.Listener {
-	g := &guard{Listener: l, share: share, places: make(chan struct{}, share.Clients), logged: map[string]time.Time{}, closed: make(chan struct{}), logger: logger}
-	s.ConnState = g.note
+	g := &guard{Listener: l, share: share, slots: make(chan struct{}, share.Clients), logged: map[string]time.Time{}, closed: make(chan struct{}), logger: logger}
+	s.ConnState = g.trackConnState
 	return g
 }
 
 type guard struct {
 	net.Listener
 	share  Share
-	places chan struct{} // holds an element for each connection
+	slots  chan struct{} // holds an element for each connection
 	conns  sync.Map      // net.Conn to *atomic.Int64: since when it is idle, in Unix nanoseconds; 0: it is not
 	logger *slog.Logger
 	logged map[string]time.Time // when the log last said what; only Accept uses it
@@ -40,8 +40,8 @@ type guard struct {
 	closed chan struct{}
 }
 
-// note follows the connections of the server.
-func (g *guard) note(c net.Conn, state http.ConnState) {
+// trackConnState is the server's ConnState hook. It records since when a connection is idle, and frees the slot of a closed one.
+func (g *guard) trackConnState(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateIdle, http.StateActive:
 		since := int64(0)
@@ -53,7 +53,7 @@ func (g *guard) note(c net.Conn, state http.ConnState) {
 		}
 	case http.StateClosed, http.StateHijacked:
 		if _, ok := g.conns.LoadAndDelete(c); ok {
-			<-g.places
+			<-g.slots
 		}
 	}
 }
@@ -72,16 +72,16 @@ func (g *guard) Accept() (net.Conn, error) {
 		case err != nil:
 			return nil, err
 		default:
-			return c, g.place(c)
+			return c, g.acquireSlot(c)
 		}
 	}
 }
 
-// place finds a place for a connection. On an error it closes the connection.
-func (g *guard) place(c net.Conn) error {
+// acquireSlot waits for a free slot for a connection. On an error it closes the connection.
+func (g *guard) acquireSlot(c net.Conn) error {
 	for {
 		select {
-		case g.places <- struct{}{}:
+		case g.slots <- struct{}{}:
 			g.conns.Store(c, new(atomic.Int64))
 			return nil
 		default:
@@ -118,7 +118,7 @@ func (g *guard) closeIdle() bool {
 	if longest == nil {
 		return false
 	}
-	_ = longest.Close() // the server then reports the connection as closed, and note frees its place
+	_ = longest.Close() // the server then reports the connection as closed, and trackConnState frees its slot
 	return true
 }
 
@@ -127,7 +127,7 @@ func (g *guard) warn(what string, attrs ...any) {
 		return
 	}
 	g.logged[what] = time.Now()
-	g.logger.Warn(what, append(attrs, "limit", g.share.Limit, "connections", len(g.places), "forClients", g.share.Clients)...)
+	g.logger.Warn(what, append(attrs, "limit", g.share.Limit, "connections", len(g.slots), "forClients", g.share.Clients)...)
 }
 
 // Close implements net.Listener.

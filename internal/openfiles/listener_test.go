@@ -110,11 +110,11 @@ func TestGuardMakesRoom(t *testing.T) {
 		body.Close() // the connection stays open
 	}
 	readers = append(readers, get("/wait")) // now no connection is idle
-	answered := make(chan io.ReadCloser, 1)
-	go func() { answered <- get("/") }()
+	responded := make(chan io.ReadCloser, 1)
+	go func() { responded <- get("/") }()
 	await.Until(t, "the log says why a client waits", func() bool { return log.holds("clients hold all connections") })
 	close(release)
-	(<-answered).Close()
+	(<-responded).Close()
 	for _, r := range readers {
 		r.Close()
 	}

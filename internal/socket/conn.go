@@ -21,7 +21,7 @@ type Conn struct {
 // PieceBytes is the most text that a caller should give to TLS before it asks for [Conn.Unsent]. It fills one record.
 const PieceBytes = 16 << 10
 
-// maxUnsent leaves room for a piece, and for the messages with which TLS itself answers the other end.
+// maxUnsent leaves room for a piece, and for the messages with which TLS itself responds to the other end.
 const maxUnsent = 2 * PieceBytes
 
 var errUnsent = errors.New("the other end of the connection does not read")

@@ -52,7 +52,7 @@ func filled(t *testing.T) (c *Conn, other net.Conn, written []byte) {
 }
 
 // The bytes arrive in their order, whichever call writes those that the socket did not take.
-func TestUnsentBytesKeepTheirPlace(t *testing.T) {
+func TestUnsentBytesKeepTheirOrder(t *testing.T) {
 	for name, finish := range map[string]func(*Conn) error{
 		"Flush": func(c *Conn) error {
 			_, err := c.Write([]byte("end"))
@@ -76,7 +76,7 @@ func TestUnsentBytesKeepTheirPlace(t *testing.T) {
 	}
 }
 
-// An end that makes TLS answer, and never reads the answers, cannot fill the memory.
+// A peer that makes TLS respond, and never reads the responses, cannot fill the memory.
 func TestUnsentBytesAreLimited(t *testing.T) {
 	c, _, _ := filled(t)
 	var err error

@@ -11,11 +11,13 @@ import (
 	"time"
 )
 
-// ownZones is IANA's time zone database, which is in the public domain. scripts/zones.sh writes the file. A container often
+// This file loads time zones: from the database in the binary, or from that of the system if this is newer.
+
+// embeddedZones is IANA's time zone database, which is in the public domain. scripts/zones.sh writes the file. A container often
 // has no zones, and those of time/tzdata are as old as the major version of Go.
 //
 //go:embed zones.zip
-var ownZones string
+var embeddedZones string
 
 var (
 	// zoneName leaves out the other files in a system's folder of zones, such as localtime.
@@ -28,14 +30,14 @@ var (
 
 // newestFirst returns the binary's database, after that of the system if this is newer. A system can lack old names.
 func newestFirst(system fs.FS) []fs.FS {
-	own, err := zip.NewReader(strings.NewReader(ownZones), int64(len(ownZones)))
+	embedded, err := zip.NewReader(strings.NewReader(embeddedZones), int64(len(embeddedZones)))
 	if err != nil {
 		panic(err) // the file is a part of the source
 	}
-	if editionOf(system) > editionOf(own) {
-		return []fs.FS{system, own}
+	if editionOf(system) > editionOf(embedded) {
+		return []fs.FS{system, embedded}
 	}
-	return []fs.FS{own}
+	return []fs.FS{embedded}
 }
 
 // editionOf returns the version of a database, such as 2026b, or "" if it names none.

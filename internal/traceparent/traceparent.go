@@ -1,4 +1,4 @@
-// Package traceparent has the place of a run in a trace, and the ids of its spans. Nodes and hosts compute the same ids, so a
+// Package traceparent has the position of a run in a trace, and the ids of its spans. Nodes and hosts compute the same ids, so a
 // host can name a span as a parent long before the cluster exports it. The packages for JavaScript and Python repeat the rules.
 package traceparent
 
@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-// Key is the member of a run's metadata that has its [Parent].
+// Key is the field of a run's metadata that has its [Parent].
 const Key = "runlog.traceparent"
 
 // SpanID identifies a span in its trace. The zero value means no span.
@@ -41,9 +41,9 @@ func Parse(text string) (p Parent, ok bool) {
 
 // In returns the parent in the metadata of a run.
 func In(metadata []byte) (Parent, bool) {
-	var members map[string]json.RawMessage
+	var fields map[string]json.RawMessage
 	var text string
-	if len(metadata) == 0 || json.Unmarshal(metadata, &members) != nil || json.Unmarshal(members[Key], &text) != nil {
+	if len(metadata) == 0 || json.Unmarshal(metadata, &fields) != nil || json.Unmarshal(fields[Key], &text) != nil {
 		return Parent{}, false
 	}
 	return Parse(text)

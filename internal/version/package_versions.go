@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+// npm and pip each have their own rules for versions. This file converts the version of a Go build for them.
+
 var (
 	numbered  = regexp.MustCompile(`^v?\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`)
 	candidate = regexp.MustCompile(`^(a|b|rc)(?:lpha|eta)?\.?(\d+)$`)

@@ -30,7 +30,7 @@ type appendCmd struct {
 func (c *appendCmd) Validate() error {
 	for _, n := range c.Writers {
 		if n < 1 {
-			return positive("writers")
+			return notPositiveError("writers")
 		}
 	}
 	if c.Streams < 0 {
@@ -39,7 +39,7 @@ func (c *appendCmd) Validate() error {
 	if c.Streams > 0 && (c.Idempotent || c.Runs > 1) {
 		return errors.New("--streams cannot be used with --idempotent or --runs")
 	}
-	return cmp.Or(positives("batch", c.Batch, "duration", int(c.Duration), "runs", c.Runs), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("batch", c.Batch, "duration", int(c.Duration), "runs", c.Runs), checkSize("size", c.Size))
 }
 
 // appendPoint is the JSON of one measurement.
@@ -135,8 +135,8 @@ func (c *appendCmd) measureStreams(ctx context.Context, cl *client.Client, prefi
 		if err := beginRun(ctx, cl, run); err != nil {
 			return load.Result{}, err
 		}
-		send, members := streams[i%len(streams)].Writer(), fmt.Appendf(nil, `"runId":%q,"events":%s`, run, body)
-		ops[i] = func() error { return send(varied(members)) }
+		send, fields := streams[i%len(streams)].Writer(), fmt.Appendf(nil, `"runId":%q,"events":%s`, run, body)
+		ops[i] = func() error { return send(randomizeDeltas(fields)) }
 	}
 	return load.Run(ctx, ops, c.Duration), nil
 }
@@ -186,6 +186,6 @@ func (w *writer) append() error {
 	if r.seq++; r.format != nil {
 		r.request = r.format(r.seq)
 	}
-	varied(r.request)
+	randomizeDeltas(r.request)
 	return nil
 }

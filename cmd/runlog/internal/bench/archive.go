@@ -31,10 +31,10 @@ type archivePoint struct {
 // Run measures both clusters and prints the comparison.
 func (c *archiveCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	var p archivePoint
-	if p.Off, _, err = c.side(ctx, t, false); err != nil {
+	if p.Off, _, err = c.measureCluster(ctx, t, false); err != nil {
 		return err
 	}
-	if p.On, p.Status, err = c.side(ctx, t, true); err != nil {
+	if p.On, p.Status, err = c.measureCluster(ctx, t, true); err != nil {
 		return err
 	}
 	p.Share = float64(p.On.Runs) / float64(max(p.Off.Runs, 1))
@@ -50,8 +50,8 @@ func (c *archiveCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return nil
 }
 
-// side measures one cluster, and removes its data.
-func (c *archiveCmd) side(ctx context.Context, t *cli.Terminal, on bool) (p sustainedPoint, status event.ArchiveStatus, err error) {
+// measureCluster measures one cluster, and removes its data.
+func (c *archiveCmd) measureCluster(ctx context.Context, t *cli.Terminal, on bool) (p sustainedPoint, status event.ArchiveStatus, err error) {
 	if c.Data != "" {
 		if err := os.MkdirAll(c.Data, 0o700); err != nil {
 			return p, status, err

@@ -16,9 +16,9 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// floorCmd measures the parts that every append needs on this machine and disk: a request with its
-// answer, the leader's fdatasync, the round trip to a follower and the follower's fdatasync. The floor
-// is their sum. If each node has its own disk, the two syncs overlap.
+// floorCmd is `runlog bench floor`. It measures the baseline, which is the least time that an append can take on this machine
+// and disk. That is the sum of a request with its response, the leader's fdatasync, the round trip to a follower and the
+// follower's fdatasync. If each node has its own disk, the two syncs overlap.
 type floorCmd struct {
 	Data    string `help:"A directory on the disk to measure." default:"." placeholder:"DIR"`
 	Rounds  int    `help:"How often each part is measured. With --readers, at most 40 times." default:"2000"`
@@ -40,7 +40,7 @@ func (c *floorCmd) Validate() error {
 	if c.Readers < 0 {
 		return errors.New("--readers must not be negative")
 	}
-	return cmp.Or(positives("rounds", c.Rounds), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("rounds", c.Rounds), checkSize("size", c.Size))
 }
 
 // Run measures the parts one after the other and prints their sum.
@@ -68,7 +68,7 @@ func (c *floorCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// repeat returns the median duration of f.
+// repeat returns the median duration of f, after a warm-up of a tenth of the rounds.
 func (c *floorCmd) repeat(f func() error) (time.Duration, error) {
 	var d []time.Duration
 	for i := range c.Rounds + c.Rounds/10 {
@@ -133,14 +133,14 @@ func (c *floorCmd) sync() (time.Duration, error) {
 	})
 }
 
-// peer measures a message over loopback TCP to a server that answers with a few bytes.
+// peer measures a message over loopback TCP to a server that responds with a few bytes.
 func (c *floorCmd) peer() (time.Duration, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, err
 	}
 	defer l.Close()
-	go answer(l, c.Size)
+	go respond(l, c.Size)
 	conn, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		return 0, err
@@ -156,8 +156,8 @@ func (c *floorCmd) peer() (time.Duration, error) {
 	})
 }
 
-// answer answers each message of one connection until the connection is closed.
-func answer(l net.Listener, size int) {
+// respond responds to each message of one connection until the connection is closed.
+func respond(l net.Listener, size int) {
 	conn, err := l.Accept()
 	if err != nil {
 		return

@@ -16,6 +16,9 @@ import (
 	"github.com/runlog/runlog/internal/socket"
 )
 
+// `runlog bench floor --readers` measures the baseline for live readers: what it costs the kernel to write an event to each of
+// them, without any work of runlog.
+
 // floorEvents is how many events each reader gets at most.
 const floorEvents = 40
 

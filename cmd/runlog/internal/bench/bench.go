@@ -45,7 +45,7 @@ type roles struct {
 
 // findRoles asks the cluster for its leader. During an election it waits.
 func findRoles(ctx context.Context, cl *client.Client) (roles, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, benchPatience, errors.New("the cluster has no leader"))
+	ctx, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the cluster has no leader"))
 	defer cancel()
 	for {
 		cluster, err := cl.Cluster(ctx)
@@ -63,7 +63,7 @@ func findRoles(ctx context.Context, cl *client.Client) (roles, error) {
 
 // connect returns a client for the measured cluster, and the roles of its nodes.
 func connect(ctx context.Context, c *cli.Connection) (*client.Client, roles, error) {
-	cl, err := c.PatientClient(benchPatience)
+	cl, err := c.RetryingClient(setupTimeout)
 	if err != nil {
 		return nil, roles{}, err
 	}
@@ -152,22 +152,22 @@ func beginRun(ctx context.Context, cl *client.Client, run string) error {
 	return err
 }
 
-// benchPatience is the time for a benchmark's preparation, because the machine may be busy.
-const benchPatience = 30 * time.Second
+// setupTimeout is the timeout for a benchmark's preparation, because the machine may be busy.
+const setupTimeout = 30 * time.Second
 
 // jsonHeader is the header of a benchmark's requests.
 const jsonHeader = "Content-Type: application/json\r\n"
 
 func eventsPath(run string) string { return "/v1/runs/" + url.PathEscape(run) + "/events" }
 
-// positives returns the error of the first flag whose value is less than 1.
-func positives(flagsAndValues ...any) error {
+// requirePositive takes pairs of a flag's name and its value. It returns an error for the first value that is less than 1.
+func requirePositive(flagsAndValues ...any) error {
 	for i := 0; i < len(flagsAndValues); i += 2 {
 		if flagsAndValues[i+1].(int) < 1 {
-			return positive(flagsAndValues[i].(string))
+			return notPositiveError(flagsAndValues[i].(string))
 		}
 	}
 	return nil
 }
 
-func positive(flag string) error { return fmt.Errorf("--%s must be more than 0", flag) }
+func notPositiveError(flag string) error { return fmt.Errorf("--%s must be more than 0", flag) }

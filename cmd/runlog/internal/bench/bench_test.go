@@ -47,7 +47,7 @@ func TestVariedEvents(t *testing.T) {
 	t.Parallel()
 	body, seen := benchBatch(benchDelta(101), 3), map[string]bool{}
 	for range 4 {
-		events, err := event.ParseBody(varied(body))
+		events, err := event.ParseBody(randomizeDeltas(body))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -35,7 +35,7 @@ func (c *capacityCmd) Validate() error {
 	if c.Events < minRunEvents {
 		return fmt.Errorf("--events must be at least %d", minRunEvents)
 	}
-	return cmp.Or(positives("runs", c.Runs, "rate", c.Rate, "readers", c.Readers, "for", int(c.For)), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("runs", c.Runs, "rate", c.Rate, "readers", c.Readers, "for", int(c.For)), checkSize("size", c.Size))
 }
 
 // capacityPoint is what one load costs a node. The CPU is in cores.
@@ -55,7 +55,7 @@ func (c *capacityCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	defer cluster.Stop()
 	nodes := cluster.Nodes
-	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: benchPatience})
+	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: setupTimeout})
 	if err != nil {
 		return err
 	}
@@ -100,8 +100,8 @@ func (c *capacityCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return cluster.Stop()
 }
 
-// settle is the time in which the nodes write what is in memory.
-const settle = 3 * time.Second
+// flushTime is the time in which the nodes write what is in memory.
+const flushTime = 3 * time.Second
 
 // openRuns creates the runs, and waits until the nodes have written them.
 func (c *capacityCmd) openRuns(ctx context.Context, cl *client.Client, r roles) error {
@@ -122,7 +122,7 @@ func (c *capacityCmd) openRuns(ctx context.Context, cl *client.Client, r roles) 
 			return err
 		}
 	}
-	sleep.For(ctx, settle)
+	sleep.For(ctx, flushTime)
 	return context.Cause(ctx)
 }
 
@@ -148,7 +148,7 @@ func (c *capacityCmd) steady(ctx context.Context, cl *client.Client, addr string
 		ops[i] = func() error {
 			sleep.For(ctx, time.Until(next))
 			next = next.Add(every)
-			return conn.Do(varied(request))
+			return conn.Do(randomizeDeltas(request))
 		}
 	}
 	result := load.Run(ctx, ops, c.For)

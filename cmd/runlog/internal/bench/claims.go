@@ -28,7 +28,7 @@ type claimsCmd struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *claimsCmd) Validate() error {
-	return positives("runs", c.Runs, "starts", c.Starts, "writers", c.Writers, "duration", int(c.Duration))
+	return requirePositive("runs", c.Runs, "starts", c.Starts, "writers", c.Writers, "duration", int(c.Duration))
 }
 
 // claimsPoint has the results of one cluster. The memory is the growth for each of the other runs. The CPU is in cores,
@@ -51,7 +51,7 @@ func (c *claimsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "text" {
 		fmt.Fprintln(tw, "BESIDE\tSTART\tAPPEND\tRATIO\tCLAIMS/S\tAPPENDS/S\tBYTES/RUN: LEADER\tFOLLOWER\tIDLE CORES: LEADER\tFOLLOWER")
 	}
-	for _, others := range []otherRuns{
+	for _, others := range []backlog{
 		{"no other runs", 0, nil},
 		{grouped(c.Runs) + " runs with hosts", c.Runs, hostedRun},
 		{grouped(c.Runs) + " waiting runs", c.Runs, waitingRun},
@@ -70,7 +70,7 @@ func (c *claimsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return tw.Flush()
 }
 
-func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others otherRuns) (p claimsPoint, err error) {
+func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others backlog) (p claimsPoint, err error) {
 	cluster, err := startCluster(ctx, t, "")
 	if err != nil {
 		return p, err
@@ -81,7 +81,7 @@ func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others otherRu
 		return p, err
 	}
 	addr := map[string]string{"leader": r.leader, "follower": r.followers[0]}[c.Via]
-	hosts, err := newClaimers(ctx, addr)
+	hosts, err := newClaimingHosts(ctx, addr)
 	if err != nil {
 		return p, err
 	}
@@ -104,7 +104,7 @@ func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others otherRu
 
 // meterOf returns the roles in a new cluster, and a meter for its nodes.
 func meterOf(ctx context.Context, nodes []supervise.Node) (roles, *meter, error) {
-	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: benchPatience})
+	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: setupTimeout})
 	if err != nil {
 		return roles{}, nil, err
 	}
@@ -117,7 +117,7 @@ func meterOf(ctx context.Context, nodes []supervise.Node) (roles, *meter, error)
 }
 
 // costOf creates the other runs, and measures the nodes while nothing happens.
-func (c *claimsCmd) costOf(ctx context.Context, others otherRuns, leader string, m *meter) (claimsPoint, error) {
+func (c *claimsCmd) costOf(ctx context.Context, others backlog, leader string, m *meter) (claimsPoint, error) {
 	leaderBefore, followerBefore := load.AnonymousBytes(m.leader), load.AnonymousBytes(m.follower)
 	if err := others.create(ctx, leader); err != nil {
 		return claimsPoint{}, err

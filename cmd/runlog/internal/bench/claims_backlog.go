@@ -8,19 +8,21 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
 )
 
+// This file creates the backlog for `runlog bench claims` and `runlog bench queue`: many runs that have hosts, or that wait.
+
 // benchInput is the input of the runs of claimsCmd.
 const benchInput = `{"messages":[{"id":"question","role":"user","content":"Where is my order?"}]}`
 
-// otherRuns are the runs beside which claims are measured.
-type otherRuns struct {
-	name    string
-	count   int
-	members func(i int) string // of the request that creates one
+// backlog are the runs beside which claims are measured.
+type backlog struct {
+	name   string
+	count  int
+	fields func(i int) string // the JSON fields of the request that creates run i
 }
 
-func (o otherRuns) create(ctx context.Context, leader string) error {
-	creation := func(members string) []byte {
-		return load.Request("POST", leader, "/v1/runs", jsonHeader, fmt.Appendf(nil, `{"input":%s,"takeoverMs":86400000,%s}`, benchInput, members))
+func (o backlog) create(ctx context.Context, leader string) error {
+	creation := func(fields string) []byte {
+		return load.Request("POST", leader, "/v1/runs", jsonHeader, fmt.Appendf(nil, `{"input":%s,"takeoverMs":86400000,%s}`, benchInput, fields))
 	}
 	if o.count == 0 {
 		return nil
@@ -28,10 +30,10 @@ func (o otherRuns) create(ctx context.Context, leader string) error {
 	if err := fillLimit(leader, creation(`"runId":"placed","agent":"placed",`+fullLimit)); err != nil {
 		return err
 	}
-	return (&growth{leader: leader}).create(ctx, o.count, func(i int) []byte { return creation(o.members(i)) })
+	return (&growth{leader: leader}).create(ctx, o.count, func(i int) []byte { return creation(o.fields(i)) })
 }
 
-// fullLimit is a limit whose only place is taken.
+// fullLimit is a concurrency limit whose only slot is taken.
 const fullLimit = `"limit":{"key":"full","max":1}`
 
 func fillLimit(leader string, creation []byte) error {

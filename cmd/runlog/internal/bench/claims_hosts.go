@@ -13,29 +13,29 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// claimers are hosts that send their requests to one node.
-type claimers struct {
+// claimingHosts simulates the hosts of `runlog bench claims` and `runlog bench queue`. They send their requests to one node.
+type claimingHosts struct {
 	client *client.Client
 	prefix string // of the threads that they claim
 }
 
-// newClaimers waits until the new cluster accepts claims.
-func newClaimers(ctx context.Context, addr string) (claimers, error) {
-	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}, RetryFor: benchPatience})
+// newClaimingHosts waits until the new cluster accepts claims.
+func newClaimingHosts(ctx context.Context, addr string) (claimingHosts, error) {
+	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}, RetryFor: setupTimeout})
 	if err != nil {
-		return claimers{}, err
+		return claimingHosts{}, err
 	}
-	for end := time.Now().Add(benchPatience); ; sleep.For(ctx, 100*time.Millisecond) {
+	for end := time.Now().Add(setupTimeout); ; sleep.For(ctx, 100*time.Millisecond) {
 		if _, err := cl.Claim(ctx, client.Claim{Holder: "bench"}); !errors.Is(err, client.ErrUpgradePending) || time.Now().After(end) {
-			return claimers{client: cl}, err
+			return claimingHosts{client: cl}, err
 		}
 	}
 }
 
 // claim waits for one run.
-func (h claimers) claim(ctx context.Context, holder event.HolderID) (client.ClaimedRun, error) {
+func (h claimingHosts) claim(ctx context.Context, holder event.HolderID) (client.ClaimedRun, error) {
 	for {
-		runs, err := h.client.Claim(ctx, client.Claim{Holder: holder, Prefix: h.prefix, Max: 1, Wait: benchPatience})
+		runs, err := h.client.Claim(ctx, client.Claim{Holder: holder, Prefix: h.prefix, Max: 1, Wait: setupTimeout})
 		if err != nil {
 			return client.ClaimedRun{}, err
 		}
@@ -45,7 +45,7 @@ func (h claimers) claim(ctx context.Context, holder event.HolderID) (client.Clai
 	}
 }
 
-func (h claimers) finish(ctx context.Context, run client.ClaimedRun) error {
+func (h claimingHosts) finish(ctx context.Context, run client.ClaimedRun) error {
 	end := fmt.Appendf(nil, `{"type":"RUN_FINISHED","threadId":%q,"runId":%q}`, run.ThreadID, run.RunID)
 	_, err := h.client.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{{Raw: end}}})
 	return err
@@ -56,7 +56,7 @@ const idlePause = 10 * time.Millisecond
 
 // starts returns the median times of n runs: from the request that creates the run until an idle host has it, and of one
 // append of that host.
-func (h claimers) starts(ctx context.Context, n int) (start, oneAppend time.Duration, err error) {
+func (h claimingHosts) starts(ctx context.Context, n int) (start, oneAppend time.Duration, err error) {
 	starts, appends := make([]time.Duration, n), make([]time.Duration, n)
 	for i := range n {
 		var run client.ClaimedRun
@@ -75,7 +75,7 @@ func (h claimers) starts(ctx context.Context, n int) (start, oneAppend time.Dura
 	return start, oneAppend, nil
 }
 
-func (h claimers) start(ctx context.Context) (client.ClaimedRun, time.Duration, error) {
+func (h claimingHosts) start(ctx context.Context) (client.ClaimedRun, time.Duration, error) {
 	var user sync.WaitGroup
 	var began time.Time
 	ctx, fail := context.WithCancelCause(ctx)
@@ -96,7 +96,7 @@ func (h claimers) start(ctx context.Context) (client.ClaimedRun, time.Duration, 
 }
 
 // createRuns creates n runs that these hosts can get. They wait for a day.
-func (h claimers) createRuns(ctx context.Context, n int) error {
+func (h claimingHosts) createRuns(ctx context.Context, n int) error {
 	for i := range n {
 		run := client.NewRun{ThreadID: event.ThreadID(fmt.Sprint(h.prefix, "own-", i)), Input: []byte(benchInput), TakeoverMs: new(int64(86_400_000))}
 		if _, err := h.client.CreateRun(ctx, run); err != nil {
@@ -107,7 +107,7 @@ func (h claimers) createRuns(ctx context.Context, n int) error {
 }
 
 // claimsPerSecond lets each of n hosts claim a run and release it, again and again.
-func (h claimers) claimsPerSecond(ctx context.Context, n int, d time.Duration) (float64, error) {
+func (h claimingHosts) claimsPerSecond(ctx context.Context, n int, d time.Duration) (float64, error) {
 	ops := make([]load.Op, n)
 	for i := range ops {
 		ops[i] = func() error {

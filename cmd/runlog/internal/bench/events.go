@@ -8,6 +8,8 @@ import (
 	"strings"
 )
 
+// This file generates the events that the benchmarks append: text deltas of a given size, which compress about as prose does.
+
 // maxBenchSize limits the size of a benchmark's event. It is above the limit of a node, because other servers can accept more.
 const maxBenchSize = 1 << 30
 
@@ -16,7 +18,7 @@ func checkSize(flag string, size int) error {
 	if size > maxBenchSize {
 		return fmt.Errorf("--%s must be at most %d bytes", flag, maxBenchSize)
 	}
-	return positives(flag, size)
+	return requirePositive(flag, size)
 }
 
 // benchDelta returns an event of size bytes. If size is too small, it returns the smallest possible event.
@@ -47,9 +49,9 @@ func filler(n int) string {
 	return string(b)
 }
 
-// varied gives each event of [benchDelta] in b a new text of the same length, and returns b. Nodes compress the events
+// randomizeDeltas gives each event of [benchDelta] in b a new text of the same length, and returns b. Nodes compress the events
 // of a run together, so a repeated event would cost almost nothing to store.
-func varied(b []byte) []byte {
+func randomizeDeltas(b []byte) []byte {
 	for rest, found := b, false; ; {
 		if _, rest, found = bytes.Cut(rest, []byte(`"delta":"`)); !found {
 			return b

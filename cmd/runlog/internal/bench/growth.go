@@ -46,7 +46,7 @@ func (c *growthCmd) Validate() error {
 			return err
 		}
 	}
-	return positives("writers", c.Writers, "duration", int(c.Duration))
+	return requirePositive("writers", c.Writers, "duration", int(c.Duration))
 }
 
 // growthPoint is the JSON of one measurement.
@@ -206,7 +206,7 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 		ops[i] = func() error {
 			request := load.Request("POST", g.leader, eventsPath(run(i, sent)), jsonHeader, body)
 			sent++
-			return conn.Do(varied(request))
+			return conn.Do(randomizeDeltas(request))
 		}
 	}
 	return growthPoint{g.of, n, load.Run(ctx, ops, d)}, nil
@@ -218,7 +218,7 @@ func (g *growth) start(run string) []byte {
 	return load.Request("POST", g.leader, eventsPath(run), jsonHeader, benchStart(run))
 }
 
-// create sends a request for each further one of n things. Many connections share the work.
+// create sends request(i) for each i from g.made up to n. Many connections share the work.
 func (g *growth) create(ctx context.Context, n int, request func(i int) []byte) error {
 	const connections = 128
 	errs := make([]error, connections)
@@ -281,9 +281,9 @@ func (g *growth) follow(ctx context.Context, n int) error {
 	if g.followers, err = load.Follow(ctx, g.leader, eventsPath(run), n); err != nil {
 		return err
 	}
-	patient, cancel := context.WithTimeoutCause(ctx, benchPatience, errors.New("the readers are too slow"))
+	limited, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the readers are too slow"))
 	defer cancel()
-	if err := g.followers.Await(patient, int64(2*n)); err != nil {
+	if err := g.followers.Await(limited, int64(2*n)); err != nil {
 		return err
 	}
 	return g.repeat(ctx, readEvery, load.Request("POST", g.leader, eventsPath(run), jsonHeader, benchDelta(eventBytes)))

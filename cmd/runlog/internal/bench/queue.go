@@ -25,7 +25,7 @@ type queueCmd struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *queueCmd) Validate() error {
-	return positives("runs", c.Runs, "tenants", c.Tenants, "hosts", c.Hosts, "duration", int(c.Duration))
+	return requirePositive("runs", c.Runs, "tenants", c.Tenants, "hosts", c.Hosts, "duration", int(c.Duration))
 }
 
 // queuePoint has the results of one backlog.
@@ -35,7 +35,8 @@ type queuePoint struct {
 	// The claims of WithPrefix can get no run of the backlog, although they are for one of its tenants.
 	Any        claimCost `json:"any"`
 	WithPrefix claimCost `json:"withPrefix"`
-	// Place is which free place the run of another tenant gets, if the backlog has all places. It is only measured with one tenant.
+	// Place says how many slots must become free until another tenant's run gets one, if the backlog has all slots. It is only
+	// measured with one tenant.
 	Place int `json:"place,omitempty"`
 }
 
@@ -82,7 +83,7 @@ func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) 
 	if err != nil {
 		return err
 	}
-	hosts, err := newClaimers(ctx, r.leader)
+	hosts, err := newClaimingHosts(ctx, r.leader)
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) 
 	if err := chats.createRuns(ctx, c.Hosts); err != nil {
 		return err
 	}
-	cost := func(h claimers) time.Duration {
+	cost := func(h claimingHosts) time.Duration {
 		var perSecond float64
 		if err != nil {
 			return 0
@@ -102,40 +103,40 @@ func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) 
 	if p.Any.Empty, p.WithPrefix.Empty = cost(hosts), cost(chats); err != nil {
 		return err
 	}
-	if err := (otherRuns{count: c.Runs, members: p.members}).create(ctx, r.leader); err != nil {
+	if err := (backlog{count: c.Runs, fields: p.fields}).create(ctx, r.leader); err != nil {
 		return err
 	}
 	sleep.For(ctx, 2*c.Duration) // the nodes write what is in memory
 	if p.Any.Beside, p.WithPrefix.Beside = cost(hosts), cost(chats); err == nil && p.Tenants == 1 {
-		p.Place, err = hosts.placeOfAnotherTenant(ctx, c.Hosts)
+		p.Place, err = hosts.slotOfAnotherTenant(ctx, c.Hosts)
 	}
 	return err
 }
 
-// members returns those of the request that creates a run of the backlog.
-func (p *queuePoint) members(i int) string {
-	members := fmt.Sprintf(`"threadId":"tenant-%d:batch/%d"`, i%p.Tenants, i)
+// fields returns the JSON fields of the request that creates run i of the backlog.
+func (p *queuePoint) fields(i int) string {
+	fields := fmt.Sprintf(`"threadId":"tenant-%d:batch/%d"`, i%p.Tenants, i)
 	if p.Limits {
-		members += fmt.Sprintf(`,"limit":{"key":"customer-%d","max":1}`, i)
+		fields += fmt.Sprintf(`,"limit":{"key":"customer-%d","max":1}`, i)
 	}
-	return members
+	return fields
 }
 
-// placeOfAnotherTenant fills a host, and creates a run of a new tenant. Then it ends one run after the other, and returns after
+// slotOfAnotherTenant fills a host, and creates a run of a new tenant. Then it ends one run after the other, and returns after
 // how many the host gets the new run.
-func (h claimers) placeOfAnotherTenant(ctx context.Context, places int) (int, error) {
-	running, err := h.client.Claim(ctx, client.Claim{Holder: "full", Max: min(places, event.MaxClaimedRuns)})
+func (h claimingHosts) slotOfAnotherTenant(ctx context.Context, slots int) (int, error) {
+	running, err := h.client.Claim(ctx, client.Claim{Holder: "full", Max: min(slots, event.MaxClaimedRuns)})
 	if err != nil {
 		return 0, err
 	}
 	newcomer, err := h.client.CreateRun(ctx, client.NewRun{ThreadID: "newcomer:1", Input: []byte(benchInput)})
-	for place := 1; err == nil && len(running) > 0; place++ {
+	for slot := 1; err == nil && len(running) > 0; slot++ {
 		if err := h.finish(ctx, running[0]); err != nil {
 			return 0, err
 		}
 		var next client.ClaimedRun
 		if next, err = h.claim(ctx, "full"); next.RunID == newcomer.RunID {
-			return place, nil
+			return slot, nil
 		}
 		running = append(running[1:], next)
 	}

@@ -32,10 +32,10 @@ type readersCmd struct {
 func (c *readersCmd) Validate() error {
 	for _, n := range c.Readers {
 		if n < 1 {
-			return positive("readers")
+			return notPositiveError("readers")
 		}
 	}
-	if err := cmp.Or(positives("rate", c.Rate, "writers", c.Writers, "duration", int(c.Duration)), checkSize("size", c.Size)); err != nil {
+	if err := cmp.Or(requirePositive("rate", c.Rate, "writers", c.Writers, "duration", int(c.Duration)), checkSize("size", c.Size)); err != nil {
 		return err
 	}
 	if c.Rate > maxReadersRate {
@@ -64,7 +64,7 @@ func (c *readersCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	idle, _, err := c.followed(ctx, cl, r.leader, 0, nil)
+	idle, _, err := c.appendWithReaders(ctx, cl, r.leader, 0, nil)
 	if err != nil {
 		return err
 	}
@@ -90,13 +90,13 @@ func (c *readersCmd) Run(ctx context.Context, t *cli.Terminal) error {
 // measure first measures the cost of deliveries alone, and then the appends to other runs.
 func (c *readersCmd) measure(ctx context.Context, cl *client.Client, addr string, readers int, idle time.Duration) (p readersPoint, err error) {
 	p.Readers = readers
-	cpu, events, err := c.followed(ctx, cl, addr, readers, nil)
+	cpu, events, err := c.appendWithReaders(ctx, cl, addr, readers, nil)
 	if err != nil {
 		return p, err
 	}
 	p.Deliveries = events
 	p.PerDelivery = max(0, cpu-idle) / time.Duration(max(1, events))
-	_, _, err = c.followed(ctx, cl, addr, readers, func() error {
+	_, _, err = c.appendWithReaders(ctx, cl, addr, readers, func() error {
 		beside := appendCmd{Connection: c.Connection, Batch: 1, Size: c.Size, Duration: c.Duration, Runs: 1}
 		p.Beside, err = beside.measure(ctx, cl, c.Writers, []string{addr})
 		return err
@@ -104,9 +104,9 @@ func (c *readersCmd) measure(ctx context.Context, cl *client.Client, addr string
 	return p, err
 }
 
-// followed appends events to a run that has that many readers. Meanwhile it calls beside, or waits for c.Duration. It
+// appendWithReaders appends events to a run that has that many readers. Meanwhile it calls beside, or waits for c.Duration. It
 // returns the node's processor time and the number of events that were delivered.
-func (c *readersCmd) followed(ctx context.Context, cl *client.Client, addr string, readers int, beside func() error) (cpu time.Duration, delivered int64, err error) {
+func (c *readersCmd) appendWithReaders(ctx context.Context, cl *client.Client, addr string, readers int, beside func() error) (cpu time.Duration, delivered int64, err error) {
 	run := benchPrefix()
 	if err := beginRun(ctx, cl, run); err != nil {
 		return 0, 0, err
@@ -120,10 +120,10 @@ func (c *readersCmd) followed(ctx context.Context, cl *client.Client, addr strin
 		return 0, 0, err
 	}
 	defer f.Close()
-	patient, cancel := context.WithTimeoutCause(ctx, benchPatience, errors.New("the readers are too slow"))
+	limited, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the readers are too slow"))
 	defer cancel()
 	const begun = 2 // events of beginRun
-	if err := f.Await(patient, int64(begun*readers)); err != nil {
+	if err := f.Await(limited, int64(begun*readers)); err != nil {
 		return 0, 0, err
 	}
 	if beside == nil {
@@ -133,41 +133,41 @@ func (c *readersCmd) followed(ctx context.Context, cl *client.Client, addr strin
 	if err != nil {
 		return 0, 0, err
 	}
-	stop, written := c.write(ctx, addr, run)
+	stop, writeResult := c.write(ctx, addr, run)
 	err = beside()
 	stop()
-	w := <-written
+	w := <-writeResult
 	if err = errors.Join(err, w.err); err != nil {
 		return 0, 0, err
 	}
-	if err := f.Await(patient, int64((begun+w.events)*readers)); err != nil {
+	if err := f.Await(limited, int64((begun+w.events)*readers)); err != nil {
 		return 0, 0, err
 	}
 	after, err := nodeCPU(ctx, addr)
 	return after - before, int64(w.events * readers), err
 }
 
-// written is the result of [readersCmd.write].
-type written struct {
+// writeResult is the result of [readersCmd.write].
+type writeResult struct {
 	events int
 	err    error
 }
 
 // write appends single events to a run, c.Rate in a second, until stop is called.
-func (c *readersCmd) write(ctx context.Context, addr, run string) (stop func(), done <-chan written) {
+func (c *readersCmd) write(ctx context.Context, addr, run string) (stop func(), done <-chan writeResult) {
 	ctx, stop = context.WithCancel(ctx)
-	result := make(chan written, 1)
+	result := make(chan writeResult, 1)
 	go func() {
 		conn, err := load.Dial(addr)
 		if err != nil {
-			result <- written{err: err}
+			result <- writeResult{err: err}
 			return
 		}
 		defer conn.Close()
 		request := load.Request("POST", addr, eventsPath(run), jsonHeader, benchDelta(c.Size))
 		tick := time.NewTicker(time.Second / time.Duration(c.Rate))
 		defer tick.Stop()
-		w := written{}
+		w := writeResult{}
 		for {
 			select {
 			case <-tick.C:

@@ -26,7 +26,7 @@ type lengthCmd struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *lengthCmd) Validate() error {
-	return cmp.Or(positives("short", c.Short, "long", c.Long, "rounds", c.Rounds, "duration", int(c.Duration)), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("short", c.Short, "long", c.Long, "rounds", c.Rounds, "duration", int(c.Duration)), checkSize("size", c.Size))
 }
 
 // lengthPoint is the JSON of the measurement.
@@ -102,7 +102,7 @@ func (c *lengthCmd) fill(ctx context.Context, cl *client.Client, run string, n i
 
 func (c *lengthCmd) rate(ctx context.Context, conn *load.Conn, addr, run string) (float64, error) {
 	request := load.Request("POST", addr, eventsPath(run), jsonHeader, benchDelta(c.Size))
-	r := load.Run(ctx, []load.Op{func() error { return conn.Do(varied(request)) }}, c.Duration)
+	r := load.Run(ctx, []load.Op{func() error { return conn.Do(randomizeDeltas(request)) }}, c.Duration)
 	if r.FirstErr != "" {
 		return 0, fmt.Errorf("append to run %s: %s", run, r.FirstErr)
 	}

@@ -23,7 +23,7 @@ type schedulesCmd struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *schedulesCmd) Validate() error {
-	return positives("schedules", c.Schedules, "duration", int(c.Duration))
+	return requirePositive("schedules", c.Schedules, "duration", int(c.Duration))
 }
 
 // schedulesResult has the CPU of the idle leader in cores, and how long after their time all runs exist.
@@ -54,7 +54,7 @@ func (c *schedulesCmd) measure(ctx context.Context, t *cli.Terminal) (result sch
 		return result, err
 	}
 	defer func() { err = cmp.Or(err, context.Cause(ctx), cluster.Stop()) }()
-	cl, err := client.New(client.Config{Servers: []string{cluster.Nodes[0].URL()}, RetryFor: benchPatience})
+	cl, err := client.New(client.Config{Servers: []string{cluster.Nodes[0].URL()}, RetryFor: setupTimeout})
 	if err != nil {
 		return result, err
 	}
@@ -98,7 +98,7 @@ func (c *schedulesCmd) create(ctx context.Context, leader string, due time.Time)
 
 // awaitRuns returns when each schedule has its run. No host takes them.
 func (c *schedulesCmd) awaitRuns(ctx context.Context, cl *client.Client) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*benchPatience, errors.New("some schedules have created no run"))
+	ctx, cancel := context.WithTimeoutCause(ctx, 10*setupTimeout, errors.New("some schedules have created no run"))
 	defer cancel()
 	for sleep.For(ctx, 100*time.Millisecond) == nil {
 		list, err := cl.Agents(ctx)

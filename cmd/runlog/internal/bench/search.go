@@ -41,7 +41,7 @@ func (c *searchCmd) Validate() error {
 	if c.Prepare && c.Data == "" {
 		return errors.New("--prepare needs --data")
 	}
-	return positives("runs", c.Runs, "thread-runs", c.ThreadRuns, "writers", c.Writers, "searches", c.Searches, "rounds", c.Rounds,
+	return requirePositive("runs", c.Runs, "thread-runs", c.ThreadRuns, "writers", c.Writers, "searches", c.Searches, "rounds", c.Rounds,
 		"duration", int(c.Duration))
 }
 
@@ -124,7 +124,7 @@ func (c *searchCmd) withCluster(ctx context.Context, t *cli.Terminal, f func(*se
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Stop()) }()
-	if s.client, err = client.New(client.Config{Servers: []string{s.Nodes[0].URL()}, RetryFor: benchPatience}); err != nil {
+	if s.client, err = client.New(client.Config{Servers: []string{s.Nodes[0].URL()}, RetryFor: setupTimeout}); err != nil {
 		return err
 	}
 	r, err := findRoles(ctx, s.client)
@@ -132,7 +132,7 @@ func (c *searchCmd) withCluster(ctx context.Context, t *cli.Terminal, f func(*se
 		return err
 	}
 	s.leader = r.leader
-	if s.client, err = client.New(client.Config{Servers: []string{"http://" + r.leader}, RetryFor: benchPatience}); err != nil {
+	if s.client, err = client.New(client.Config{Servers: []string{"http://" + r.leader}, RetryFor: setupTimeout}); err != nil {
 		return err
 	}
 	return f(s)
@@ -157,11 +157,11 @@ func (c *searchCmd) prepare(ctx context.Context, s *searchedCluster) error {
 			status, err = s.client.Archive(ctx)
 		}
 	}
-	return errors.Join(err, sleep.For(ctx, settleTime))
+	return errors.Join(err, sleep.For(ctx, dropCopiesTime))
 }
 
-// settleTime lets the nodes drop their copies of the last pack.
-const settleTime = 3 * time.Second
+// dropCopiesTime lets the nodes drop their copies of the last pack.
+const dropCopiesTime = 3 * time.Second
 
 // pendingRuns returns how many runs the index of a node lacks.
 func pendingRuns(ctx context.Context, addr string) (float64, error) {
@@ -214,11 +214,11 @@ func (c *searchCmd) measureIndexing(ctx context.Context, t *cli.Terminal, nodes 
 		return 0, err
 	}
 	for _, n := range nodes {
-		kept := filepath.Join(n.Dir, "kept-index")
-		if err := os.Rename(indexDir(n), kept); err != nil {
+		savedIndex := filepath.Join(n.Dir, "kept-index")
+		if err := os.Rename(indexDir(n), savedIndex); err != nil {
 			return 0, err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(indexDir(n)), os.Rename(kept, indexDir(n))) }()
+		defer func() { err = errors.Join(err, os.RemoveAll(indexDir(n)), os.Rename(savedIndex, indexDir(n))) }()
 	}
 	if err := appends(&rates[1]); err != nil {
 		return 0, err
@@ -256,7 +256,7 @@ func (c *searchCmd) measureReads(ctx context.Context, cl *client.Client, leader 
 		{&p.RunList, list("/v1/runs")},
 		{&p.ThreadList, list("/v1/threads")},
 		{&p.Search, func() error { return c.search(ctx, cl, benchPrefix(), 0) }},
-		{&p.RareSearch, func() error { return c.search(ctx, cl, ownWords(c.Runs / 2)[0], 1) }},
+		{&p.RareSearch, func() error { return c.search(ctx, cl, uniqueWords(c.Runs / 2)[0], 1) }},
 		{&p.Stats, func() error { return countAll(ctx, cl) }},
 	} {
 		var times []float64

@@ -24,6 +24,8 @@ import (
 	"github.com/runlog/runlog/raftlog/offline"
 )
 
+// This file creates the data for `runlog bench search`: three data directories with many copies of recorded runs.
+
 // readRecorded returns the events of each recorded run.
 func readRecorded(path string) (runs [][]event.Event, err error) {
 	f, err := os.Open(path)
@@ -49,15 +51,15 @@ func readRecorded(path string) (runs [][]event.Event, err error) {
 // withoutRunIDs returns a run's events up to its end, without the ids of the run and its thread.
 func withoutRunIDs(recorded []json.RawMessage) (events []event.Event, err error) {
 	for _, raw := range recorded {
-		var members map[string]json.RawMessage
-		if err := json.Unmarshal(raw, &members); err != nil {
+		var fields map[string]json.RawMessage
+		if err := json.Unmarshal(raw, &fields); err != nil {
 			return nil, err
 		}
-		typ := string(members["type"])
+		typ := string(fields["type"])
 		if strings.HasPrefix(typ, `"RUN_`) {
-			delete(members, "runId")
-			delete(members, "threadId")
-			if raw, err = rawjson.Marshal(members); err != nil {
+			delete(fields, "runId")
+			delete(fields, "threadId")
+			if raw, err = rawjson.Marshal(fields); err != nil {
 				return nil, err
 			}
 		}
@@ -74,8 +76,8 @@ func withoutRunIDs(recorded []json.RawMessage) (events []event.Event, err error)
 
 func recordedID(i int) event.RunID { return event.RunID(fmt.Sprint("recorded-", i)) }
 
-// ownWords returns words that only one run has. Without them, repeated runs would have an unusually small index.
-func ownWords(run int) []string {
+// uniqueWords returns words that only one run has. Without them, repeated runs would have an unusually small index.
+func uniqueWords(run int) []string {
 	random, words := rand.New(rand.NewPCG(uint64(run), 0)), make([]string, 30)
 	for i := range words {
 		words[i] = fmt.Sprintf("%012x", random.Uint64()>>16)
@@ -83,11 +85,11 @@ func ownWords(run int) []string {
 	return words
 }
 
-// withOwnWords returns the events of a recorded run with one more message before its end.
-func withOwnWords(events []event.Event, run int) ([]event.Event, error) {
-	raw := fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"own-words","delta":%q}`, strings.Join(ownWords(run), " "))
-	own, err := event.ParseEvent(raw)
-	return slices.Insert(slices.Clone(events), len(events)-1, own), err
+// withUniqueWords returns the events of a recorded run with one more message before its end.
+func withUniqueWords(events []event.Event, run int) ([]event.Event, error) {
+	raw := fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"own-words","delta":%q}`, strings.Join(uniqueWords(run), " "))
+	message, err := event.ParseEvent(raw)
+	return slices.Insert(slices.Clone(events), len(events)-1, message), err
 }
 
 // createData creates the data of three nodes with the runs and their index, unless c.Data has them. It computes one state and
@@ -139,7 +141,7 @@ func (c *searchCmd) writeState(ctx context.Context, dir string, recorded [][]eve
 	began := event.Time(time.Now().UnixMilli() - int64(c.Runs))
 	commands := []event.Command{event.LeaderStart{Term: 1, ClusterID: datadir.NewID()}, event.RaiseLevel{Level: event.LevelCurrent}}
 	for i := 0; i < c.Runs && ctx.Err() == nil; i++ {
-		events, err := withOwnWords(recorded[i%len(recorded)], i)
+		events, err := withUniqueWords(recorded[i%len(recorded)], i)
 		if err != nil {
 			return 0, err
 		}

@@ -28,10 +28,10 @@ type streamsCmd struct {
 func (c *streamsCmd) Validate() error {
 	for _, n := range c.Streams {
 		if n < 1 {
-			return positive("streams")
+			return notPositiveError("streams")
 		}
 	}
-	return cmp.Or(positives("duration", int(c.Duration)), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("duration", int(c.Duration)), checkSize("size", c.Size))
 }
 
 // Run measures once for each number of streams.
@@ -83,10 +83,10 @@ func (c *streamsCmd) measure(ctx context.Context, streams int) (load.Result, err
 	return load.Run(ctx, ops, c.Duration), nil
 }
 
-// begin creates a stream and appends its first message. Some servers answer before the new stream accepts
+// begin creates a stream and appends its first message. Some servers respond before the new stream accepts
 // messages, so this can take several attempts. It is not measured.
 func (c *streamsCmd) begin(ctx context.Context, url string, body []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, benchPatience)
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	if status, err := sendJSON(ctx, http.MethodPut, url, nil); err != nil || status != http.StatusCreated {
 		return fmt.Errorf("create %s: status %d, %v", url, status, err)

@@ -42,7 +42,7 @@ func (c *sustainedCmd) Validate() error {
 	if c.Events < minRunEvents {
 		return fmt.Errorf("--events must be at least %d", minRunEvents)
 	}
-	return cmp.Or(positives("writers", c.Writers), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("writers", c.Writers), checkSize("size", c.Size))
 }
 
 // sustainedPoint is the JSON of the measurement.
@@ -75,7 +75,7 @@ func (c *sustainedCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *sustainedCmd) measure(ctx context.Context, t *cli.Terminal, nodes []supervise.Node) (p sustainedPoint, err error) {
-	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: benchPatience})
+	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: setupTimeout})
 	if err != nil {
 		return p, err
 	}

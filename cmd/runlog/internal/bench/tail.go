@@ -35,7 +35,7 @@ type tailPoint struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *tailCmd) Validate() error {
-	return cmp.Or(positives("events", c.Events, "every", int(c.Every)), checkSize("size", c.Size))
+	return cmp.Or(requirePositive("events", c.Events, "every", int(c.Every)), checkSize("size", c.Size))
 }
 
 // Run measures and prints one line.

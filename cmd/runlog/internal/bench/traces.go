@@ -48,10 +48,10 @@ func (c *tracesCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	serving.Go(func() { _ = collector.Serve(listener) }) // it ends with Close
 
 	var p tracesPoint
-	if p.Off, err = c.side(ctx, t, ""); err != nil {
+	if p.Off, err = c.measureCluster(ctx, t, ""); err != nil {
 		return err
 	}
-	if p.On, err = c.side(ctx, t, "http://"+listener.Addr().String()); err != nil {
+	if p.On, err = c.measureCluster(ctx, t, "http://"+listener.Addr().String()); err != nil {
 		return err
 	}
 	p.Share, p.Bytes = float64(p.On.Runs)/float64(max(p.Off.Runs, 1)), received.Load()
@@ -66,8 +66,8 @@ func (c *tracesCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// side measures one cluster, and removes its data.
-func (c *tracesCmd) side(ctx context.Context, t *cli.Terminal, collector string) (p sustainedPoint, err error) {
+// measureCluster measures one cluster, and removes its data.
+func (c *tracesCmd) measureCluster(ctx context.Context, t *cli.Terminal, collector string) (p sustainedPoint, err error) {
 	if c.Data != "" {
 		if err := os.MkdirAll(c.Data, 0o700); err != nil {
 			return p, err

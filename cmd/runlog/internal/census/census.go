@@ -8,32 +8,32 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// Census has the views of all servers of a client.
+// Census has the result of asking each server of a client for its view of the cluster.
 type Census struct {
-	Answers []client.ClusterView
-	Failed  []client.ClusterView
+	Responses []client.ClusterView
+	Failed    []client.ClusterView
 }
 
-// Take asks each server. If none answers, it retries as long as the client does, and then returns the client's error.
+// Take asks each server. If none responds, it retries as long as the client does, and then returns the client's error.
 func Take(ctx context.Context, cl *client.Client) (Census, error) {
 	c := Of(cl.ClusterViews(ctx))
-	if len(c.Answers) > 0 {
+	if len(c.Responses) > 0 {
 		return c, nil
 	}
 	if _, err := cl.Cluster(ctx); err != nil {
 		return c, err
 	}
-	if c = Of(cl.ClusterViews(ctx)); len(c.Answers) == 0 {
+	if c = Of(cl.ClusterViews(ctx)); len(c.Responses) == 0 {
 		return c, c.Failed[0].Err
 	}
 	return c, nil
 }
 
-// Of sorts views into answers and failures.
+// Of sorts views into responses and failures.
 func Of(views []client.ClusterView) (c Census) {
 	for _, v := range views {
 		if v.Err == nil {
-			c.Answers = append(c.Answers, v)
+			c.Responses = append(c.Responses, v)
 		} else {
 			c.Failed = append(c.Failed, v)
 		}
@@ -42,9 +42,9 @@ func Of(views []client.ClusterView) (c Census) {
 }
 
 // Best returns the most current view of a cluster: that of its leader, or else of a node that knows the leader, or else
-// of the node that has seen the most entries. If no node answers for clusterID, it takes any cluster. There must be an answer.
+// of the node that has seen the most entries. If no node responds for clusterID, it takes any cluster. There must be a response.
 func (c Census) Best(clusterID string) client.ClusterView {
-	return slices.MaxFunc(c.Answers, func(a, b client.ClusterView) int {
+	return slices.MaxFunc(c.Responses, func(a, b client.ClusterView) int {
 		x, y := &a.Cluster, &b.Cluster
 		return cmp.Or(
 			prefer(clusterID != "" && x.ClusterID == clusterID, clusterID != "" && y.ClusterID == clusterID),
@@ -76,7 +76,7 @@ func knowsLeader(c *client.Cluster) bool {
 	return member
 }
 
-// applied returns the last entry that the answering node has applied, or 0 if that is unknown.
+// applied returns the last entry that the responding node has applied, or 0 if that is unknown.
 func applied(c *client.Cluster) uint64 {
 	self, _ := Member(c, c.Node)
 	return self.AppliedIndex

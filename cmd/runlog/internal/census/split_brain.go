@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// SplitError says that the servers do not share one log.
+// SplitError reports a split brain: the given servers do not share one log.
 type SplitError struct{ Finding string }
 
 // SplitAdvice says what to do about a [SplitError].
@@ -19,26 +19,26 @@ const SplitAdvice = "check the addresses. Clusters are never merged, so you lose
 // Error returns the finding and the advice.
 func (e *SplitError) Error() string { return e.Finding + ". Next: " + SplitAdvice }
 
-// RequireOne returns a [SplitError] if two of the client's servers answer for different clusters that have a leader. A
+// RequireOne returns a [SplitError] if two of the client's servers respond for different clusters that have a leader. A
 // change would reach only one of them. It leaves all other errors to the next request.
 func RequireOne(ctx context.Context, cl *client.Client) error {
-	var led Census
+	var withLeader Census
 	for _, v := range cl.ClusterViews(ctx) {
 		if v.Cluster.Leader != "" {
-			led.Answers = append(led.Answers, v)
+			withLeader.Responses = append(withLeader.Responses, v)
 		}
 	}
-	if split := led.Split(); split != nil {
+	if split := withLeader.Split(); split != nil {
 		return split
 	}
 	return nil
 }
 
-// Split returns nil if all answers can come from one cluster.
+// Split returns nil if all responses can come from one cluster.
 func (c Census) Split() *SplitError {
 	var ids []string
 	servers := map[string][]string{}
-	for _, v := range c.Answers {
+	for _, v := range c.Responses {
 		if id := v.Cluster.ClusterID; id != "" {
 			if servers[id] = append(servers[id], v.Server); len(servers[id]) == 1 {
 				ids = append(ids, id)
@@ -52,8 +52,8 @@ func (c Census) Split() *SplitError {
 		}
 		return &SplitError{fmt.Sprintf("the addresses belong to %d different clusters: %s", len(ids), strings.Join(clusters, "; "))}
 	}
-	for _, a := range c.Answers {
-		for _, b := range c.Answers {
+	for _, a := range c.Responses {
+		for _, b := range c.Responses {
 			if leadsWithout(&a.Cluster, &b.Cluster) {
 				return &SplitError{fmt.Sprintf("%s and %s belong to different clusters with the same id, and both have a leader. "+
 					"One of them runs on a copy of a data directory", a.Server, b.Server)}
@@ -63,7 +63,7 @@ func (c Census) Split() *SplitError {
 	return nil
 }
 
-// leadsWithout reports whether both views come from leaders, and the process of b is no member for a. During an election,
+// leadsWithout reports whether both views come from leaders, and the process of b is not a member of the cluster of a. During an election,
 // two members can call themselves the leader for a moment, but they know each other.
 func leadsWithout(a, b *client.Cluster) bool {
 	if !leads(a) || !leads(b) {
@@ -73,7 +73,7 @@ func leadsWithout(a, b *client.Cluster) bool {
 	return !member || IsCopy(a, b)
 }
 
-// IsCopy reports whether another process than the sender of view answers for that node in the cluster.
+// IsCopy reports whether the node that has sent view runs twice, and the cluster uses the other process.
 func IsCopy(cluster, view *client.Cluster) bool {
 	known, _ := Member(cluster, view.Node)
 	self, _ := Member(view, view.Node)

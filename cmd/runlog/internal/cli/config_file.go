@@ -29,7 +29,7 @@ func (f ConfigFile) BeforeResolve(app *kong.Kong, ctx *kong.Context, trace *kong
 	return nil
 }
 
-// readConfig reads the members of a configuration file. Numbers keep their text.
+// readConfig reads the fields of a configuration file. Numbers keep their text.
 func readConfig(path string) (map[string]any, error) {
 	f, err := os.Open(path)
 	if err != nil {

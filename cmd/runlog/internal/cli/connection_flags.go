@@ -46,7 +46,7 @@ var Latest = client.Read{Linearizable: true}
 
 // Connect returns a client that begins at a node that is up to date. If it finds only others, it warns.
 func (c *Connection) Connect(ctx context.Context, t *Terminal) (*client.Client, error) {
-	return c.ConnectPatiently(ctx, t, 0)
+	return c.ConnectWithRetries(ctx, t, 0)
 }
 
 // ConnectToOne is like [Connection.Connect] for a command about the whole cluster. It fails if the given addresses belong to
@@ -59,9 +59,9 @@ func (c *Connection) ConnectToOne(ctx context.Context, t *Terminal) (*client.Cli
 	return cl, err
 }
 
-// ConnectPatiently is like [Connection.Connect], but the client retries for d.
-func (c *Connection) ConnectPatiently(ctx context.Context, t *Terminal, d time.Duration) (*client.Client, error) {
-	cl, err := c.PatientClient(d)
+// ConnectWithRetries is like [Connection.Connect], but the client retries for d.
+func (c *Connection) ConnectWithRetries(ctx context.Context, t *Terminal, d time.Duration) (*client.Client, error) {
+	cl, err := c.RetryingClient(d)
 	if err != nil {
 		return nil, err
 	}
@@ -72,10 +72,10 @@ func (c *Connection) ConnectPatiently(ctx context.Context, t *Terminal, d time.D
 }
 
 // Client returns a client for the cluster. It sets c.Server to the addresses that the client uses.
-func (c *Connection) Client() (*client.Client, error) { return c.PatientClient(0) }
+func (c *Connection) Client() (*client.Client, error) { return c.RetryingClient(0) }
 
-// PatientClient returns a client that retries for d. 0 means the client's default.
-func (c *Connection) PatientClient(d time.Duration) (*client.Client, error) {
+// RetryingClient returns a client that retries for d. 0 means the client's default.
+func (c *Connection) RetryingClient(d time.Duration) (*client.Client, error) {
 	access, err := c.ReadAccess()
 	if err != nil {
 		return nil, err
@@ -97,8 +97,8 @@ func (c *Connection) PatientClient(d time.Duration) (*client.Client, error) {
 	return cl, nil
 }
 
-// Distrust returns what to do if a node and this program do not trust each other, or "" if err has another cause.
-func Distrust(err error) string {
+// TrustAdvice returns what to do if a node and this program do not trust each other, or "" if err has another cause.
+func TrustAdvice(err error) string {
 	var problem *client.Problem
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -111,8 +111,8 @@ func Distrust(err error) string {
 	return ""
 }
 
-// WebPage returns the address of a node's web page, or of the page about one run.
-func WebPage(server string, run ...event.RunID) string {
+// WebUIURL returns the address of a node's web UI, or of one run in it.
+func WebUIURL(server string, run ...event.RunID) string {
 	link := strings.TrimSuffix(server, "/") + "/ui"
 	for _, id := range run {
 		link += "/runs/" + url.PathEscape(string(id))

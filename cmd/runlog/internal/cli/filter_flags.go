@@ -59,7 +59,7 @@ func CheckFilters(since, until *TimeFlag, metadata []LabelFlag) error {
 	return nil
 }
 
-// LabelFlag is a member of metadata in a flag.
+// LabelFlag is one field of metadata, given as NAME=VALUE.
 type LabelFlag struct{ name, value string }
 
 // UnmarshalText reads NAME=VALUE. The value may contain "=".

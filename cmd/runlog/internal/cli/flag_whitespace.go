@@ -14,7 +14,7 @@ import (
 // Trimming returns the options that remove white space around ids, addresses, durations, numbers and the
 // elements of lists. Such white space often comes from files, variables and lists, and would otherwise become
 // part of an id. Paths and free text are not changed. A string or a list of strings is trimmed if its tag says
-// type:"word". With type:"node" it is a list of nodes, and each can also be the address of the node's web page.
+// type:"word". With type:"node" it is a list of nodes, and each can also be the address of the node's web UI.
 func Trimming() kong.Option {
 	defaults := kong.NewRegistry().RegisterDefaults()
 	options := []kong.Option{
@@ -24,7 +24,7 @@ func Trimming() kong.Option {
 				return err
 			}
 			for i := range target.Len() {
-				target.Index(i).SetString(withoutPage(target.Index(i).String()))
+				target.Index(i).SetString(withoutUIPath(target.Index(i).String()))
 			}
 			return nil
 		})),
@@ -67,8 +67,8 @@ func trimmed(defaults *kong.Registry) kong.MapperFunc {
 	}
 }
 
-// withoutPage returns the URL of a node. People copy the address of its web page from the browser.
-func withoutPage(server string) string {
+// withoutUIPath removes the path of the web UI from a node's URL. People copy that address from the browser.
+func withoutUIPath(server string) string {
 	u, err := url.Parse(server)
 	if err != nil || u.Path != "/ui" && !strings.HasPrefix(u.Path, "/ui/") {
 		return server

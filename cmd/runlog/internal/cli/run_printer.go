@@ -14,12 +14,12 @@ import (
 // Screen prints a run for people while it happens: text as it is streamed, one line for each complete tool
 // call, and one for its result.
 type Screen struct {
-	w      io.Writer
-	open   string            // the message whose text was printed last; empty after any other line
-	column bool              // the current line is not empty
-	halves map[string]string // by message: the first half of a split surrogate pair, as its escape
-	calls  map[string]*screenCall
-	users  map[string]bool // the user's messages that have come as text events, until an inbox names them
+	w       io.Writer
+	open    string            // the message whose text was printed last; empty after any other line
+	midLine bool              // the current line is not empty
+	halves  map[string]string // by message: the first half of a split surrogate pair, as its escape
+	calls   map[string]*screenCall
+	users   map[string]bool // the user's messages that have come as text events, until an inbox names them
 }
 
 type screenCall struct {
@@ -32,8 +32,8 @@ func NewScreen(w io.Writer) *Screen {
 	return &Screen{w: w, halves: map[string]string{}, calls: map[string]*screenCall{}, users: map[string]bool{}}
 }
 
-// shown has the members of events that screen uses.
-type shown struct {
+// eventFields has the fields of an event that a [Screen] uses.
+type eventFields struct {
 	MessageID    string          `json:"messageId"`
 	Role         string          `json:"role"`
 	Delta        json.RawMessage `json:"delta"`
@@ -50,7 +50,7 @@ type shown struct {
 }
 
 // withdraws reports whether an END event withdraws its message or call.
-func (v shown) withdraws() bool {
+func (v eventFields) withdraws() bool {
 	var metadata map[string]json.RawMessage
 	return json.Unmarshal(v.Metadata, &metadata) == nil && string(metadata[event.WithdrawnKey]) == "true"
 }
@@ -58,7 +58,7 @@ func (v shown) withdraws() bool {
 // Show prints one event. Some events have nothing to print.
 func (s *Screen) Show(r event.Record) {
 	e, err := event.ParseEvent(r.Raw)
-	var v shown
+	var v eventFields
 	if err != nil || json.Unmarshal(r.Raw, &v) != nil {
 		return
 	}
@@ -140,16 +140,16 @@ func (s *Screen) print(id, who, text string) {
 	case s.open != id:
 		s.newline()
 		fmt.Fprintf(s.w, "%s: ", who)
-	case !s.column:
+	case !s.midLine:
 		fmt.Fprintf(s.w, "%s … ", who) // a note interrupted this message
 		text = strings.TrimPrefix(text, " ")
 	}
-	s.open, s.column = id, true
+	s.open, s.midLine = id, true
 	io.WriteString(s.w, strings.ReplaceAll(Printable(text), "\n", "\n  "))
 }
 
 // endText says if a message is withdrawn, because its text cannot be removed from the screen.
-func (s *Screen) endText(v shown) {
+func (s *Screen) endText(v eventFields) {
 	delete(s.halves, v.MessageID)
 	switch {
 	case !v.withdraws():
@@ -161,7 +161,7 @@ func (s *Screen) endText(v shown) {
 }
 
 // endCall prints a complete call. A withdrawn one is never printed.
-func (s *Screen) endCall(v shown) {
+func (s *Screen) endCall(v eventFields) {
 	if c := s.calls[v.ToolCallID]; c != nil {
 		if c.withdrawn = v.withdraws(); !c.withdrawn {
 			s.line("→ %s(%s)", c.name, c.args)
@@ -201,7 +201,7 @@ func escaped(s string, i int) bool {
 	return n%2 == 1
 }
 
-func (s *Screen) args(v shown) {
+func (s *Screen) args(v eventFields) {
 	c := s.calls[v.ToolCallID]
 	if c == nil {
 		c = &screenCall{name: v.ToolCallName}
@@ -210,7 +210,7 @@ func (s *Screen) args(v shown) {
 	c.args += s.join("call "+v.ToolCallID, v.Delta)
 }
 
-func (s *Screen) result(v shown) {
+func (s *Screen) result(v eventFields) {
 	name := v.ToolCallID
 	if c := s.calls[v.ToolCallID]; c != nil {
 		name = c.name
@@ -231,7 +231,7 @@ func (s *Screen) result(v shown) {
 func (s *Screen) line(format string, args ...any) {
 	s.newline()
 	io.WriteString(s.w, OneLine(fmt.Sprintf(format, args...))+"\n")
-	s.column, s.open = false, ""
+	s.midLine, s.open = false, ""
 }
 
 // Note prints a line that is not part of the run.
@@ -241,10 +241,10 @@ func (s *Screen) Note(text string) {
 }
 
 func (s *Screen) newline() {
-	if s.column {
+	if s.midLine {
 		io.WriteString(s.w, "\n")
 	}
-	s.column = false
+	s.midLine = false
 }
 
 // Finish ends the last line.

@@ -30,22 +30,22 @@ func IsScreen(w io.Writer) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// IsKeyboard reports whether r is a terminal device, so that a person can answer a question.
+// IsKeyboard reports whether r is a terminal device, so that a person can confirm an action.
 func IsKeyboard(r io.Reader) bool {
 	f, ok := r.(*os.File)
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// Confirm asks a question, and reports whether the answer is yes.
-func (t *Terminal) Confirm(ctx context.Context, question string) (bool, error) {
-	fmt.Fprintf(t.Err, "%s [y/N] ", OneLine(question))
-	answer := make(chan string, 1)
+// Confirm shows a prompt, and reports whether the user types yes.
+func (t *Terminal) Confirm(ctx context.Context, prompt string) (bool, error) {
+	fmt.Fprintf(t.Err, "%s [y/N] ", OneLine(prompt))
+	input := make(chan string, 1)
 	go func() { // a read of the terminal cannot be interrupted. It ends with the process
-		line, _ := bufio.NewReader(t.In).ReadString('\n') // no answer means no
-		answer <- strings.ToLower(strings.TrimSpace(line))
+		line, _ := bufio.NewReader(t.In).ReadString('\n') // no input means no
+		input <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {
-	case word := <-answer:
+	case word := <-input:
 		return word == "y" || word == "yes", nil
 	case <-ctx.Done():
 		return false, ctx.Err()

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file formats values for a terminal.
+
 // Printable makes text from events safe to print. A terminal must not execute escape sequences that a model or
 // a tool wrote: they can move the cursor, set the title or fill the clipboard. Control characters other than
 // line feed and tab are printed as Unicode's pictures of them. Characters that reorder text ("Trojan Source",
@@ -94,7 +96,7 @@ func FailedMark(message json.RawMessage) string {
 		Metadata json.RawMessage `json:"metadata"`
 		Error    string          `json:"error"`
 	}
-	_ = json.Unmarshal(message, &m) // a member of another form counts as absent
+	_ = json.Unmarshal(message, &m) // a field of another form counts as absent
 	return failedMark(m.Metadata, m.Error)
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// handshakePatience limits how long [PreferTLS] waits for silent nodes.
-const handshakePatience = 2 * time.Second
+// handshakeTimeout limits how long [PreferTLS] waits for silent nodes.
+const handshakeTimeout = 2 * time.Second
 
-// PreferTLS replaces each http:// address that the access file has with https://. Such an address is usually left in
-// RUNLOG_SERVER from the time before the cluster was secure. But it is right for nodes with --plain-http. So the addresses
-// change only if one of these nodes answers with TLS. access can be nil.
+// PreferTLS changes a server's address from http:// to https:// if the access file lists it with https://. The plain address is
+// usually left in RUNLOG_SERVER from the time before the cluster was secure. But it is right for nodes with --plain-http. So the
+// addresses change only if one of these nodes responds with TLS. access can be nil.
 func PreferTLS(servers []string, access *client.Access) []string {
 	if access == nil {
 		return servers
@@ -39,7 +39,7 @@ func PreferTLS(servers []string, access *client.Access) []string {
 // anyHasTLS reports whether a handshake succeeds at one of these addresses. It sends nothing else, and leaves the check of
 // the certificate to the client: a wrong certificate must not cause a request without TLS.
 func anyHasTLS(hosts []string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), handshakePatience)
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 	var found atomic.Bool

@@ -39,43 +39,43 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	d := newStage(t, cluster.Nodes)
+	d := newScenario(t, cluster.Nodes)
 	defer d.close()
 	defer cancel() // must run before d.close, which waits for the hosts
-	fmt.Fprintf(t.Out, "Three nodes are up. Lines behind %s are what a reader sees, live, on %s.\nUntil the demo ends, a browser shows the same: %s\n", d.gutter.mark(), d.reader.ID, cli.WebPage(d.reader.URL()))
-	tell := d.takenOver
+	fmt.Fprintf(t.Out, "Three nodes are up. Lines behind %s are what a reader sees, live, on %s.\nUntil the demo ends, a browser shows the same: %s\n", d.gutter.mark(), d.reader.ID, cli.WebUIURL(d.reader.URL()))
+	play := d.takenOver
 	if c.NoTakeover {
-		tell = d.nobodyTakesOver
+		play = d.nobodyTakesOver
 	}
-	if err := tell(ctx); err != nil {
+	if err := play(ctx); err != nil {
 		return err
 	}
 	return cluster.Stop()
 }
 
-// takenOver shows two cases. A host is killed in a tool, and another host finishes its run. A host is paused in an
-// answer, and wakes when another host has finished its run.
-func (d *stage) takenOver(ctx context.Context) error {
+// takenOver shows two cases. A host is killed in a tool, and another host finishes its run. A host is paused in a
+// reply, and wakes when another host has finished its run.
+func (d *scenario) takenOver(ctx context.Context) error {
 	killed := demoRun{id: "killed", thread: "t-killed", window: demoWindow}
 	d.heading("A host is killed in the middle of a tool call")
 	a, err := d.untilStep(ctx, killed, "host A", didTool)
 	if err != nil {
 		return err
 	}
-	b, err := d.succeed(ctx, killed, a, syscall.SIGKILL, "host B")
+	b, err := d.replaceHost(ctx, killed, a, syscall.SIGKILL, "host B")
 	if err != nil {
 		return err
 	}
-	if err := d.verdict(ctx, killed.id, a, b); err != nil {
+	if err := d.checkTakeover(ctx, killed.id, a, b); err != nil {
 		return err
 	}
 
 	paused := demoRun{id: "paused", thread: "t-paused", window: demoWindow}
 	d.heading("A host is paused in the middle of a reply, and wakes when another has finished its run")
-	if a, err = d.untilStep(ctx, paused, "host C", didAnswer); err != nil {
+	if a, err = d.untilStep(ctx, paused, "host C", didReply); err != nil {
 		return err
 	}
-	if b, err = d.succeed(ctx, paused, a, syscall.SIGSTOP, "host D"); err != nil {
+	if b, err = d.replaceHost(ctx, paused, a, syscall.SIGSTOP, "host D"); err != nil {
 		return err
 	}
 	if err := a.signal(syscall.SIGCONT); err != nil {
@@ -85,12 +85,13 @@ func (d *stage) takenOver(ctx context.Context) error {
 	if err := d.until(ctx, "the refusal of the paused host", a.has(wasFenced)); err != nil {
 		return err
 	}
-	return d.verdict(ctx, paused.id, a, b)
+	return d.checkTakeover(ctx, paused.id, a, b)
 }
 
-// succeed sends a signal to the host of a run, and returns the host that has finished the run.
-func (d *stage) succeed(ctx context.Context, r demoRun, first *demoHost, fate syscall.Signal, name string) (*demoHost, error) {
-	if err := d.strike(ctx, first, fate); err != nil {
+// replaceHost kills or pauses the host of a run with a signal, and starts a new host. It returns the new host when that has finished
+// the run.
+func (d *scenario) replaceHost(ctx context.Context, r demoRun, first *demoHost, sig syscall.Signal, name string) (*demoHost, error) {
+	if err := d.killOrPause(ctx, first, sig); err != nil {
 		return nil, err
 	}
 	second, err := d.host(ctx, name, r.takenOver())
@@ -104,8 +105,8 @@ func (d *stage) succeed(ctx context.Context, r demoRun, first *demoHost, fate sy
 }
 
 // untilStep starts a host, follows its run, and waits until a step has been running for intoStep.
-func (d *stage) untilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
-	r.struckIn = step
+func (d *scenario) untilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
+	r.stoppedIn = step
 	a, err := d.host(ctx, name, r)
 	if err != nil {
 		return nil, err
@@ -134,20 +135,20 @@ func (d *stage) untilStep(ctx context.Context, r demoRun, name, step string) (*d
 
 // nobodyTakesOver shows a host that is killed. The cluster ends the run, and the thread continues with a new
 // run.
-func (d *stage) nobodyTakesOver(ctx context.Context) error {
+func (d *scenario) nobodyTakesOver(ctx context.Context) error {
 	r := demoRun{id: "killed", thread: "talk"}
 	d.heading("A host is killed in the middle of a tool call, and nobody takes over")
 	a, err := d.untilStep(ctx, r, "host A", didTool)
 	if err != nil {
 		return err
 	}
-	if err := d.strike(ctx, a, syscall.SIGKILL); err != nil {
+	if err := d.killOrPause(ctx, a, syscall.SIGKILL); err != nil {
 		return err
 	}
 	if err := d.untilEnd(ctx); err != nil {
 		return err
 	}
-	if err := d.lost(ctx, r.id); err != nil {
+	if err := d.checkLost(ctx, r.id); err != nil {
 		return err
 	}
 	d.heading("The next turn of the same thread")
@@ -165,7 +166,7 @@ func (d *stage) nobodyTakesOver(ctx context.Context) error {
 	if err := d.untilEnd(ctx); err != nil {
 		return err
 	}
-	return d.status(ctx, next.id, event.StatusCompleted)
+	return d.checkStatus(ctx, next.id, event.StatusCompleted)
 }
 
 // readerOf returns the node that the reader uses. The hosts first use another one.

@@ -31,8 +31,8 @@ type HostCommand struct {
 	TakeoverMs int64
 }
 
-// hostNews is one report of a demo host.
-type hostNews struct {
+// hostReport is one report of a demo host.
+type hostReport struct {
 	Did     string      `json:"did"`
 	Epoch   event.Epoch `json:"epoch,omitempty"`
 	Attempt int         `json:"attempt,omitempty"` // of a step
@@ -44,7 +44,7 @@ const (
 	didAcquire = "acquired"
 	didPlan    = "plan"
 	didTool    = "tool"
-	didAnswer  = "answer"
+	didReply   = "answer"
 	didFinish  = "finished"
 	wasFenced  = "fenced"
 )
@@ -64,15 +64,15 @@ func (c *HostCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	tell := func(n hostNews) { _ = cli.PrintJSONLine(t.Out, n) }
-	tell(hostNews{Did: didAcquire, Epoch: h.Epoch()})
-	err = steps.Run(ctx, h, agent{tell, c.StaysIn, woken}.run)
+	report := func(n hostReport) { _ = cli.PrintJSONLine(t.Out, n) }
+	report(hostReport{Did: didAcquire, Epoch: h.Epoch()})
+	err = steps.Run(ctx, h, agent{report, c.StaysIn, woken}.run)
 	if fenced, ok := errors.AsType[*event.Fenced](err); ok {
-		tell(hostNews{Did: wasFenced, Text: fenced.Error()})
+		report(hostReport{Did: wasFenced, Text: fenced.Error()})
 		return cli.ErrReported
 	}
 	if err == nil {
-		tell(hostNews{Did: didFinish})
+		report(hostReport{Did: didFinish})
 	}
 	return err
 }
@@ -86,13 +86,13 @@ func (c *HostCommand) acquire(ctx context.Context) (*client.Handle, error) {
 	if c.TakeOver {
 		return cl.Takeover(ctx, c.RunID, client.Takeover{Holder: c.Holder, LeaseMs: c.LeaseMs, Wait: 20 * time.Second})
 	}
-	id, question := "question-1", firstQuestion
+	id, userMessage := "question-1", firstUserMessage
 	if c.Next {
-		id, question = "question-2", nextQuestion
+		id, userMessage = "question-2", nextUserMessage
 	}
 	return cl.Start(ctx, client.NewRun{
 		RunID: c.RunID, ThreadID: c.ThreadID, OnBusy: "reject",
-		Input:  fmt.Appendf(nil, `{"messages":[{"id":%q,"role":"user","content":%q}]}`, id, question),
+		Input:  fmt.Appendf(nil, `{"messages":[{"id":%q,"role":"user","content":%q}]}`, id, userMessage),
 		Holder: c.Holder, LeaseMs: c.LeaseMs, TakeoverMs: &c.TakeoverMs,
 	})
 }

@@ -42,23 +42,23 @@ func (c *Quickstart) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	nodes := group.Nodes
-	s := &story{out: t.Out, group: group, pace: c.Pace, sent: sample.Events()}
-	if err := s.cast(ctx, nodes); err != nil {
+	s := &quickstartRun{out: t.Out, group: group, pace: c.Pace, sent: sample.Events()}
+	if err := s.assignRoles(ctx, nodes); err != nil {
 		return err
 	}
-	if err := s.tell(ctx); err != nil {
+	if err := s.play(ctx); err != nil {
 		return err
 	}
 	if c.Keep {
 		fmt.Fprintf(t.Out, "\nThe cluster stays up: %s\nSee the run in a browser: %s\nTry  runlog transcript %s --server %s  ·  Ctrl-C stops it.\n",
-			supervise.URLs(nodes, " "), cli.WebPage(nodes[0].URL(), sample.RunID), sample.RunID, nodes[0].URL())
+			supervise.URLs(nodes, " "), cli.WebUIURL(nodes[0].URL(), sample.RunID), sample.RunID, nodes[0].URL())
 		<-ctx.Done()
 	}
 	return group.Stop()
 }
 
-// story is the state of the demonstration.
-type story struct {
+// quickstartRun is the state of one quickstart.
+type quickstartRun struct {
 	out   io.Writer
 	group *supervise.Cluster
 	pace  time.Duration
@@ -73,9 +73,9 @@ type story struct {
 	read   []event.Record
 }
 
-// cast chooses the role of each node. The leader gets the writes and is killed, because this is the worst
+// assignRoles chooses the role of each node. The leader gets the writes and is killed, because this is the worst
 // failure of a single node.
-func (s *story) cast(ctx context.Context, nodes []supervise.Node) error {
+func (s *quickstartRun) assignRoles(ctx context.Context, nodes []supervise.Node) error {
 	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: electionTime})
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *story) cast(ctx context.Context, nodes []supervise.Node) error {
 // electionTime is how long the demonstration waits for a new leader.
 const electionTime = 15 * time.Second
 
-func (s *story) tell(ctx context.Context) error {
+func (s *quickstartRun) play(ctx context.Context) error {
 	for _, n := range s.all {
 		role := ""
 		switch n.ID {
@@ -127,7 +127,7 @@ func (s *story) tell(ctx context.Context) error {
 }
 
 // stream appends the run event by event, like a host, and prints what the reader gets.
-func (s *story) stream(ctx context.Context) error {
+func (s *quickstartRun) stream(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.screen = cli.NewScreen(s.out)
@@ -169,7 +169,7 @@ type arrival struct {
 }
 
 // follow creates the run and starts to read it on the reader's node.
-func (s *story) follow(ctx context.Context) (<-chan arrival, error) {
+func (s *quickstartRun) follow(ctx context.Context) (<-chan arrival, error) {
 	cl, err := client.New(client.Config{Servers: []string{s.reader.URL()}, RetryFor: electionTime})
 	if err != nil {
 		return nil, err
@@ -189,14 +189,14 @@ func (s *story) follow(ctx context.Context) (<-chan arrival, error) {
 }
 
 // drain prints the events that have arrived.
-func (s *story) drain(tail <-chan arrival) error {
+func (s *quickstartRun) drain(tail <-chan arrival) error {
 	for {
 		select {
 		case a, ok := <-tail:
 			if !ok {
 				return nil
 			}
-			if err := s.take(a); err != nil {
+			if err := s.receive(a); err != nil {
 				return err
 			}
 		default:
@@ -206,7 +206,7 @@ func (s *story) drain(tail <-chan arrival) error {
 }
 
 // show waits until n events have arrived and prints them.
-func (s *story) show(ctx context.Context, tail <-chan arrival, n int) error {
+func (s *quickstartRun) show(ctx context.Context, tail <-chan arrival, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
 	for len(s.read) < n {
@@ -215,7 +215,7 @@ func (s *story) show(ctx context.Context, tail <-chan arrival, n int) error {
 			if !ok {
 				return fmt.Errorf("the reader got %d events of %d", len(s.read), n)
 			}
-			if err := s.take(a); err != nil {
+			if err := s.receive(a); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -225,7 +225,7 @@ func (s *story) show(ctx context.Context, tail <-chan arrival, n int) error {
 	return nil
 }
 
-func (s *story) take(a arrival) error {
+func (s *quickstartRun) receive(a arrival) error {
 	if a.err != nil {
 		return a.err
 	}
@@ -234,7 +234,7 @@ func (s *story) take(a arrival) error {
 	return nil
 }
 
-func (s *story) kill(ctx context.Context) error {
+func (s *quickstartRun) kill(ctx context.Context) error {
 	if err := s.group.Kill(ctx, s.writer.ID); err != nil {
 		return err
 	}

@@ -13,9 +13,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file is the end of `runlog quickstart`. It prints the projections of the run, and checks each byte on all three nodes.
+
 // report prints the results of the run, as computed by the node that was used neither for writing nor for
 // reading.
-func (s *story) report(ctx context.Context) error {
+func (s *quickstartRun) report(ctx context.Context) error {
 	cl, err := client.New(client.Config{Servers: []string{s.witness.URL()}, RetryFor: electionTime})
 	if err != nil {
 		return err
@@ -54,7 +56,7 @@ func (s *story) report(ctx context.Context) error {
 }
 
 // verify restarts the killed node and compares the events of each node with those that were sent.
-func (s *story) verify(ctx context.Context) error {
+func (s *quickstartRun) verify(ctx context.Context) error {
 	for i, rec := range s.read {
 		if !bytes.Equal(rec.Raw, s.sent[i].Raw) {
 			return fmt.Errorf("the event that the reader got at offset %d differs from the one that was sent", i)
@@ -85,7 +87,7 @@ func (s *story) verify(ctx context.Context) error {
 }
 
 // check compares a node's events with what was sent and returns its transcript.
-func (s *story) check(ctx context.Context, n supervise.Node) ([]byte, error) {
+func (s *quickstartRun) check(ctx context.Context, n supervise.Node) ([]byte, error) {
 	cl, err := client.New(client.Config{Servers: []string{n.URL()}, RetryFor: electionTime})
 	if err != nil {
 		return nil, err

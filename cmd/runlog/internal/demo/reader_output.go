@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
-// gutter prints the lines that a reader sees. It puts a mark before each line, wraps long lines, and colours
+// gutter prints what a reader of the demo's run sees. It puts the mark │ before each line, wraps long lines, and colours
 // the end of a run if the output is a terminal.
 type gutter struct {
 	w      io.Writer

@@ -11,16 +11,18 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file prints the results of `runlog demo`, and checks that they are right.
+
 // latest reads all that was acknowledged.
 var latest = client.View{Read: client.Read{Linearizable: true}}
 
-func (d *stage) client() (*client.Client, error) {
+func (d *scenario) client() (*client.Client, error) {
 	return client.New(client.Config{Servers: []string{d.nodes[2].URL()}, RetryFor: electionTime})
 }
 
-// verdict prints the transcript of a run that was taken over. It returns an error unless the transcript has the plan of
-// the first host and the answer of the second, and the second host has skipped the finished steps.
-func (d *stage) verdict(ctx context.Context, run event.RunID, first, second *demoHost) error {
+// checkTakeover prints the transcript of a run that was taken over. It returns an error unless the transcript has the plan of
+// the first host and the reply of the second, and the second host has skipped the finished steps.
+func (d *scenario) checkTakeover(ctx context.Context, run event.RunID, first, second *demoHost) error {
 	cl, err := d.client()
 	if err != nil {
 		return err
@@ -39,10 +41,10 @@ func (d *stage) verdict(ctx context.Context, run event.RunID, first, second *dem
 			role = ""
 		}
 	}
-	if want := []string{firstQuestion, first.did[didPlan].Text, toolResult, second.did[didAnswer].Text}; !slices.Equal(got, want) {
+	if want := []string{firstUserMessage, first.did[didPlan].Text, toolResult, second.did[didReply].Text}; !slices.Equal(got, want) {
 		return fmt.Errorf("the transcript of run %s is not %q", run, want)
 	}
-	if second.has(didPlan)() || first.has(didAnswer)() && second.has(didTool)() {
+	if second.has(didPlan)() || first.has(didReply)() && second.has(didTool)() {
 		return fmt.Errorf("%s has repeated a finished step", second.name)
 	}
 	fmt.Fprintf(d.out, "\n  %s: no finished step ran twice; %s read live, each once and in order\n", d.gutter.good("one conversation"), cli.Plural(uint64(len(d.read)), "event"))
@@ -78,9 +80,9 @@ func wrapText(text string, width int) []string {
 	return lines
 }
 
-// lost prints how the cluster ended a run. It returns an error if the cluster did not end it.
-func (d *stage) lost(ctx context.Context, run event.RunID) error {
-	if err := d.status(ctx, run, event.StatusLost); err != nil {
+// checkLost prints how the cluster ended a run. It returns an error if the cluster did not end it.
+func (d *scenario) checkLost(ctx context.Context, run event.RunID) error {
+	if err := d.checkStatus(ctx, run, event.StatusLost); err != nil {
 		return err
 	}
 	cl, err := d.client()
@@ -100,7 +102,7 @@ func (d *stage) lost(ctx context.Context, run event.RunID) error {
 	return nil
 }
 
-func (d *stage) status(ctx context.Context, run event.RunID, want event.Status) error {
+func (d *scenario) checkStatus(ctx context.Context, run event.RunID, want event.Status) error {
 	cl, err := d.client()
 	if err != nil {
 		return err
@@ -115,12 +117,12 @@ func (d *stage) status(ctx context.Context, run event.RunID, want event.Status) 
 	return nil
 }
 
-func (d *stage) heading(text string) {
+func (d *scenario) heading(text string) {
 	fmt.Fprintf(d.out, "\n%s\n\n", d.gutter.bold(text))
 }
 
 // say prints a line about a host.
-func (d *stage) say(who, what string) {
+func (d *scenario) say(who, what string) {
 	d.screen.Interrupt()
 	fmt.Fprintf(d.out, "  %s  %s\n", d.gutter.bold(who), cli.OneLine(what))
 }

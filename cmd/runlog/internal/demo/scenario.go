@@ -20,40 +20,41 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// stage starts hosts, follows one run at a time, and prints the events of both. Only one goroutine may use it.
-type stage struct {
+// scenario runs one scenario of `runlog demo`. It starts hosts, follows one run at a time, and prints what the hosts report and
+// what the reader gets. Only one goroutine may use it.
+type scenario struct {
 	out    io.Writer
 	gutter *gutter
 	screen *cli.Screen
 	nodes  []supervise.Node
 	reader supervise.Node
 
-	hosts []*demoHost
-	news  chan news
-	tail  <-chan arrival
-	read  []event.Record
-	ended bool
-	died  time.Time     // when the run's first host was killed or paused
-	took  time.Duration // from then until the end of the run
+	hosts    []*demoHost
+	messages chan hostMessage
+	tail     <-chan arrival
+	read     []event.Record
+	ended    bool
+	died     time.Time     // when the run's first host was killed or paused
+	took     time.Duration // from then until the end of the run
 
 	tails sync.WaitGroup
 }
 
-// news is a report of a host, or, with gone, the end of its process.
-type news struct {
+// hostMessage is a message from a host process: a report, or the end of the process if gone is set.
+type hostMessage struct {
 	host *demoHost
-	hostNews
+	hostReport
 	gone bool
 }
 
 // demoRun is a run of the demo.
 type demoRun struct {
-	id       event.RunID
-	thread   event.ThreadID
-	window   time.Duration
-	next     bool
-	takeOver bool
-	struckIn string // the step in which the host is killed or paused; empty: it finishes the run
+	id        event.RunID
+	thread    event.ThreadID
+	window    time.Duration
+	next      bool
+	takeOver  bool
+	stoppedIn string // the step in which the host is killed or paused; empty: it finishes the run
 }
 
 func (r demoRun) takenOver() demoRun {
@@ -61,13 +62,13 @@ func (r demoRun) takenOver() demoRun {
 	return r
 }
 
-func newStage(t *cli.Terminal, nodes []supervise.Node) *stage {
+func newScenario(t *cli.Terminal, nodes []supervise.Node) *scenario {
 	g := &gutter{w: t.Out, colour: showsColours(t)}
-	return &stage{out: t.Out, gutter: g, screen: cli.NewScreen(g), nodes: nodes, reader: readerOf(nodes), news: make(chan news, 64)}
+	return &scenario{out: t.Out, gutter: g, screen: cli.NewScreen(g), nodes: nodes, reader: readerOf(nodes), messages: make(chan hostMessage, 64)}
 }
 
 // close kills the remaining hosts and waits for all.
-func (d *stage) close() {
+func (d *scenario) close() {
 	for _, h := range d.hosts {
 		_ = h.cmd.Process.Kill() // an error means that the process has already ended
 	}
@@ -81,7 +82,7 @@ func (d *stage) close() {
 type demoHost struct {
 	name string
 	cmd  *exec.Cmd
-	did  map[string]hostNews
+	did  map[string]hostReport
 	gone bool
 	over chan struct{} // closed when the process has ended and its output has been read
 }
@@ -98,18 +99,18 @@ func (h *demoHost) signal(s syscall.Signal) error {
 }
 
 // host starts a host process for a run.
-func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, error) {
+func (d *scenario) host(ctx context.Context, name string, r demoRun) (*demoHost, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	lease := finishingLease
-	if r.struckIn != "" {
+	if r.stoppedIn != "" {
 		lease = demoLease
 	}
 	args := []string{
 		"demo-host", "--server", supervise.URLs(d.nodes, ","), "--run", string(r.id), "--thread", string(r.thread), "--holder", strings.ReplaceAll(name, " ", "-"),
-		fmt.Sprintf("--lease-ms=%d", lease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()), "--stays-in=" + r.struckIn,
+		fmt.Sprintf("--lease-ms=%d", lease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()), "--stays-in=" + r.stoppedIn,
 	}
 	if r.takeOver {
 		args = append(args, "--take-over")
@@ -117,7 +118,7 @@ func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, er
 	if r.next {
 		args = append(args, "--next")
 	}
-	h := &demoHost{name: name, cmd: exec.Command(self, args...), did: map[string]hostNews{}, over: make(chan struct{})}
+	h := &demoHost{name: name, cmd: exec.Command(self, args...), did: map[string]hostReport{}, over: make(chan struct{})}
 	stdin, err := h.cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -137,26 +138,26 @@ func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, er
 		defer stdin.Close()
 		lines := bufio.NewScanner(stdout)
 		for lines.Scan() {
-			var n hostNews
+			var n hostReport
 			if json.Unmarshal(lines.Bytes(), &n) == nil {
-				d.tell(ctx, news{host: h, hostNews: n})
+				d.post(ctx, hostMessage{host: h, hostReport: n})
 			}
 		}
 		_ = h.cmd.Wait() // its error output says more than its exit code
-		d.tell(ctx, news{host: h, hostNews: hostNews{Text: strings.TrimSpace(errorText.String())}, gone: true})
+		d.post(ctx, hostMessage{host: h, hostReport: hostReport{Text: strings.TrimSpace(errorText.String())}, gone: true})
 	}()
 	return h, nil
 }
 
-func (d *stage) tell(ctx context.Context, n news) {
+func (d *scenario) post(ctx context.Context, n hostMessage) {
 	select {
-	case d.news <- n:
+	case d.messages <- n:
 	case <-ctx.Done():
 	}
 }
 
 // follow starts to read a run from its beginning.
-func (d *stage) follow(ctx context.Context, run event.RunID) error {
+func (d *scenario) follow(ctx context.Context, run event.RunID) error {
 	cl, err := client.New(client.Config{Servers: []string{d.reader.URL()}, RetryFor: electionTime})
 	if err != nil {
 		return err
@@ -178,12 +179,12 @@ func (d *stage) follow(ctx context.Context, run event.RunID) error {
 }
 
 // untilEnd prints events until the run has ended.
-func (d *stage) untilEnd(ctx context.Context) error {
+func (d *scenario) untilEnd(ctx context.Context) error {
 	return d.until(ctx, "the run's end", func() bool { return d.ended })
 }
 
 // until prints events until done returns true.
-func (d *stage) until(ctx context.Context, what string, done func() bool) error {
+func (d *scenario) until(ctx context.Context, what string, done func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -205,8 +206,8 @@ func (d *stage) until(ctx context.Context, what string, done func() bool) error 
 			}
 			d.read = append(d.read, a.record)
 			d.screen.Show(a.record)
-		case n := <-d.news:
-			if err := d.hear(n); err != nil {
+		case n := <-d.messages:
+			if err := d.handleMessage(n); err != nil {
 				return err
 			}
 		case <-tick.C:
@@ -217,8 +218,8 @@ func (d *stage) until(ctx context.Context, what string, done func() bool) error 
 	return nil
 }
 
-// hear prints a report of a host.
-func (d *stage) hear(n news) error {
+// handleMessage prints a report of a host.
+func (d *scenario) handleMessage(n hostMessage) error {
 	h := n.host
 	if n.gone {
 		h.gone = true
@@ -227,7 +228,7 @@ func (d *stage) hear(n news) error {
 		}
 		return nil
 	}
-	h.did[n.Did] = n.hostNews
+	h.did[n.Did] = n.hostReport
 	switch n.Did {
 	case didAcquire:
 		if d.died.IsZero() || d.ended {
@@ -245,8 +246,8 @@ func (d *stage) hear(n news) error {
 	return nil
 }
 
-// strike kills or pauses a host. It says so when the host's last events have had time to reach the reader.
-func (d *stage) strike(ctx context.Context, h *demoHost, s syscall.Signal) error {
+// killOrPause kills or pauses a host. It says so when the host's last events have had time to reach the reader.
+func (d *scenario) killOrPause(ctx context.Context, h *demoHost, s syscall.Signal) error {
 	if err := h.signal(s); err != nil {
 		return err
 	}
@@ -259,7 +260,7 @@ func (d *stage) strike(ctx context.Context, h *demoHost, s syscall.Signal) error
 		how = "is paused (SIGSTOP)"
 	}
 	when := " while " + toolName + " runs"
-	if h.has(didAnswer)() {
+	if h.has(didReply)() {
 		when = " while its model replies"
 	}
 	d.say(h.name, how+when)

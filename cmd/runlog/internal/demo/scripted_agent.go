@@ -11,16 +11,18 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// The agent of `runlog demo` needs no real model. It follows a script, but varies its words in each attempt, as a model would.
+
 // The pace of the scripted agent.
 const (
 	wordTime = 60 * time.Millisecond
 	toolTime = 1500 * time.Millisecond
 )
 
-// What the scripted agent is asked, and what its tool does.
+// The user messages for the scripted agent, and its tool call.
 const (
-	firstQuestion = "Why is checkout slow?"
-	nextQuestion  = "You stopped. Please look again."
+	firstUserMessage = "Why is checkout slow?"
+	nextUserMessage  = "You stopped. Please look again."
 
 	toolName      = "read_traces"
 	toolArguments = `{"service":"tax.lookup","since":"17:04"}`
@@ -35,7 +37,7 @@ var (
 		{"Since 17:04 every call of tax.lookup takes a second longer.", "tax.lookup has been slow since 17:04."},
 		{"I will look at its traces.", "Its traces should show why.", "Let me read the traces first."},
 	}
-	answerWordings = wordings{
+	replyWordings = wordings{
 		{"The certificate of tax.lookup expired at 17:04.", "An expired certificate is the cause: that of tax.lookup."},
 		{"Each call fails and is retried three times.", "Checkout waits for three retries on each call.", "All 412 calls failed, each with three retries."},
 		{"Renew it, and checkout is fast again.", "A new certificate will fix this.", "Please renew the certificate today."},
@@ -53,7 +55,7 @@ func (w wordings) choose(attempt int) string {
 
 // agent asks its model, runs the tool that the model calls, and asks the model again.
 type agent struct {
-	tell    func(hostNews)
+	report  func(hostReport)
 	staysIn string // see [HostCommand]
 	woken   <-chan os.Signal
 }
@@ -61,42 +63,42 @@ type agent struct {
 func (a agent) run(ctx context.Context) error {
 	callID, err := steps.Do(ctx, "model", func(ctx context.Context, s *steps.Step) (string, error) {
 		s.ToolCall("call-"+s.Key[:8], toolName, toolArguments)
-		return "call-" + s.Key[:8], a.say(ctx, s, didPlan, planWordings)
+		return "call-" + s.Key[:8], a.streamReply(ctx, s, didPlan, planWordings)
 	})
 	if err != nil {
 		return err
 	}
 	_, err = steps.Tool(ctx, callID, func(ctx context.Context, s *steps.Step) (string, error) {
-		a.tell(hostNews{Did: didTool, Attempt: s.Attempt})
+		a.report(hostReport{Did: didTool, Attempt: s.Attempt})
 		if err := sleep.For(ctx, toolTime); err != nil {
 			return "", err
 		}
-		return toolResult, a.leave(ctx, didTool)
+		return toolResult, a.awaitStepEnd(ctx, didTool)
 	})
 	if err != nil {
 		return err
 	}
 	_, err = steps.Do(ctx, "model", func(ctx context.Context, s *steps.Step) (any, error) {
-		return nil, a.say(ctx, s, didAnswer, answerWordings)
+		return nil, a.streamReply(ctx, s, didReply, replyWordings)
 	})
 	return err
 }
 
-// say is a call of the model. It streams a message word by word.
-func (a agent) say(ctx context.Context, s *steps.Step, did string, w wordings) error {
+// streamReply is a call of the model. It streams a message word by word.
+func (a agent) streamReply(ctx context.Context, s *steps.Step, did string, w wordings) error {
 	text := w.choose(s.Attempt)
-	a.tell(hostNews{Did: did, Attempt: s.Attempt, Text: text})
+	a.report(hostReport{Did: did, Attempt: s.Attempt, Text: text})
 	for word := range strings.SplitAfterSeq(text, " ") {
 		if err := sleep.For(ctx, wordTime); err != nil {
 			return err
 		}
 		s.Text(word)
 	}
-	return a.leave(ctx, did)
+	return a.awaitStepEnd(ctx, did)
 }
 
-// leave returns when a step may end. On a busy machine, the signal of the demo can come later than the step's normal end.
-func (a agent) leave(ctx context.Context, step string) error {
+// awaitStepEnd returns when a step may end. On a busy machine, the signal of the demo can come later than the step's normal end.
+func (a agent) awaitStepEnd(ctx context.Context, step string) error {
 	if step != a.staysIn {
 		return nil
 	}

@@ -12,13 +12,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file checks the archive: whether this machine reaches the bucket, and what the cluster reports about it.
+
 const (
 	// lagLimit is the loss of writes that the backup promises not to exceed.
 	lagLimit = 5 * time.Second
 	// erasureLimit is the promised time until deleted content has left the archive.
 	erasureLimit = 24 * time.Hour
-	// bucketPatience limits the checks of the bucket.
-	bucketPatience = 10 * time.Second
+	// bucketTimeout limits the checks of the bucket.
+	bucketTimeout = 10 * time.Second
 )
 
 // NoBucket reports why the node's settings give no store. If the node runs, it usually has credentials in its own
@@ -33,7 +35,7 @@ func NoBucket(r *Report, running bool, cause error) {
 
 // Bucket checks that this machine can list the archive's bucket with the node's settings. It writes nothing.
 func Bucket(ctx context.Context, r *Report, store bucket.Store) {
-	ctx, cancel := context.WithTimeout(ctx, bucketPatience)
+	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
 	defer cancel()
 	_, err := store.Folders(ctx, "")
 	switch {
@@ -52,8 +54,8 @@ func Bucket(ctx context.Context, r *Report, store bucket.Store) {
 	bucketWarnings(r, warnings)
 }
 
-// ArchivePlace warns of an archive inside a node's data directory. It would be deleted with the node's data.
-func ArchivePlace(r *Report, store bucket.Store, dataDir string) {
+// ArchiveLocation warns of an archive inside a node's data directory. It would be deleted with the node's data.
+func ArchiveLocation(r *Report, store bucket.Store, dataDir string) {
 	dataDir, err := filepath.Abs(dataDir)
 	if err != nil {
 		return
@@ -73,10 +75,10 @@ func bucketWarnings(r *Report, warnings []string) {
 	}
 }
 
-// askArchive checks the archive of a cluster that has a leader.
-func askArchive(ctx context.Context, r *Report, cl *client.Client) {
+// checkArchive checks the archive of a cluster that has a leader.
+func checkArchive(ctx context.Context, r *Report, cl *client.Client) {
 	status, err := cl.Archive(ctx)
-	if answer, ok := errors.AsType[*client.Problem](err); ok && answer.Code == "not_found" {
+	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Code == "not_found" {
 		return // the node has a version without an archive
 	}
 	if err != nil {
@@ -86,16 +88,16 @@ func askArchive(ctx context.Context, r *Report, cl *client.Client) {
 	Archive(r, &status, time.Now())
 }
 
-// askNodeArchive adds the problem that only one node has with the archive. Each node answers with the leader's problem, or
+// checkNodeArchive adds the problem that only one node has with the archive. Each node responds with the leader's problem, or
 // else with its own.
-func askNodeArchive(ctx context.Context, r *Report, node client.Config) {
-	ctx, cancel := context.WithTimeout(ctx, peerPatience)
+func checkNodeArchive(ctx context.Context, r *Report, node client.Config) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	cl, err := client.New(node)
 	if err != nil {
 		return
 	}
-	if status, err := cl.Archive(ctx); err == nil { // Ready reports a node that does not answer
+	if status, err := cl.Archive(ctx); err == nil { // Ready reports a node that does not respond
 		archiveProblem(r, &status)
 	}
 }

@@ -89,7 +89,7 @@ func TestArchiveProblemOfOneNode(t *testing.T) {
 		{}, {Problem: event.CodeArchiveMismatch, ProblemDetail: "node n2"}, {Problem: event.CodeArchiveMismatch, ProblemDetail: "node n2"},
 	} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
-		askNodeArchive(t.Context(), &r, client.Config{Servers: []string{node.URL}})
+		checkNodeArchive(t.Context(), &r, client.Config{Servers: []string{node.URL}})
 		node.Close()
 	}
 	if expect(t, &r, Problem, "archive_mismatch: node n2"); len(r.Findings) != 1 {
@@ -105,8 +105,8 @@ func TestArchiveInsideDataDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		var r Report
-		ArchivePlace(&r, store, "./n1/")
-		if ArchivePlace(&r, faultybucket.New(), "."); r.Count(Warning) != warnings {
+		ArchiveLocation(&r, store, "./n1/")
+		if ArchiveLocation(&r, faultybucket.New(), "."); r.Count(Warning) != warnings {
 			t.Errorf("%s has the findings %+v", url, r.Findings)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/runlog/runlog/internal/address"
 )
 
-// Cluster asks all servers, compares their views, and examines every member. silence is the level of the finding that
-// none answers.
+// Cluster asks all servers, compares their views, and examines every member. silence is the level of the finding if no server
+// responds.
 func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	if len(e.Servers) == 0 {
 		return
@@ -78,22 +78,22 @@ func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
 	best := views.Best(e.node.clusterID)
 	var others []string
 	for _, n := range best.Cluster.Nodes {
-		asked := slices.ContainsFunc(views.Answers, func(v client.ClusterView) bool { return v.Cluster.Node == n.ID })
+		asked := slices.ContainsFunc(views.Responses, func(v client.ClusterView) bool { return v.Cluster.Node == n.ID })
 		if url := urlOf(best, n); url != "" && !asked && !slices.Contains(e.Servers, url) {
 			others = append(others, url)
 		}
 	}
 	var found []client.ClusterView
 	if cl, err := client.New(e.config(0, others...)); err == nil { // it fails if there are none
-		found = census.Of(cl.ClusterViews(ctx)).Answers
+		found = census.Of(cl.ClusterViews(ctx)).Responses
 	}
 	misleading := func(v client.ClusterView) bool { return misleads(best, v) }
-	for _, v := range slices.Concat(views.Answers, found) {
+	for _, v := range slices.Concat(views.Responses, found) {
 		if misleading(v) {
 			e.misleading = append(e.misleading, v.Server)
 		}
 	}
-	views.Answers = append(views.Answers, slices.DeleteFunc(found, misleading)...)
+	views.Responses = append(views.Responses, slices.DeleteFunc(found, misleading)...)
 	return views, nil
 }
 
@@ -121,18 +121,18 @@ func urlOf(view client.ClusterView, n client.ClusterNode) string {
 
 // adviseOnSilence says what to do if no server has described the cluster.
 func (e *Examination) adviseOnSilence(err error) string {
-	next := cli.Distrust(err)
-	answer, answered := errors.AsType[*client.Problem](err)
+	next := cli.TrustAdvice(err)
+	response, responded := errors.AsType[*client.Problem](err)
 	switch {
 	case next != "":
 		return next
-	case slices.Equal(e.Servers, cli.DevServers) && !answered:
+	case slices.Equal(e.Servers, cli.DevServers) && !responded:
 		return "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev"
-	case e.Starting != "" && !answered:
+	case e.Starting != "" && !responded:
 		return "start this node, then run: runlog doctor"
-	case !answered || answer.Status >= 500:
+	case !responded || response.Status >= 500:
 		return "start the nodes, and check their addresses"
-	case answer.Code == "forbidden":
+	case response.Code == "forbidden":
 		return "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
 	}
 	return "a server responds, but rejects the request. Check that this is the address of a node: curl -v " + e.Servers[0] + "/v1/cluster"
@@ -144,27 +144,27 @@ func (e *Examination) settings(ctx context.Context, best client.ClusterView) {
 	if err != nil || best.Cluster.Leader == "" { // the census has used the same configuration
 		return
 	}
-	askArchive(ctx, &e.Report, cl)
+	checkArchive(ctx, &e.Report, cl)
 	if event.Level(best.Cluster.Level) >= event.LevelJobs {
-		askPauses(ctx, &e.Report, cl)
+		checkPauses(ctx, &e.Report, cl)
 	}
 }
 
-// members asks each member that runs whether it is ready. It prefers the address at which the member has answered, because
+// members asks each member that runs whether it is ready. It prefers the address at which the member has responded, because
 // the advertised one may work only in the cluster's network.
 func (e *Examination) members(ctx context.Context, views census.Census, best client.ClusterView) {
 	hc := &http.Client{Transport: &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}}
 	defer hc.CloseIdleConnections()
 	for _, n := range best.Cluster.Nodes {
 		url := urlOf(best, n)
-		answer := slices.IndexFunc(views.Answers, func(v client.ClusterView) bool { return isFrom(v, best, n) })
-		if answer >= 0 {
-			url = views.Answers[answer].Server
+		response := slices.IndexFunc(views.Responses, func(v client.ClusterView) bool { return isFrom(v, best, n) })
+		if response >= 0 {
+			url = views.Responses[response].Server
 		}
 		if n.Role == "unreachable" || url == "" {
 			continue
 		}
-		if answer < 0 && slices.Contains(e.misleading, url) {
+		if response < 0 && slices.Contains(e.misleading, url) {
 			notChecked(&e.Report, n.ID, url, errors.New("another node responds there"))
 			continue
 		}
@@ -172,9 +172,9 @@ func (e *Examination) members(ctx context.Context, views census.Census, best cli
 		switch err := Ready(ctx, &e.Report, hc, url, outageLevel(&best.Cluster, e.Starting)); {
 		case err == nil:
 			if best.Cluster.Leader != "" {
-				askNodeArchive(ctx, &e.Report, e.config(time.Second, url))
+				checkNodeArchive(ctx, &e.Report, e.config(time.Second, url))
 			}
-		case answer >= 0 || given || cli.Distrust(err) != "":
+		case response >= 0 || given || cli.TrustAdvice(err) != "":
 			e.Report.add(Problem, url, "curl -v "+url+"/readyz", "%v", err)
 		default:
 			notChecked(&e.Report, n.ID, url, err)

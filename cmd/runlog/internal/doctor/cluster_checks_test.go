@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// readyNode answers as a ready node with a view.
+// readyNode responds as a ready node with a view.
 func readyNode(view *client.Cluster) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
@@ -30,8 +30,8 @@ func readyNode(view *client.Cluster) http.HandlerFunc {
 func TestFromAnotherNetwork(t *testing.T) {
 	t.Parallel()
 	hangUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
-	foreign := viewOf("n2").Cluster
-	foreign.ClusterID = "other"
+	otherCluster := viewOf("n2").Cluster
+	otherCluster.ClusterID = "other"
 	for _, c := range []struct {
 		name                       string
 		advertised                 http.HandlerFunc // what this machine finds at the advertised addresses
@@ -42,7 +42,7 @@ func TestFromAnotherNetwork(t *testing.T) {
 		{name: "published ports", advertised: hangUp, given: []string{"n1", "n2", "n3"}, ready: 3},
 		{name: "a forwarded port", advertised: hangUp, given: []string{"n2"}, ready: 1, unchecked: 2},
 		{name: "another server", advertised: http.NotFound, given: []string{"n1"}, ready: 1, unchecked: 2},
-		{name: "another cluster", advertised: readyNode(&foreign), given: []string{"n3"}, ready: 1, unchecked: 2},
+		{name: "another cluster", advertised: readyNode(&otherCluster), given: []string{"n3"}, ready: 1, unchecked: 2},
 		{name: "a member is down", advertised: hangUp, given: []string{"n1"}, down: "n3", ready: 1, unchecked: 1, problems: 1},
 		{name: "a given address fails", advertised: hangUp, given: []string{"n1", "advertised n2"}, ready: 1, unchecked: 1, problems: 1},
 	} {

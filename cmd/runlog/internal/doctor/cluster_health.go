@@ -116,9 +116,9 @@ var nextStep = map[string]string{
 const clockLimit = 2 * time.Second
 
 // Ready asks the node at a URL whether it can serve requests, and compares its clock with this machine's. outage is the level
-// of the finding that it cannot. An error means that no node has answered, and nothing was reported.
+// of the finding that it cannot. An error means that no node has responded, and nothing was reported.
 func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage Level) error {
-	ctx, cancel := context.WithTimeout(ctx, peerPatience)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	began := time.Now()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/readyz", nil)

@@ -18,7 +18,7 @@ func Views(r *Report, c census.Census, best *client.Cluster, level Level) {
 		r.add(level, "cluster", census.SplitAdvice, "%s", split.Finding)
 		return // only the operator knows which cluster is the right one
 	}
-	for _, v := range c.Answers {
+	for _, v := range c.Responses {
 		compareView(r, v, best, level)
 	}
 }
@@ -80,6 +80,6 @@ func Failures(r *Report, failed []client.ClusterView, best *client.Cluster) {
 			r.add(Warning, v.Server, "start the node, and read its log. If it was removed, take its address from the list", "no node responds: %v", v.Err)
 			continue
 		}
-		r.add(Problem, v.Server, cmp.Or(cli.Distrust(v.Err), "curl -v "+v.Server+"/v1/cluster"), "the server does not say to which cluster it belongs: %v", v.Err)
+		r.add(Problem, v.Server, cmp.Or(cli.TrustAdvice(v.Err), "curl -v "+v.Server+"/v1/cluster"), "the server does not say to which cluster it belongs: %v", v.Err)
 	}
 }

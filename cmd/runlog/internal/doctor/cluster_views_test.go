@@ -42,7 +42,7 @@ func TestViews(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			views := census.Of([]client.ClusterView{viewOf("n2"), viewOf("n1")})
-			c.change(&views.Answers[0].Cluster)
+			c.change(&views.Responses[0].Cluster)
 			var r Report
 			best := views.Best("")
 			Views(&r, views, &best.Cluster, Problem)
@@ -67,19 +67,19 @@ func TestFailures(t *testing.T) {
 	expect(t, &r, Problem, "does not say to which cluster")
 }
 
-// TestOwnView: the check before a start says if the node does not fit the cluster that answers.
+// TestOwnView: the check before a start says if the node does not fit the cluster that responds.
 func TestOwnView(t *testing.T) {
 	t.Parallel()
 	best := viewOf("n1")
 	for _, c := range []struct {
-		node  examined
+		node  examinedNode
 		level Level
 		text  string
 	}{
-		{examined{id: "n2", clusterID: "d", single: true, joins: true}, Problem, "different clusters"},
-		{examined{id: "n2", clusterID: "d"}, Warning, "different clusters"},
-		{examined{id: "n4", clusterID: "c"}, Warning, "was removed"},
-		{examined{id: "n3", joins: true}, Warning, "is a member already"},
+		{examinedNode{id: "n2", clusterID: "d", single: true, joins: true}, Problem, "different clusters"},
+		{examinedNode{id: "n2", clusterID: "d"}, Warning, "different clusters"},
+		{examinedNode{id: "n4", clusterID: "c"}, Warning, "was removed"},
+		{examinedNode{id: "n3", joins: true}, Warning, "is a member already"},
 	} {
 		var r Report
 		c.node.compare(&r, &best.Cluster)

@@ -72,7 +72,7 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 		r.add(Problem, subject, "--log-store "+id.LogStore, "%s has a log of the kind %s, not %s", dir, id.LogStore, logStore)
 		return
 	}
-	if path := foreignFile(dir); path != "" {
+	if path := fileOfOtherUser(dir); path != "" {
 		r.add(Problem, subject, fmt.Sprintf("sudo chown -R --reference=%s %s", dir, dir), "%s belongs to another user than %s. Perhaps a command was run as root", path, dir)
 		return
 	}
@@ -91,9 +91,9 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 	r.ok(subject, "%s belongs to %s. To check every byte of a stopped node: runlog verify %s", dir, nodeID, dir)
 }
 
-// foreignFile returns a file of the node that belongs to another user than the directory, or "". It looks at the files of
+// fileOfOtherUser returns a file of the node that belongs to another user than the directory, or "". It looks at the files of
 // the first two levels, which is where a node creates files.
-func foreignFile(dir string) string {
+func fileOfOtherUser(dir string) string {
 	owner := ownerOf(dir)
 	paths, _ := filepath.Glob(filepath.Join(dir, "*")) // the pattern is valid
 	below, _ := filepath.Glob(filepath.Join(dir, "*", "*"))

@@ -118,7 +118,7 @@ func TestCertificates(t *testing.T) {
 
 func TestPeers(t *testing.T) {
 	t.Parallel()
-	answers := map[string]struct {
+	responders := map[string]struct {
 		greeting raftlog.Greeting
 		err      error
 		level    Level
@@ -136,7 +136,7 @@ func TestPeers(t *testing.T) {
 		"foreign:1": {raftlog.Greeting{}, x509.UnknownAuthorityError{}, Problem, "does not trust the one at foreign:1"},
 		"http:1":    {raftlog.Greeting{}, errors.New("gob: unknown type id"), Problem, "does not respond like a node"},
 	}
-	for addr, want := range answers {
+	for addr, want := range responders {
 		var r Report
 		members := []datadir.Member{{ID: "n1", Raft: "self:1"}, {ID: "x", Raft: addr}}
 		Peers(t.Context(), &r, raftlog.Greeting{NodeID: "n1", Version: "v2"}, members, Warning, func(_ context.Context, to string, _ raftlog.Greeting) (raftlog.Greeting, error) {
@@ -153,12 +153,12 @@ func TestPeers(t *testing.T) {
 func TestSelf(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name    string
-		at      string
-		running bool
-		answers string // the id of the node that answers at the known address
-		level   Level
-		text    string
+		name       string
+		at         string
+		running    bool
+		responders string // the id of the node that responds at the known address
+		level      Level
+		text       string
 	}{
 		{"stopped", "a:1", false, "", "", ""},
 		{"running", "a:1", true, "n1", "", ""},
@@ -172,10 +172,10 @@ func TestSelf(t *testing.T) {
 		var r Report
 		Self(t.Context(), &r, raftlog.Greeting{NodeID: "n1"}, []datadir.Member{{ID: "n2", Raft: "c:1"}, {ID: "n1", Raft: "a:1"}}, c.at, c.running,
 			func(_ context.Context, to string, _ raftlog.Greeting) (raftlog.Greeting, error) {
-				if to != "a:1" || c.answers == "" {
+				if to != "a:1" || c.responders == "" {
 					return raftlog.Greeting{}, syscall.ECONNREFUSED
 				}
-				return raftlog.Greeting{NodeID: c.answers}, nil
+				return raftlog.Greeting{NodeID: c.responders}, nil
 			})
 		if c.level != "" {
 			expect(t, &r, c.level, c.text)
@@ -211,7 +211,7 @@ func TestClockOffset(t *testing.T) {
 	sent := time.Date(2026, 1, 1, 0, 0, 10, 900e6, time.UTC)
 	received := sent.Add(200 * time.Millisecond)
 	for _, c := range []struct {
-		date int // the second in the answer
+		date int // the second in the response
 		want time.Duration
 	}{{10, 0}, {11, 0}, {12, 0}, {9, 0}, {70, 59 * time.Second}, {0, -10 * time.Second}} {
 		if got := clockOffset(sent, received, time.Date(2026, 1, 1, 0, 0, c.date, 0, time.UTC)); got != c.want {

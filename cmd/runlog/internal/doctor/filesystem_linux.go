@@ -2,8 +2,8 @@ package doctor
 
 import "golang.org/x/sys/unix"
 
-// unfit says what is wrong with the file system of dir, or returns "".
-func unfit(dir string) string {
+// fileSystemProblem says what is wrong with the file system of dir, or returns "".
+func fileSystemProblem(dir string) string {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) != nil {
 		return "" // the next check reports it

@@ -2,5 +2,5 @@
 
 package doctor
 
-// unfit returns "", because this system does not number its file systems.
-func unfit(string) string { return "" }
+// fileSystemProblem returns "", because this system does not number its file systems.
+func fileSystemProblem(string) string { return "" }

@@ -15,6 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 )
 
+// This file checks the machine of a node: the limit of open files, the certificates, the disk and the ports.
+
 // fewFiles is the number of open files below which readers soon have to wait.
 const fewFiles = 4096
 
@@ -60,7 +62,7 @@ func Disk(r *Report, dir string, marks diskspace.Marks, sync func(dir string) (t
 		r.add(Problem, "disk", "ls -ld "+dir, "%v", err)
 		return
 	}
-	if kind := unfit(dir); kind != "" {
+	if kind := fileSystemProblem(dir); kind != "" {
 		r.add(Warning, "disk", "df -T "+dir, "%s is on %s", dir, kind)
 	}
 	space, err := diskspace.New(dir, marks)

@@ -10,30 +10,32 @@ import (
 	"github.com/runlog/runlog/server"
 )
 
-// examined is the node of the configuration, as its flags and its data directory describe it.
-type examined struct {
+// This file checks that a node's flags, its stored membership and the running cluster agree.
+
+// examinedNode is the node of the configuration, as its flags and its data directory describe it.
+type examinedNode struct {
 	id, clusterID string
 	single        bool // it has always been the only member
 	joins         bool
 }
 
-// membership compares the node's flags with its stored membership, and greets the other members.
+// membership compares the node's flags with its stored membership, and does a handshake with the other members.
 func (e *Examination) membership(ctx context.Context, c *server.Config, running bool) {
-	r, known, meet := &e.Report, datadir.ReadCluster(c.Dir), raftlog.Meet(c.Security.Between())
-	e.node = examined{
-		id: c.ID, clusterID: known.ClusterID, joins: len(c.Join) > 0,
+	r, storedCluster, handshake := &e.Report, datadir.ReadCluster(c.Dir), raftlog.Meet(c.Security.Between())
+	e.node = examinedNode{
+		id: c.ID, clusterID: storedCluster.ClusterID, joins: len(c.Join) > 0,
 		single: datadir.Alone(c.Dir),
 	}
-	mine := raftlog.Greeting{NodeID: c.ID, ClusterID: known.ClusterID, Version: c.Version}
+	self := raftlog.Greeting{NodeID: c.ID, ClusterID: storedCluster.ClusterID, Version: c.Version}
 	if id, err := datadir.Read(c.Dir); err == nil {
-		mine.DirID = id.DirID
+		self.DirID = id.DirID
 	}
 	if len(c.Join) == 0 {
-		Self(ctx, r, mine, known.Members, c.AdvertiseRaft, running, meet)
+		Self(ctx, r, self, storedCluster.Members, c.AdvertiseRaft, running, handshake)
 	}
-	switch stored, listed := len(known.Members), len(c.Bootstrap); {
+	switch stored, listed := len(storedCluster.Members), len(c.Bootstrap); {
 	case stored == 0:
-		Peers(ctx, r, mine, server.RaftMembers(c.Bootstrap), Warning, meet)
+		Peers(ctx, r, self, server.RaftMembers(c.Bootstrap), Warning, handshake)
 	case stored == 1 && listed > 1:
 		r.add(Warning, "--bootstrap", "start the other nodes on empty directories with --join URL, and remove them from this list",
 			"%s is already a cluster of its own, and the list adds no members. Other nodes with this list can create a second cluster", c.ID)
@@ -41,11 +43,12 @@ func (e *Examination) membership(ctx context.Context, c *server.Config, running 
 		r.add(Warning, "--bootstrap", "replace it with --join and the URLs of the other members",
 			"the list names only %s. With an empty disk, the node would create a second cluster", c.ID)
 	}
-	Peers(ctx, r, mine, known.Members, Problem, meet)
+	Peers(ctx, r, self, storedCluster.Members, Problem, handshake)
 }
 
-// compare reports if the node does not fit the cluster that answers. It is for a node that gives no view of its own.
-func (n examined) compare(r *Report, c *client.Cluster) {
+// compare reports if the node does not fit the cluster that responds. It is for a node that is not running, and so gives no view
+// of its own.
+func (n examinedNode) compare(r *Report, c *client.Cluster) {
 	subject := "node " + n.id
 	switch _, member := census.Member(c, n.id); {
 	case c.ClusterID == "":

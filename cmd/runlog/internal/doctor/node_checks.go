@@ -25,15 +25,15 @@ type Examination struct {
 	Servers  []string       // URLs of nodes. If it is empty, Node sets it
 	Access   *client.Access // nil: no credential
 	Starting string         // the id of a node that is checked before its start, or ""
-	// Implied says that the servers are defaults, or come from a list that can be out of date. So some need not answer.
+	// Implied says that the servers are defaults, or come from a list that can be out of date. So some need not respond.
 	Implied bool
 
-	node       examined    // zero: no node was examined
-	trust      *tls.Config // nil: from Access, or the default
-	misleading []string    // advertised URLs that lead this machine to another node
+	node       examinedNode // zero: no node was examined
+	trust      *tls.Config  // nil: from Access, or the default
+	misleading []string     // advertised URLs that lead this machine to another node
 }
 
-// Node examines the machine and the data of a node, and greets the other members. unusable is why the node cannot use
+// Node examines the machine and the data of a node, and does a handshake with the other members. unusable is why the node cannot use
 // its folder of certificates, or nil. https says whether the node should serve TLS.
 func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error, https bool) {
 	r := &e.Report

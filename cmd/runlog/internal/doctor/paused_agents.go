@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// askPauses warns of pauses, because a cluster that was left in one looks healthy and does no work.
-func askPauses(ctx context.Context, r *Report, cl *client.Client) {
+// checkPauses warns of pauses, because a cluster that was left in one looks healthy and does no work.
+func checkPauses(ctx context.Context, r *Report, cl *client.Client) {
 	list, err := cl.Agents(ctx)
 	if err != nil {
 		r.add(Warning, "agents", "runlog agents", "not checked: %v", err)

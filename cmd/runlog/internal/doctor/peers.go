@@ -18,46 +18,49 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
-// peerPatience limits how long a node may take to answer.
-const peerPatience = 4 * time.Second
+// This file checks the connections between nodes. It does the handshake with which a node identifies itself to its peers, and
+// explains each way in which that can fail.
 
-// Meet greets the node at addr, as raftlog.Meet does.
-type Meet func(ctx context.Context, addr string, mine raftlog.Greeting) (raftlog.Greeting, error)
+// peerTimeout limits how long a node may take to respond.
+const peerTimeout = 4 * time.Second
 
-// Peers greets the other members at their addresses for nodes. mine describes this node. silence is the level of a member
-// that does not answer: before the first start of a cluster this is normal.
-func Peers(ctx context.Context, r *Report, mine raftlog.Greeting, members []datadir.Member, silence Level, meet Meet) {
-	members = slices.DeleteFunc(slices.Clone(members), func(m datadir.Member) bool { return m.ID == mine.NodeID })
-	answers, errs := make([]raftlog.Greeting, len(members)), make([]error, len(members))
+// Handshake does a handshake with the node at addr, as raftlog.Meet does. It returns the identity of that node.
+type Handshake func(ctx context.Context, addr string, self raftlog.Greeting) (raftlog.Greeting, error)
+
+// Peers does a handshake with each other member at its Raft address. self is the identity of this node. silence is the level of
+// the finding for a member that does not respond. Before the first start of a cluster, this is normal.
+func Peers(ctx context.Context, r *Report, self raftlog.Greeting, members []datadir.Member, silence Level, handshake Handshake) {
+	members = slices.DeleteFunc(slices.Clone(members), func(m datadir.Member) bool { return m.ID == self.NodeID })
+	identities, errs := make([]raftlog.Greeting, len(members)), make([]error, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {
 		calls.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, peerPatience)
+			ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 			defer cancel()
-			answers[i], errs[i] = meet(ctx, m.Raft, mine)
+			identities[i], errs[i] = handshake(ctx, m.Raft, self)
 		})
 	}
 	calls.Wait()
 	for i, m := range members {
-		peer(r, m, answers[i], errs[i], mine, silence)
+		reportPeer(r, m, identities[i], errs[i], self, silence)
 	}
 }
 
 // Self checks the address at which the other nodes know this one. running says that a process uses this node's data
-// directory, and at is the address that the configuration gives the node. If a node answers at the known address although
+// directory, and at is the address that the configuration gives the node. If a node responds at the known address although
 // nothing uses the directory, that node uses another copy of it.
-func Self(ctx context.Context, r *Report, mine raftlog.Greeting, members []datadir.Member, at string, running bool, meet Meet) {
-	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == mine.NodeID })
+func Self(ctx context.Context, r *Report, self raftlog.Greeting, members []datadir.Member, at string, running bool, handshake Handshake) {
+	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == self.NodeID })
 	if i < 0 {
 		return
 	}
-	known, subject := members[i].Raft, "node "+mine.NodeID
+	known, subject := members[i].Raft, "node "+self.NodeID
 	if !running {
-		ctx, cancel := context.WithTimeout(ctx, peerPatience)
+		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
-		if answer, err := meet(ctx, known, mine); err == nil && answer.NodeID == mine.NodeID {
+		if identity, err := handshake(ctx, known, self); err == nil && identity.NodeID == self.NodeID {
 			r.add(Problem, subject, "do not start this copy, because it lacks the newer writes. To move the node, stop it first, and copy its directory again",
-				"%s is running already at %s, with another copy of this data directory", mine.NodeID, known)
+				"%s is running already at %s, with another copy of this data directory", self.NodeID, known)
 			return
 		}
 	}
@@ -69,12 +72,12 @@ func Self(ctx context.Context, r *Report, mine raftlog.Greeting, members []datad
 		if _, now, _ := net.SplitHostPort(at); now == was {
 			level = Warning // both hosts can lead to this machine
 		}
-		otherAddress(r, level, mine.NodeID, known, at)
+		otherAddress(r, level, self.NodeID, known, at)
 	}
 }
 
-// peer reports the answer of one member.
-func peer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, mine raftlog.Greeting, silence Level) {
+// reportPeer reports the result of the handshake with one member.
+func reportPeer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, self raftlog.Greeting, silence Level) {
 	subject := "node " + m.ID
 	host, port, _ := net.SplitHostPort(m.Raft)
 	var unknown *net.DNSError
@@ -96,16 +99,16 @@ func peer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, mine 
 	case theirs.NodeID != m.ID:
 		r.add(Problem, subject, "correct the address in --bootstrap, or run: runlog cluster add "+m.ID, "the node at %s is %s, not %s", m.Raft, theirs.NodeID, m.ID)
 	case theirs.Stranger:
-		r.add(Problem, subject, "check --data. If the right directory is lost: runlog cluster remove "+mine.NodeID+", then start with --join",
-			"%s rejects this node, because the cluster knows %s with another data directory", m.ID, mine.NodeID)
-	case theirs.ClusterID != "" && mine.ClusterID != "" && theirs.ClusterID != mine.ClusterID:
-		r.add(Problem, subject, census.SplitAdvice, "%s and %s belong to different clusters: %s", m.ID, mine.NodeID, theirs.Refused)
-	case theirs.ClusterID != "" && mine.ClusterID == "" && theirs.Opened && !theirs.Known:
-		r.add(Problem, subject, "start this node with --join URL instead of --bootstrap", "%s has cluster %s already, and %s is not in it", m.ID, theirs.ClusterID, mine.NodeID)
+		r.add(Problem, subject, "check --data. If the right directory is lost: runlog cluster remove "+self.NodeID+", then start with --join",
+			"%s rejects this node, because the cluster knows %s with another data directory", m.ID, self.NodeID)
+	case theirs.ClusterID != "" && self.ClusterID != "" && theirs.ClusterID != self.ClusterID:
+		r.add(Problem, subject, census.SplitAdvice, "%s and %s belong to different clusters: %s", m.ID, self.NodeID, theirs.Refused)
+	case theirs.ClusterID != "" && self.ClusterID == "" && theirs.Opened && !theirs.Known:
+		r.add(Problem, subject, "start this node with --join URL instead of --bootstrap", "%s has cluster %s already, and %s is not in it", m.ID, theirs.ClusterID, self.NodeID)
 	case theirs.Refused != "":
 		r.add(Problem, subject, "runlog cluster status", "%s rejects this node: %s", m.ID, theirs.Refused)
-	case theirs.Version != "" && theirs.Version != mine.Version:
-		r.add(Warning, subject, "finish the upgrade: install the same version on all nodes", "responds at %s. Its version is %s, and this program's is %s", m.Raft, theirs.Version, mine.Version)
+	case theirs.Version != "" && theirs.Version != self.Version:
+		r.add(Warning, subject, "finish the upgrade: install the same version on all nodes", "responds at %s. Its version is %s, and this program's is %s", m.Raft, theirs.Version, self.Version)
 	default:
 		r.ok(subject, "%s", strings.TrimSpace("responds at "+m.Raft+". "+theirs.Version))
 	}

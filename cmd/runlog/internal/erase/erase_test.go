@@ -45,7 +45,7 @@ func inCluster(t *testing.T, eraseAfter time.Duration, test func(*cluster)) {
 	})
 }
 
-// do sends a request to the first node, and returns the answer, which must have that status.
+// do sends a request to the first node, and returns the response, which must have that status.
 func (c *cluster) do(status int, method, path, body string, header ...string) string {
 	c.Helper()
 	return c.Must(status, 0, method, path, body, header...)
@@ -80,7 +80,7 @@ func (c *cluster) job(prefix string, wait bool) *Job {
 	if err != nil {
 		c.Fatal(err)
 	}
-	return &Job{Client: cl, Prefix: prefix, Wait: wait, Patience: 20 * time.Second, Progress: io.Discard}
+	return &Job{Client: cl, Prefix: prefix, Wait: wait, Timeout: 20 * time.Second, Progress: io.Discard}
 }
 
 func (c *cluster) erase(prefix string, wait bool) *Report {

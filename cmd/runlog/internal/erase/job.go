@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Job is one erasure. Client, Patience and Progress are required.
+// Job is one erasure. Client, Timeout and Progress are required.
 type Job struct {
 	Client *client.Client
 	// Nodes has one client for each server of Client. They are used if Client meets a node of an older version.
@@ -25,10 +25,10 @@ type Job struct {
 	Partial bool
 	// Wait erases all deleted content now, and waits for that.
 	Wait bool
-	// Patience is how long the job waits for a run to end, and for a node or an archive that has a problem.
-	Patience time.Duration
+	// Timeout is how long the job waits for a run to end, and for a node or an archive that has a problem.
+	Timeout time.Duration
 	// Confirm asks a person. nil: nobody is asked.
-	Confirm func(question string) (bool, error)
+	Confirm func(prompt string) (bool, error)
 	// Progress gets a line whenever the work moves on.
 	Progress io.Writer
 }
@@ -43,8 +43,9 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Deleted runs have no thread any more. So the job knows its forks by their absence from this answer.
-	before, _ := j.ask(ctx, 0, false) // the next request reports an error
+	// Deleted runs have no thread any more, so the job cannot tell afterwards which forks keep its own runs. It lists the forks
+	// that keep deleted runs before it deletes anything, and later reports the new ones.
+	before, _ := j.requestErasure(ctx, 0, false) // the next request reports an error
 	if report.Schedules = len(schedules); len(schedules) > 0 {
 		if err := j.deleteSchedules(ctx, schedules); err != nil {
 			return nil, err
@@ -68,14 +69,14 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err == nil:
-		report.addPlaces(&erasure, j.Wait)
+		report.addLocations(&erasure, j.Wait)
 		report.addForks(erasure.Forks, before.Forks, j.Prefix)
 	case isOldNode(err):
-		report.miss("the nodes at --server have a version that cannot erase: upgrade all nodes")
+		report.addNotReached("the nodes at --server have a version that cannot erase: upgrade all nodes")
 	case problem == nil || problem.Code != event.CodeForbidden:
-		report.miss("the cluster did not say where the content still is: %v", err)
+		report.addNotReached("the cluster did not say where the content still is: %v", err)
 	case j.Wait:
-		report.miss("--wait needs a key that may operate the cluster")
+		report.addNotReached("--wait needs a key that may operate the cluster")
 	default:
 		report.warn("This key may not observe the cluster, so nodes, archive and forks were not checked.")
 	}
@@ -88,7 +89,7 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 
 // prepare returns the threads and the schedules to delete, after a person has agreed.
 func (j *Job) prepare(ctx context.Context, report *Report) (threads []event.ThreadSummary, schedules []event.ScheduleID, err error) {
-	question, streams := "Erase all deleted content now?", new(streamList)
+	prompt, streams := "Erase all deleted content now?", new(streamList)
 	if j.Prefix != "" {
 		if err := j.checkGrants(ctx, report); err != nil {
 			return nil, nil, err
@@ -109,16 +110,16 @@ func (j *Job) prepare(ctx context.Context, report *Report) (threads []event.Thre
 		for _, t := range threads {
 			runs, open = runs+t.Runs, open+uint64(len(t.ActiveRuns))
 		}
-		question = fmt.Sprintf("Delete %s with %s (%d open)%s whose id begins with %q, for ever?",
-			cli.Plural(uint64(len(threads)), "thread"), cli.Plural(runs, "run"), open, and(len(schedules), "schedule")+and(len(streams.selected), "stream"), j.Prefix)
+		prompt = fmt.Sprintf("Delete %s with %s (%d open)%s whose id begins with %q, for ever?",
+			cli.Plural(uint64(len(threads)), "thread"), cli.Plural(runs, "run"), open, andCount(len(schedules), "schedule")+andCount(len(streams.selected), "stream"), j.Prefix)
 	}
 	if j.Confirm == nil || len(threads)+len(schedules)+len(streams.selected) == 0 && !j.Wait {
 		return threads, schedules, nil
 	}
 	if j.Wait {
-		question += " An archive loses the backup of earlier states."
+		prompt += " An archive loses the backup of earlier states."
 	}
-	if yes, err := j.Confirm(question); err != nil {
+	if yes, err := j.Confirm(prompt); err != nil {
 		return nil, nil, err
 	} else if !yes {
 		return nil, nil, ErrDeclined

@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// An erasure cannot be undone. So the job rejects a prefix that probably selects the data of somebody else, too.
+
 // checkSelection applies [checkPrefix] to all that the job would delete.
 func (j *Job) checkSelection(threads []event.ThreadSummary, schedules []event.ScheduleID, streams *streamList) error {
 	if j.Partial {
@@ -28,7 +30,7 @@ func (j *Job) checkSelection(threads []event.ThreadSummary, schedules []event.Sc
 	return err
 }
 
-// checkPrefix refuses a prefix that probably selects more than was meant, as "ana" does with "anabel:chat". That is a prefix
+// checkPrefix rejects a prefix that probably selects more than was meant, as "ana" does with "anabel:chat". That is a prefix
 // that ends inside the name of an owner, or inside a word although it also matches a whole word. For another prefix that
 // ends inside a word, as "test" does in "test1", it returns a warning.
 func checkPrefix(prefix string, ids []string) (warning string, err error) {

@@ -12,32 +12,35 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// The pause between two questions grows, because a large store can take hours.
+// After the deletion, the content is still in the files of the nodes and in the archive. This file polls the cluster until it has
+// left all these locations.
+
+// The pause between two polls grows, because a large store can take hours.
 const (
 	firstPause = 250 * time.Millisecond
-	mostPause  = time.Second
+	maxPause   = time.Second
 )
 
-// follow returns where the deleted content is. With Job.Wait, it starts the erasure, and returns when no place works on
+// follow returns where the deleted content is. With Job.Wait, it starts the erasure, and returns when no location works on
 // it any more.
 func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
-	watches := make(map[string]*watch)
-	for index, pause := uint64(0), firstPause; ; pause = min(pause+firstPause, mostPause) {
-		erasure, err := j.ask(ctx, index, j.Wait)
+	watches := make(map[string]*locationWatch)
+	for index, pause := uint64(0), firstPause; ; pause = min(pause+firstPause, maxPause) {
+		erasure, err := j.requestErasure(ctx, index, j.Wait)
 		if err != nil || !j.Wait {
 			return erasure, err
 		}
 		index = erasure.Index
 		working := false
-		for _, p := range placesOf(&erasure) {
+		for _, p := range locationsOf(&erasure) {
 			if watches[p.name] == nil {
-				watches[p.name] = new(watch)
+				watches[p.name] = new(locationWatch)
 			}
 			w := watches[p.name]
 			if w.last != p.ErasureProgress && p.State != event.ErasureDone {
 				fmt.Fprintln(j.Progress, cli.OneLine(p.String()))
 			}
-			working = w.worthWaiting(p.ErasureProgress, time.Now(), j.Patience) || working
+			working = w.worthWaiting(p.ErasureProgress, time.Now(), j.Timeout) || working
 		}
 		if !working {
 			return erasure, nil
@@ -48,8 +51,8 @@ func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
 	}
 }
 
-// ask sends one request about the erasure. During an upgrade, it looks for a node that knows the request.
-func (j *Job) ask(ctx context.Context, index uint64, start bool) (event.Erasure, error) {
+// requestErasure sends one request about the erasure. During an upgrade, it looks for a node that knows the request.
+func (j *Job) requestErasure(ctx context.Context, index uint64, start bool) (event.Erasure, error) {
 	send := (*client.Client).Erasure
 	if start {
 		send = (*client.Client).StartErasure
@@ -71,16 +74,16 @@ func isOldNode(err error) bool {
 	return ok && p.Code == "not_found"
 }
 
-// watch is what the job remembers of a place.
-type watch struct {
+// locationWatch is what the job keeps of a location.
+type locationWatch struct {
 	last event.ErasureProgress
-	// The first and the last time of the present series of problems. A place can run between two failed attempts.
+	// The first and the last time of the present series of problems. A location can run between two failed attempts.
 	firstProblem, lastProblem time.Time
 }
 
-// worthWaiting takes the present state of the place. It returns false if the place is done, if it needs an operator, or
-// if it has had problems for longer than patience.
-func (w *watch) worthWaiting(p event.ErasureProgress, now time.Time, patience time.Duration) bool {
+// worthWaiting takes the present state of the location. It returns false if the location is done, if it needs an operator, or
+// if it has had problems for longer than timeout.
+func (w *locationWatch) worthWaiting(p event.ErasureProgress, now time.Time, timeout time.Duration) bool {
 	w.last = p
 	switch p.State {
 	case event.ErasureDone, event.ErasureBlocked:
@@ -88,12 +91,12 @@ func (w *watch) worthWaiting(p event.ErasureProgress, now time.Time, patience ti
 	case event.ErasurePending, event.ErasureRunning:
 		return true
 	}
-	if now.Sub(w.lastProblem) > problemsApart*patience {
+	if now.Sub(w.lastProblem) > problemsApart*timeout {
 		w.firstProblem = now
 	}
 	w.lastProblem = now
-	return now.Sub(w.firstProblem) < patience
+	return now.Sub(w.firstProblem) < timeout
 }
 
-// problemsApart is after how many times the patience a problem begins a new series.
+// problemsApart is after how many times the timeout a problem begins a new series.
 const problemsApart = 10

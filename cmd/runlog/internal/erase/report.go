@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// within is how long deleted content can stay on running nodes and in the archive.
-const within = 24 * time.Hour
+// erasureDeadline is how long deleted content can stay on running nodes and in the archive.
+const erasureDeadline = 24 * time.Hour
 
 // Report is the result of a job. Its JSON is the output of the command.
 type Report struct {
@@ -27,61 +27,61 @@ type Report struct {
 	Erased bool `json:"erased"`
 	// ErasedBy is the time by which that is true. It is nil if something was not reached.
 	ErasedBy *event.Time `json:"erasedBy"`
-	// Clean names the places that do not have the content any more.
+	// Clean names the locations that do not have the content any more.
 	Clean []string `json:"clean,omitempty"`
 	// NotReached names what can keep the content, and why.
 	NotReached []string `json:"notReached"`
 	Warnings   []string `json:"warnings,omitempty"`
 }
 
-// miss notes something that can keep the content.
-func (r *Report) miss(format string, values ...any) {
+// addNotReached records something that can keep the content.
+func (r *Report) addNotReached(format string, values ...any) {
 	r.NotReached = append(r.NotReached, cli.OneLine(fmt.Sprintf(format, values...)))
 }
 
-// warn notes something that the operator must judge.
+// warn records something that the operator must judge.
 func (r *Report) warn(format string, values ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, values...))
 }
 
-// place is a node or the archive.
-type place struct {
+// location is a node or the archive.
+type location struct {
 	name string
 	event.ErasureProgress
 }
 
-// String describes the state of the place.
-func (p place) String() string {
+// String describes the state of the location.
+func (p location) String() string {
 	if p.Detail == "" {
 		return fmt.Sprintf("%s: %s", p.name, p.State)
 	}
 	return fmt.Sprintf("%s: %s (%s)", p.name, p.State, p.Detail)
 }
 
-func placesOf(e *event.Erasure) (places []place) {
+func locationsOf(e *event.Erasure) (locations []location) {
 	for _, n := range e.Nodes {
-		places = append(places, place{"node " + n.ID, n.ErasureProgress})
+		locations = append(locations, location{"node " + n.ID, n.ErasureProgress})
 	}
 	if e.Archive != nil {
-		places = append(places, place{"archive", e.Archive.ErasureProgress})
+		locations = append(locations, location{"archive", e.Archive.ErasureProgress})
 	}
-	return places
+	return locations
 }
 
-// addPlaces adds the state of nodes and archive. If the job has not waited, a problem can still end in time.
-func (r *Report) addPlaces(e *event.Erasure, waited bool) {
-	places := placesOf(e)
-	for _, p := range places {
+// addLocations adds the state of nodes and archive. If the job has not waited, a problem can still end in time.
+func (r *Report) addLocations(e *event.Erasure, waited bool) {
+	locations := locationsOf(e)
+	for _, p := range locations {
 		switch {
 		case p.State == event.ErasureDone:
 			r.Clean = append(r.Clean, p.name)
 		case waited || p.State == event.ErasureBlocked:
-			r.miss("%s", p)
+			r.addNotReached("%s", p)
 		case p.State != event.ErasurePending && p.State != event.ErasureRunning:
 			r.Warnings = append(r.Warnings, p.String()+". It keeps the content until it works again.")
 		}
 	}
-	r.Erased = len(r.Clean) == len(places)
+	r.Erased = len(r.Clean) == len(locations)
 	if e.Archive != nil {
 		r.Warnings = append(r.Warnings, e.Archive.Warnings...)
 	}
@@ -95,7 +95,7 @@ func (r *Report) addForks(forks, before []event.KeepingFork, prefix string) {
 	}
 	for _, f := range forks {
 		if !earlier[f] || strings.HasPrefix(string(f.RunID), prefix) || strings.HasPrefix(string(f.Stream), prefix) {
-			r.miss("the fork %s keeps the events of run %s: delete the fork", f.Stream, f.RunID)
+			r.addNotReached("the fork %s keeps the events of run %s: delete the fork", f.Stream, f.RunID)
 		} else {
 			r.warn("The fork %s keeps the events of run %s, which was deleted earlier.", f.Stream, f.RunID)
 		}
@@ -110,13 +110,13 @@ func (r *Report) setDate(deletedAt time.Time) {
 	case r.Erased:
 		r.ErasedBy = new(event.Time(time.Now().UnixMilli()))
 	default:
-		r.ErasedBy = new(event.Time(deletedAt.Add(within).UnixMilli()))
+		r.ErasedBy = new(event.Time(deletedAt.Add(erasureDeadline).UnixMilli()))
 	}
 }
 
 // Print writes the report for people, without NotReached.
 func (r *Report) Print(w io.Writer) {
-	fmt.Fprintf(w, "deleted %s%s\n", cli.Plural(uint64(r.Threads), "thread"), and(r.Schedules, "schedule")+and(r.Streams, "stream"))
+	fmt.Fprintf(w, "deleted %s%s\n", cli.Plural(uint64(r.Threads), "thread"), andCount(r.Schedules, "schedule")+andCount(r.Streams, "stream"))
 	if len(r.Clean) > 0 {
 		fmt.Fprintf(w, "clean: %s\n", cli.OneLine(strings.Join(r.Clean, ", ")))
 	}
@@ -131,8 +131,8 @@ func (r *Report) Print(w io.Writer) {
 	}
 }
 
-// and continues a sentence about threads with a number of other things. It is empty for none.
-func and(n int, thing string) string {
+// andCount continues a sentence about threads with a number of other things. It is empty for none.
+func andCount(n int, thing string) string {
 	if n == 0 {
 		return ""
 	}

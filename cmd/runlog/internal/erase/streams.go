@@ -14,7 +14,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// streamList has the plain streams that concern a job.
+// Plain streams can have a user's content too, above all the chats that TanStack AI stores (tanstack.go). This file finds and
+// deletes them, and reports those that stay.
+
+// streamList sorts the plain streams that concern a job by what happens to them.
 type streamList struct {
 	selected []event.StreamName             // to delete
 	owners   []string                       // for each of them, the name or the thread that has the prefix
@@ -29,8 +32,8 @@ type streamList struct {
 	unknown bool // no node can list streams
 }
 
-// listStreams reads the names of all streams, because that of a chat does not begin with its thread. During an upgrade, it looks
-// for a node that knows the request.
+// listStreams reads the names of all streams, because the stream of a chat has a name that does not begin with the thread's id.
+// During an upgrade, it looks for a node that knows the request.
 func (j *Job) listStreams(ctx context.Context) (*streamList, error) {
 	l, err := j.listStreamsAt(ctx, j.Client)
 	if !isOldNode(err) {
@@ -72,7 +75,7 @@ func (l *streamList) add(s client.ListedStream, prefix string, all bool) {
 	case !strings.HasPrefix(prefix, tenant):
 	case n.kind == kindMetadata:
 		l.metadata++
-	case n.kind == kindQuestion, n.kind == kindAsker:
+	case n.kind == kindInterrupt, n.kind == kindInterruptsOfRun:
 		l.pointers[n] = s.Name
 	}
 	if owner != "" && s.Gone {
@@ -109,7 +112,7 @@ func (j *Job) deleteStreams(ctx context.Context, report *Report) (reasons map[ev
 }
 
 func (j *Job) deleteStream(ctx context.Context, name event.StreamName, l *streamList) error {
-	if parseStoreName(name).kind == kindQuestions && len(l.pointers) > 0 {
+	if parseStoreName(name).kind == kindInterrupts && len(l.pointers) > 0 {
 		if err := j.deletePointers(ctx, name, l.pointers); err != nil {
 			return err
 		}
@@ -122,22 +125,22 @@ func (j *Job) reportStreams(ctx context.Context, reasons map[event.StreamName]er
 	l, err := j.listStreams(ctx)
 	switch {
 	case err != nil:
-		report.miss("the cluster did not say which streams are left: %v", err)
+		report.addNotReached("the cluster did not say which streams are left: %v", err)
 		return
 	case l.unknown && (j.Wait || j.Streams):
-		report.miss("the nodes at --server have a version that cannot list streams: upgrade them")
+		report.addNotReached("the nodes at --server have a version that cannot list streams: upgrade them")
 	case l.unknown:
 		report.warn("The nodes at --server have a version that cannot list streams, so the chats of TanStack AI were not checked.")
 	}
 	for _, name := range l.selected {
 		if reason := reasons[name]; reason != nil {
-			report.miss("stream %s is not deleted: %v", name, reason)
+			report.addNotReached("stream %s is not deleted: %v", name, reason)
 		} else {
-			report.miss("stream %s was written again: stop its writer", name)
+			report.addNotReached("stream %s was written again: stop its writer", name)
 		}
 	}
 	for _, name := range l.forked {
-		report.miss("a fork keeps the messages of stream %s: delete the fork", name)
+		report.addNotReached("a fork keeps the messages of stream %s: delete the fork", name)
 	}
 	for _, tenant := range slices.Sorted(maps.Keys(l.namesakes)) {
 		j.reportNamesakes(ctx, tenant, l.namesakes[tenant], report)
@@ -150,16 +153,16 @@ func (j *Job) reportStreams(ctx context.Context, reasons map[event.StreamName]er
 	}
 }
 
-// mostNamed is how many streams one line of the report names.
-const mostNamed = 20
+// maxNamed is how many streams one line of the report names.
+const maxNamed = 20
 
 func listOf(names []event.StreamName) string {
-	var shown []string
-	for _, name := range names[:min(len(names), mostNamed)] {
-		shown = append(shown, string(name))
+	var listed []string
+	for _, name := range names[:min(len(names), maxNamed)] {
+		listed = append(listed, string(name))
 	}
-	if len(names) > mostNamed {
-		shown = append(shown, fmt.Sprintf("and %d more", len(names)-mostNamed))
+	if len(names) > maxNamed {
+		listed = append(listed, fmt.Sprintf("and %d more", len(names)-maxNamed))
 	}
-	return strings.Join(shown, ", ")
+	return strings.Join(listed, ", ")
 }

@@ -13,13 +13,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The kinds of streams that the stores for TanStack AI write: see js/src/tanstack.
+// The adapter for TanStack AI stores chats and interrupts in plain streams (js/src/tanstack). This file decodes the names of these
+// streams, so that the job can find those of a thread.
+
+// The kinds of these streams.
 const (
-	kindMessages  = "messages"          // of a thread
-	kindQuestions = "interrupts"        // of a thread
-	kindQuestion  = "interrupt"         // a pointer from a question to its thread
-	kindAsker     = "interrupts-of-run" // a pointer from a run to its thread
-	kindMetadata  = "metadata"
+	kindMessages        = "messages"          // of a thread
+	kindInterrupts      = "interrupts"        // of a thread
+	kindInterrupt       = "interrupt"         // a pointer from an interrupt to its thread
+	kindInterruptsOfRun = "interrupts-of-run" // a pointer from a run to its thread
+	kindMetadata        = "metadata"
 )
 
 var storeNames = regexp.MustCompile(`^(.*)tanstack:(messages|interrupts|interrupt|interrupts-of-run|metadata:[^:]*):([^:]*)$`)
@@ -47,30 +50,30 @@ func parseStoreName(name event.StreamName) storeName {
 
 // thread returns the id that the stream's thread has in the cluster, or "" if the name has no thread.
 func (n storeName) thread() string {
-	if n.kind != kindMessages && n.kind != kindQuestions {
+	if n.kind != kindMessages && n.kind != kindInterrupts {
 		return ""
 	}
 	tenant := event.Tenant(n.store)
 	return tenant + strings.TrimPrefix(n.id, tenant)
 }
 
-// deletePointers deletes those of the pointers that lead to a stream of questions. Only that stream says which they are.
-func (j *Job) deletePointers(ctx context.Context, questions event.StreamName, pointers map[storeName]event.StreamName) error {
-	of := parseStoreName(questions)
+// deletePointers deletes those of the pointers that lead to a stream of interrupts. Only that stream says which they are.
+func (j *Job) deletePointers(ctx context.Context, interrupts event.StreamName, pointers map[storeName]event.StreamName) error {
+	of := parseStoreName(interrupts)
 	changes, err := readValues[struct {
 		InterruptID string
 		Created     struct{ RunID string }
-	}](ctx, j, questions)
+	}](ctx, j, interrupts)
 	if err != nil {
 		return err
 	}
 	for _, c := range changes {
-		for _, n := range []storeName{{of.store, kindQuestion, c.InterruptID}, {of.store, kindAsker, c.Created.RunID}} {
+		for _, n := range []storeName{{of.store, kindInterrupt, c.InterruptID}, {of.store, kindInterruptsOfRun, c.Created.RunID}} {
 			if pointers[n] == "" {
 				continue
 			}
 			thread, err := readValues[string](ctx, j, pointers[n])
-			if len(thread) > 0 && thread[0] == of.id { // another thread can have a question with the same id
+			if len(thread) > 0 && thread[0] == of.id { // another thread can have an interrupt with the same id
 				err = j.Client.DeleteStream(ctx, pointers[n])
 			}
 			if err != nil {
@@ -105,5 +108,5 @@ func (j *Job) reportNamesakes(ctx context.Context, tenant string, names []event.
 			return
 		}
 	}
-	report.miss("for TanStack AI, %s", text)
+	report.addNotReached("for TanStack AI, %s", text)
 }

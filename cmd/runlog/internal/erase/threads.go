@@ -15,6 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file deletes the threads with the prefix. It first cancels their open runs.
+
 // checkGrants returns an error unless the credential may delete every thread with the prefix. A list leaves out the threads
 // that a key may not read. So without this check, the job would report success for the prefix of another tenant.
 // It warns if the credential cannot see all streams.
@@ -54,7 +56,7 @@ const (
 )
 
 // deleteAll deletes the threads, and lists them again until none is left. A list can miss a thread that gets a run
-// meanwhile. Threads that still exist after Job.Patience go into the report.
+// meanwhile. Threads that still exist after Job.Timeout go into the report.
 func (j *Job) deleteAll(ctx context.Context, threads []event.ThreadSummary, report *Report) (err error) {
 	deleted, reasons := make(map[event.ThreadID]bool), make(map[event.ThreadID]error)
 	for deadline := (time.Time{}); len(threads) > 0 && (deadline.IsZero() || time.Now().Before(deadline)); {
@@ -65,7 +67,7 @@ func (j *Job) deleteAll(ctx context.Context, threads []event.ThreadSummary, repo
 			}
 		}
 		if deadline.IsZero() {
-			deadline = time.Now().Add(j.Patience)
+			deadline = time.Now().Add(j.Timeout)
 		} else if err := sleep.For(ctx, relistPause); err != nil {
 			return err
 		}
@@ -79,9 +81,9 @@ func (j *Job) deleteAll(ctx context.Context, threads []event.ThreadSummary, repo
 	for _, t := range threads {
 		delete(deleted, t.ThreadID)
 		if reason := reasons[t.ThreadID]; reason != nil {
-			report.miss("thread %s is not deleted: %v", t.ThreadID, reason)
+			report.addNotReached("thread %s is not deleted: %v", t.ThreadID, reason)
 		} else {
-			report.miss("thread %s gets new runs: stop its host", t.ThreadID)
+			report.addNotReached("thread %s gets new runs: stop its host", t.ThreadID)
 		}
 	}
 	report.Threads = len(deleted)
@@ -120,7 +122,7 @@ func (j *Job) delete(ctx context.Context, t event.ThreadSummary) error {
 }
 
 // cancel cancels the open runs of a thread, the newest first. Otherwise a queued run would get its turn, and a host would
-// begin to answer it.
+// begin to execute it.
 func (j *Job) cancel(ctx context.Context, t event.ThreadSummary) error {
 	for _, run := range slices.Backward(t.ActiveRuns) {
 		_, err := j.Client.Cancel(ctx, run, "erased", 0)

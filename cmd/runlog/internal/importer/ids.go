@@ -16,6 +16,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// An imported run can get another id than the recorded one: with a prefix, or because that id is invalid or taken. This file
+// chooses valid ids, and writes them into the events without changing any other byte.
+
 // MaxPrefixBytes is the limit for the prefix of ids.
 const MaxPrefixBytes = 128
 
@@ -40,10 +43,10 @@ func usableID(prefix, recorded string) string {
 	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(id[:min(len(id), room-len("-12345678"))], ""), sum[:4])
 }
 
-// member returns the JSON value of an object's member, or nil.
-func member(object []byte, want string) (value []byte) {
-	members := scan.Members(object)
-	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+// field returns the JSON value of an object's field, or nil.
+func field(object []byte, want string) (value []byte) {
+	fields := scan.Members(object)
+	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if string(scan.Text(name)) == want {
 			value = v
 		}
@@ -53,7 +56,7 @@ func member(object []byte, want string) (value []byte) {
 
 // recordedID returns an id of an event. Some producers use the names of Python, such as run_id, or write numbers.
 func recordedID(e eventfile.Entry, name, pythonName string) string {
-	return cmp.Or(idText(member(e.Raw, name)), idText(member(e.Raw, pythonName)))
+	return cmp.Or(idText(field(e.Raw, name)), idText(field(e.Raw, pythonName)))
 }
 
 func idText(value []byte) string {
@@ -71,12 +74,12 @@ type ids struct {
 	thread      event.ThreadID
 }
 
-// put returns an event, or the input in it, with these ids in place of the recorded ones. All other bytes stay.
-func (n ids) put(object []byte) []byte {
+// writeInto returns an event, or the input in it, with these ids instead of the recorded ones. All other bytes stay.
+func (n ids) writeInto(object []byte) []byte {
 	var out []byte
 	from := 0
-	members := scan.Members(object)
-	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+	fields := scan.Members(object)
+	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		var id string
 		value := v
 		switch string(scan.Text(name)) {
@@ -87,7 +90,7 @@ func (n ids) put(object []byte) []byte {
 		case "parentRunId", "parent_run_id":
 			id = string(n.parent)
 		case "input":
-			value = n.put(v)
+			value = n.writeInto(v)
 		}
 		if old := idText(v); id != "" && old != "" && old != id {
 			value, _ = rawjson.Marshal(id) // a string can always be encoded
@@ -103,17 +106,17 @@ func (r *recording) eventsAs(n ids) []event.Event {
 	events := make([]event.Event, len(r.events))
 	for i, e := range r.events {
 		if events[i] = e.Event; e.Header.Type == event.TypeRunStarted || isEnd(e) {
-			events[i].Raw = n.put(e.Raw)
+			events[i].Raw = n.writeInto(e.Raw)
 		}
 	}
 	return events
 }
 
-// withoutAnswers returns an event in which input.resume has the name input.recordedResume. The cluster then does not
-// take it for an answer to interrupts.
-func withoutAnswers(raw []byte) []byte {
-	members := scan.Members(member(raw, "input"))
-	for name, _, ok := members.Next(); ok; name, _, ok = members.Next() {
+// withoutDecisions returns an event in which input.resume has the name input.recordedResume. The cluster then does not
+// take it for decisions on interrupts.
+func withoutDecisions(raw []byte) []byte {
+	fields := scan.Members(field(raw, "input"))
+	for name, _, ok := fields.Next(); ok; name, _, ok = fields.Next() {
 		if string(scan.Text(name)) == "resume" {
 			at := scan.Offset(raw, name)
 			return slices.Concat(raw[:at], []byte("recordedResume"), raw[at+len(name):])
@@ -122,10 +125,10 @@ func withoutAnswers(raw []byte) []byte {
 	return raw
 }
 
-// withoutAskers returns an event whose answers have [event.AskedByKey] under another name. The run that asked can have got
-// another id.
-func withoutAskers(raw []byte) []byte {
-	resume := member(member(raw, "input"), "resume")
+// withoutInterruptedRuns returns an event whose decisions have [event.AskedByKey] under another name. That key names the interrupted run,
+// which can have got another id in the import.
+func withoutInterruptedRuns(raw []byte) []byte {
+	resume := field(field(raw, "input"), "resume")
 	if resume == nil {
 		return raw
 	}

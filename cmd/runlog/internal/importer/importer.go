@@ -53,7 +53,7 @@ const (
 // thread are written one after the other, and other runs at the same time.
 //
 // If ctx ends, Run finishes the runs that it has begun, and returns the cause. It also stops at an error that other runs
-// would have too, such as a cluster that does not answer.
+// would have too, such as a cluster that does not respond.
 func (im Import) Run(ctx context.Context, files []string, report func(Result)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -150,7 +150,7 @@ func (p *planner) open(ctx context.Context, name string, read func(in io.Reader,
 	if err != nil {
 		return fmt.Errorf("cannot keep a copy of the input: %w", err)
 	}
-	if os.Remove(copied.Name()) != nil { // at once, so that a killed import leaves nothing. Windows refuses this
+	if os.Remove(copied.Name()) != nil { // at once, so that a killed import leaves nothing. Windows forbids this
 		defer os.Remove(copied.Name())
 	}
 	defer copied.Close()
@@ -224,18 +224,18 @@ func (p *planner) plan(file string, r *recording) *load {
 		l.wanted.parent = event.RunID(usableID(p.Prefix, r.parent))
 	}
 	l.result = Result{File: file, Grammar: event.GrammarStrict, Events: len(r.events)}
-	if r.flaw != nil {
+	if r.violation != nil {
 		l.result.Grammar = event.GrammarLenient
-		l.note("it is lenient, because it breaks the strict grammar: %v", r.flaw)
+		l.addNote("it is lenient, because it breaks the strict grammar: %v", r.violation)
 	}
 	if r.inside != nil {
-		l.note("it is inside run %q, so it got all events between its start and its end", r.inside.id)
+		l.addNote("it is inside run %q, so it got all events between its start and its end", r.inside.id)
 	}
 	if !r.ended {
-		l.note("it has no end, so the cluster closes it as lost")
+		l.addNote("it has no end, so the cluster closes it as lost")
 	}
-	if r.late > 0 {
-		l.note("%s after the end of the run left out, from line %d", cli.Plural(uint64(r.late), "event"), r.lateLine)
+	if r.afterEnd > 0 {
+		l.addNote("%s after the end of the run left out, from line %d", cli.Plural(uint64(r.afterEnd), "event"), r.afterEndLine)
 	}
 	return l
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file writes one recording into the cluster. It finds or creates the run, and appends the events that are missing. So an
+// import can be repeated after any failure.
+
 // The lease of a run that is being imported. The run has no takeover window, so it is never offered to hosts. The lease
 // is as long as possible, because an import that was killed can continue the run only until it expires.
 const (
@@ -89,7 +92,7 @@ func (l *load) findOrCreate(ctx context.Context, names ids) (event.Run, error) {
 		RunID: names.run, ThreadID: names.thread, ParentRunID: names.parent, Started: new(false),
 		Holder: holder, LeaseMs: leaseMs, TakeoverMs: new(int64(0)), IdempotencyKey: l.origin.Digest,
 	}
-	if l.rec.flaw != nil {
+	if l.rec.violation != nil {
 		n.Grammar = event.GrammarLenient
 	}
 	if n.Metadata, err = rawjson.Marshal(map[string]event.Import{"import": l.origin}); err != nil {
@@ -114,15 +117,15 @@ func (l *load) append(ctx context.Context, run event.Run, events []event.Event) 
 		batch := nextBatch(events[at:])
 		done, err := l.cl.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Expect: &at, Events: batch})
 		var (
-			question *event.InterruptNotPending
-			invalid  *event.InvalidEvent
+			notPending *event.InterruptNotPending
+			invalid    *event.InvalidEvent
 		)
 		switch {
 		case err == nil:
 			at, l.result.Added = done.Tail, l.result.Added+len(batch)
-		case errors.As(err, &question) && question.Status == event.InterruptReplaced && changeStart(batch, withoutAskers):
-		case errors.As(err, &question) && changeStart(batch, withoutAnswers):
-			l.note("it resumes interrupt %q, which is not pending: input.resume was stored as input.recordedResume", question.InterruptID)
+		case errors.As(err, &notPending) && notPending.Status == event.InterruptReplaced && changeStart(batch, withoutInterruptedRuns):
+		case errors.As(err, &notPending) && changeStart(batch, withoutDecisions):
+			l.addNote("it resumes interrupt %q, which is not pending: input.resume was stored as input.recordedResume", notPending.InterruptID)
 		case errors.As(err, &invalid) && invalid.Index < len(batch):
 			return &eventfile.LineError{Line: l.rec.events[int(at)+invalid.Index].Line, Err: errors.New(invalid.Reason)}
 		default:
@@ -165,18 +168,18 @@ func (l *load) hasAll(ctx context.Context, run event.Run, events []event.Event) 
 	if err != nil || len(page.Records) == 0 {
 		return false, err
 	}
-	return bytes.Equal(withoutAnswers(page.Records[0].Raw), withoutAnswers(events[last].Raw)), nil
+	return bytes.Equal(withoutDecisions(page.Records[0].Raw), withoutDecisions(events[last].Raw)), nil
 }
 
 // discard deletes a run that the cluster closed before an earlier import had written all its events.
 func (l *load) discard(ctx context.Context, id event.RunID) {
 	if err := l.cl.DeleteRun(ctx, id); err != nil {
-		l.note("an earlier import left the incomplete run %s, which could not be deleted: %v", id, err)
+		l.addNote("an earlier import left the incomplete run %s, which could not be deleted: %v", id, err)
 		return
 	}
-	l.note("it replaces the incomplete run %s of an earlier import", id)
+	l.addNote("it replaces the incomplete run %s of an earlier import", id)
 }
 
-func (l *load) note(format string, args ...any) {
+func (l *load) addNote(format string, args ...any) {
 	l.result.Notes = append(l.result.Notes, fmt.Sprintf(format, args...))
 }

@@ -15,10 +15,10 @@ type recording struct {
 	// run, thread and parent are the recorded ids. Each can be empty.
 	run, thread, parent string
 	started, ended      bool
-	flaw                error   // the first violation of the strict grammar
-	inside              *extent // see [extent]
-	// late is the number of events after the end, which no run can store. The first one is on line lateLine.
-	late, lateLine int
+	violation           error      // the first violation of the strict grammar
+	inside              *runExtent // see [runExtent]
+	// afterEnd is the number of events after the end, which no run can store. The first one is on line afterEndLine.
+	afterEnd, afterEndLine int
 }
 
 func isEnd(e eventfile.Entry) bool {
@@ -27,7 +27,7 @@ func isEnd(e eventfile.Entry) bool {
 
 func (r *recording) add(e eventfile.Entry) {
 	if r.ended {
-		r.late, r.lateLine = r.late+1, cmp.Or(r.lateLine, e.Line)
+		r.afterEnd, r.afterEndLine = r.afterEnd+1, cmp.Or(r.afterEndLine, e.Line)
 		return
 	}
 	r.events, r.ended = append(r.events, e), isEnd(e)
@@ -40,7 +40,7 @@ func (r *recording) add(e eventfile.Entry) {
 
 // check sets r.flaw. It returns an error if not even a lenient run would accept the events.
 func (r *recording) check() error {
-	if r.flaw = r.walk(true); r.flaw == nil {
+	if r.violation = r.walk(true); r.violation == nil {
 		return nil
 	}
 	return r.walk(false)
@@ -86,7 +86,7 @@ func (r *recording) durationMs() *int64 {
 	var first, last event.Time
 	n := 0
 	for _, e := range r.events {
-		if at, ok := event.ParseTimestamp(member(e.Raw, "timestamp")); ok {
+		if at, ok := event.ParseTimestamp(field(e.Raw, "timestamp")); ok {
 			if n++; n == 1 {
 				first = at
 			}

@@ -17,69 +17,69 @@ import (
 // each other, and for a subagent's run inside another run. It can be wrong if two runs write at the same time, so such a
 // file is rejected unless each of these events shows its run.
 type layout struct {
-	events []place
-	runs   []*extent // in the order of their starts
+	events []layoutEvent
+	runs   []*runExtent // in the order of their starts
 }
 
-// place is an event in a layout.
-type place struct {
-	run  *extent // nil while it is unknown
+// layoutEvent is what a layout knows about one event.
+type layoutEvent struct {
+	run  *runExtent // nil while it is unknown
 	line int32
 	end  bool // the event is RUN_FINISHED or RUN_ERROR
-	// doubt means that the event has the id of a message or call of run, but can also belong to another run.
-	doubt bool
+	// ambiguous means that the event has the id of a message or call of run, but can also belong to another run.
+	ambiguous bool
 }
 
-// extent is a run in a layout. Positions count the events of the file from 0.
-type extent struct {
+// runExtent is a run in a layout. Positions count the events of the file from 0.
+type runExtent struct {
 	id          string // as recorded; can be empty
 	first, last int    // positions of its events
 	// inside is the run that was open at its start, if some of its events do not show that they are its own.
-	inside *extent
+	inside *runExtent
 }
 
 // chatHint is for a file that may be from another program.
 const chatHint = "to bring in a chat, append RUN_STARTED with its messages as the input and RUN_FINISHED in one request"
 
-// errForeign is the error for such a file if its objects have a type, too.
-var errForeign = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; " + chatHint)
+// errNotAGUI is the error for such a file if its objects have a type, too.
+var errNotAGUI = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; " + chatHint)
 
 // readLayout reads a whole stream. It stops at the first error.
 func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
-	s := survey{named: map[string]*surveyed{}, subjects: map[subject]*surveyed{}}
-	known := false
+	s := layoutBuilder{named: map[string]*runInProgress{}, subjects: map[subject]*runInProgress{}}
+	sawAGUIEvent := false
 	for reader := eventfile.NewReader(in); ctx.Err() == nil; {
 		e, err := reader.Next()
 		switch {
 		case errors.Is(err, io.EOF) && len(s.events) == 0:
 			return nil, errors.New("the file has no event")
-		case errors.Is(err, io.EOF) && !known:
-			return nil, errForeign
+		case errors.Is(err, io.EOF) && !sawAGUIEvent:
+			return nil, errNotAGUI
 		case errors.Is(err, io.EOF):
 			return &s.layout, s.complete()
-		case !known && errors.As(err, new(*event.SyntaxError)):
+		case !sawAGUIEvent && errors.As(err, new(*event.SyntaxError)):
 			return nil, fmt.Errorf("%w; %s", err, chatHint)
 		case err != nil:
 			return nil, err
 		}
-		known = known || e.Header.Type != event.TypeUnknown
+		sawAGUIEvent = sawAGUIEvent || e.Header.Type != event.TypeUnknown
 		s.add(e)
 	}
 	return nil, ctx.Err()
 }
 
-// survey makes a layout with the events that show their run: by its id, or by a message or call that it has begun.
-type survey struct {
+// layoutBuilder makes a layout with the events that show their run: by its id, or by a message or call that it has begun.
+type layoutBuilder struct {
 	layout
-	current  *surveyed             // the run of the last such event
-	previous event.Type            // of the last event
-	named    map[string]*surveyed  // the latest run with each id
-	subjects map[subject]*surveyed // the messages and calls of runs that have not ended
+	current  *runInProgress             // the run of the last such event
+	previous event.Type                 // of the last event
+	named    map[string]*runInProgress  // the latest run with each id
+	subjects map[subject]*runInProgress // the messages and calls of runs that have not ended
 }
 
-// surveyed is a run in a survey.
-type surveyed struct {
-	extent
+// runInProgress is a run in a [layoutBuilder].
+type runInProgress struct {
+	runExtent
 	started, ended bool
 	subjects       []subject
 }
@@ -90,31 +90,31 @@ type subject struct {
 	id   string
 }
 
-func (s *survey) add(e eventfile.Entry) {
+func (s *layoutBuilder) add(e eventfile.Entry) {
 	var (
-		run *surveyed
-		p   = place{line: int32(e.Line), end: isEnd(e)}
+		run *runInProgress
+		p   = layoutEvent{line: int32(e.Line), end: isEnd(e)}
 	)
 	if e.Header.Type == event.TypeRunStarted || s.current == nil {
 		run = s.start(e)
 	} else if run = s.byName(e); run == nil {
-		run, p.doubt = s.bySubject(e.Header)
+		run, p.ambiguous = s.bySubject(e.Header)
 	}
 	if run != nil {
-		if p.run = &run.extent; !p.doubt {
+		if p.run = &run.runExtent; !p.ambiguous {
 			s.current, run.last = run, len(s.events)
 		}
 	}
 	s.events, s.previous = append(s.events, p), e.Header.Type
-	s.remember(e)
+	s.trackSubjects(e)
 }
 
 // start returns the run that an event starts. Some producers send RUN_STARTED twice in a row, or after other events.
-func (s *survey) start(e eventfile.Entry) *surveyed {
+func (s *layoutBuilder) start(e eventfile.Entry) *runInProgress {
 	run, id := s.current, recordedID(e, "runId", "run_id")
 	if run == nil || run.ended || run.started && (s.previous != event.TypeRunStarted || id != run.id) {
-		run = &surveyed{extent: extent{first: len(s.events)}}
-		s.runs = append(s.runs, &run.extent)
+		run = &runInProgress{runExtent: runExtent{first: len(s.events)}}
+		s.runs = append(s.runs, &run.runExtent)
 	}
 	if e.Header.Type == event.TypeRunStarted {
 		if run.id, run.started = id, true; id != "" {
@@ -126,7 +126,7 @@ func (s *survey) start(e eventfile.Entry) *surveyed {
 
 // byName returns the run whose id an event has. Some producers end a run with another id than its own. So the id of a
 // run that was over when the latest run started does not count.
-func (s *survey) byName(e eventfile.Entry) *surveyed {
+func (s *layoutBuilder) byName(e eventfile.Entry) *runInProgress {
 	run := s.named[recordedID(e, "runId", "run_id")]
 	if run == nil || run.ended && run.last < s.runs[len(s.runs)-1].first {
 		return nil
@@ -135,7 +135,7 @@ func (s *survey) byName(e eventfile.Entry) *surveyed {
 }
 
 // bySubject returns the run that has begun the message or call of an event.
-func (s *survey) bySubject(h event.Header) (run *surveyed, doubt bool) {
+func (s *layoutBuilder) bySubject(h event.Header) (run *runInProgress, ambiguous bool) {
 	switch h.Type {
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd,
 		event.TypeToolCallArgs, event.TypeToolCallEnd:
@@ -158,8 +158,8 @@ func subjectOf(h event.Header) subject {
 	return subject{false, h.ID}
 }
 
-// remember notes that the current run begins a message or call, or ends.
-func (s *survey) remember(e eventfile.Entry) {
+// trackSubjects records that the current run begins a message or call, or ends.
+func (s *layoutBuilder) trackSubjects(e eventfile.Entry) {
 	run := s.current
 	switch e.Header.Type {
 	case event.TypeTextMessageStart, event.TypeReasoningMessageStart, event.TypeToolCallStart,
@@ -182,16 +182,16 @@ func (s *survey) remember(e eventfile.Entry) {
 // complete gives a run to the events that do not show theirs. It fails if that would be a guess.
 func (l *layout) complete() error {
 	var (
-		open    []*extent // in the order of their starts
-		ended   *extent   // the run that ended last
-		mixed   bool      // since runs began to overlap, one of them has written while a later one was open
-		unclear error     // about the first event of this overlap that does not show its run
+		open    []*runExtent // in the order of their starts
+		ended   *runExtent   // the run that ended last
+		mixed   bool         // since runs began to overlap, one of them has written while a later one was open
+		unclear error        // about the first event of this overlap that does not show its run
 	)
 	for at := range l.events {
 		p := &l.events[at]
 		if p.run != nil && p.run.first == at {
 			// A run without an end is over if nothing more of it is known.
-			open = append(slices.DeleteFunc(open, func(run *extent) bool { return run.last < at }), p.run)
+			open = append(slices.DeleteFunc(open, func(run *runExtent) bool { return run.last < at }), p.run)
 		}
 		if len(open) < 2 {
 			mixed, unclear = false, nil
@@ -200,7 +200,7 @@ func (l *layout) complete() error {
 			mixed = true
 		}
 		switch {
-		case p.run != nil && !p.doubt:
+		case p.run != nil && !p.ambiguous:
 		case len(open) == 0, p.end && l.events[at-1].end: // some producers end a run twice
 			p.run = ended
 		default:
@@ -226,7 +226,7 @@ func (l *layout) complete() error {
 // eachRecording reads the stream of the layout again, and calls visit for each run in the order of their starts. It
 // stops at the first error. Events that were added to the stream in the meantime are not read.
 func (l *layout) eachRecording(in io.Reader, visit func(*recording) error) error {
-	reader, waiting, begun := eventfile.NewReader(in), l.runs, map[*extent]*recording{}
+	reader, waiting, begun := eventfile.NewReader(in), l.runs, map[*runExtent]*recording{}
 	for at, p := range l.events {
 		e, err := reader.Next()
 		if errors.Is(err, io.EOF) || err == nil && (int32(e.Line) != p.line || isEnd(e) != p.end) {

@@ -39,8 +39,8 @@ func divide(t *testing.T, words string) string {
 			if r.inside != nil {
 				text += " in " + r.inside.id
 			}
-			if r.late > 0 {
-				text += fmt.Sprint(" late ", r.late)
+			if r.afterEnd > 0 {
+				text += fmt.Sprint(" late ", r.afterEnd)
 			}
 			runs = append(runs, text)
 			return nil
@@ -131,7 +131,7 @@ func TestLayoutLosesNothing(t *testing.T) {
 		}
 		n := 0
 		err = l.eachRecording(strings.NewReader(stream(words)), func(r *recording) error {
-			n += len(r.events) + r.late
+			n += len(r.events) + r.afterEnd
 			return nil
 		})
 		if err != nil || n != 10 {
@@ -152,7 +152,7 @@ func TestFileChangesAfterItsLayout(t *testing.T) {
 
 func TestFileOfAnotherProgram(t *testing.T) {
 	t.Parallel()
-	if _, err := readLayout(t.Context(), strings.NewReader(`{"type":"user","message":{}}`+"\n"+`{"type":"assistant"}`)); err != errForeign {
+	if _, err := readLayout(t.Context(), strings.NewReader(`{"type":"user","message":{}}`+"\n"+`{"type":"assistant"}`)); err != errNotAGUI {
 		t.Error(err)
 	}
 }

@@ -60,21 +60,21 @@ func (s *Stream) Close() {
 	s.running.Wait()
 }
 
-// Writer returns a function that sends a line and waits for its answer. members are those of the line,
+// Writer returns a function that sends a line and waits for its response. fields are the JSON fields of the line,
 // except its id, which is the number of the writer.
-func (s *Stream) Writer() func(members []byte) error {
+func (s *Stream) Writer() func(fields []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := fmt.Sprintf(`{"id":%d,`, len(s.writers))
 	done := make(chan error, 1)
 	s.writers = append(s.writers, done)
-	return func(members []byte) error {
+	return func(fields []byte) error {
 		s.mu.Lock()
 		if s.ended != nil {
 			defer s.mu.Unlock()
 			return s.ended
 		}
-		s.out = append(append(append(s.out, id...), members...), "}\n"...)
+		s.out = append(append(append(s.out, id...), fields...), "}\n"...)
 		s.mu.Unlock()
 		s.signal()
 		return <-done
@@ -111,10 +111,10 @@ func (s *Stream) send() {
 	}
 }
 
-// receive gives each answer to its writer.
-func (s *Stream) receive(answers *bufio.Reader) {
+// receive gives each response to its writer.
+func (s *Stream) receive(responses *bufio.Reader) {
 	for {
-		line, err := answers.ReadSlice('\n')
+		line, err := responses.ReadSlice('\n')
 		if err != nil {
 			s.end(err)
 			return

@@ -26,7 +26,7 @@ type Result struct {
 // Op makes one request of a closed loop.
 type Op func() error
 
-// Run calls each op again and again in its own goroutine. Each call starts after the answer to the previous
+// Run calls each op again and again in its own goroutine. Each call starts after the response to the previous
 // one. Run first warms up for a fifth of d, at most one second, and then measures for d. After an error the op
 // is called again one millisecond later.
 func Run(ctx context.Context, ops []Op, d time.Duration) Result {

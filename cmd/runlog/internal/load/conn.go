@@ -74,7 +74,7 @@ func (c *Conn) Close() {
 	}
 }
 
-// StatusError is an answer other than 2xx.
+// StatusError is a response other than 2xx.
 type StatusError struct {
 	Status int
 	Body   string
@@ -83,7 +83,7 @@ type StatusError struct {
 // Error returns the status and the beginning of the body.
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d: %s", e.Status, e.Body) }
 
-// Do sends a preformatted request and reads the answer. It ignores the body, except in a [*StatusError]. After
+// Do sends a preformatted request and reads the response. It ignores the body, except in a [*StatusError]. After
 // any other error the next call opens a new connection.
 func (c *Conn) Do(request []byte) error {
 	if c.c == nil {
@@ -96,7 +96,7 @@ func (c *Conn) Do(request []byte) error {
 	}
 	_, err := c.c.Write(request)
 	if err == nil {
-		err = c.answer()
+		err = c.readResponse()
 	}
 	if err != nil && !errors.As(err, new(*StatusError)) {
 		c.Close()
@@ -104,7 +104,7 @@ func (c *Conn) Do(request []byte) error {
 	return err
 }
 
-func (c *Conn) answer() error {
+func (c *Conn) readResponse() error {
 	line, err := c.r.ReadSlice('\n')
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func (c *Conn) answer() error {
 
 var contentLength = []byte("content-length:")
 
-// header reads the header and returns the length of the body, or -1 if it is not given. Among the answers to
+// header reads the header and returns the length of the body, or -1 if it is not given. Among the responses to
 // writes, only a 204 has no length.
 func (c *Conn) header() (length int, err error) {
 	length = -1

@@ -76,7 +76,7 @@ func TestRun(t *testing.T) {
 	})
 }
 
-// TestQuantiles: the quantiles of numbers with a known answer are correct.
+// TestQuantiles: the quantiles of numbers with a known result are correct.
 func TestQuantiles(t *testing.T) {
 	t.Parallel()
 	var d []time.Duration
@@ -91,13 +91,13 @@ func TestQuantiles(t *testing.T) {
 	}
 }
 
-// Other servers answer 204, which has no length. Any other answer without a length is an error.
+// Other servers return 204, which has no length. Any other response without a length is an error.
 func TestConnNoContent(t *testing.T) {
 	t.Parallel()
 	status := http.StatusNoContent
 	addr := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
-		http.NewResponseController(w).Flush() // sends the answer chunked if it may have a body
+		http.NewResponseController(w).Flush() // sends the response chunked if it may have a body
 	})
 	c, err := load.Dial(addr)
 	if err != nil {

@@ -56,14 +56,14 @@ func FollowHTTP2(ctx context.Context, addr, path string, n int) (*Followers, err
 		if err != nil {
 			return nil, err
 		}
-		answer, err := conn.RoundTrip(request)
+		response, err := conn.RoundTrip(request)
 		if err != nil {
 			return nil, errors.Join(err, conn.Close())
 		}
 		return struct {
 			io.Reader
 			io.Closer
-		}{answer.Body, conn}, nil
+		}{response.Body, conn}, nil
 	})
 }
 
@@ -96,17 +96,17 @@ var dataLine = []byte("\ndata")
 
 func (f *Followers) read(conn io.Reader) {
 	defer f.lost.Add(1)
-	buf, kept := make([]byte, 2048), 0
+	buf, carried := make([]byte, 2048), 0
 	for {
-		n, err := conn.Read(buf[kept:])
+		n, err := conn.Read(buf[carried:])
 		if err != nil {
 			return
 		}
-		n += kept
+		n += carried
 		if found := bytes.Count(buf[:n], dataLine); found > 0 {
 			f.events.Add(int64(found))
 		}
-		kept = copy(buf, buf[max(0, n-len(dataLine)+1):n]) // the text can be divided between two reads
+		carried = copy(buf, buf[max(0, n-len(dataLine)+1):n]) // the text can be divided between two reads
 	}
 }
 

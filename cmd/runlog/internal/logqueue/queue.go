@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxBytes limits the lines that wait. Beyond it, the oldest are dropped, so the last words of a process stay.
+	// maxBytes limits the lines that wait. Beyond it, the oldest are dropped, so the last lines of a process stay.
 	maxBytes = 1 << 20
 	// writeWait is how long a write waits for the output. So a working output has each line before the process can crash.
 	writeWait = 20 * time.Millisecond
@@ -30,7 +30,7 @@ type Queue struct {
 	reported uint64 // the part of dropped that the output knows
 }
 
-// New returns a queue before output. report writes a note in the place of dropped lines.
+// New returns a queue before output. report writes a note instead of dropped lines.
 func New(output io.Writer, report func(to io.Writer, lines uint64)) *Queue {
 	return &Queue{output: output, report: report}
 }
@@ -53,7 +53,7 @@ func (q *Queue) Dropped() uint64 {
 	return q.dropped
 }
 
-// add reports whether the output works.
+// add queues a text, and starts the goroutine that writes. It reports whether the output works.
 func (q *Queue) add(text []byte) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -64,7 +64,7 @@ func (q *Queue) add(text []byte) bool {
 	q.bytes += len(text)
 	if q.emptied == nil {
 		q.emptied = make(chan struct{})
-		go q.empty()
+		go q.drain()
 	}
 	return !q.blocked
 }
@@ -78,8 +78,8 @@ func (q *Queue) pop() []byte {
 	return text
 }
 
-// empty writes until nothing waits.
-func (q *Queue) empty() {
+// drain writes until nothing waits.
+func (q *Queue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.waiting) > 0 {
@@ -89,7 +89,7 @@ func (q *Queue) empty() {
 		if missing > 0 {
 			q.report(q.output, missing)
 		}
-		_, _ = q.output.Write(text) // there is no other place for the error of a log
+		_, _ = q.output.Write(text) // the error of a log cannot be reported anywhere
 		q.mu.Lock()
 	}
 	close(q.emptied)

@@ -78,7 +78,7 @@ func (c *child) run(ctx context.Context) {
 			c.idle(ctx, -1)
 			delay = firstDelay
 		default:
-			c.cfg.Report(fmt.Sprintf("%s died (%s), restarting in %s", c.node.ID, how(err), delay))
+			c.cfg.Report(fmt.Sprintf("%s died (%s), restarting in %s", c.node.ID, exitReason(err), delay))
 			c.idle(ctx, delay)
 			delay = min(2*delay, lastDelay)
 		}
@@ -96,7 +96,7 @@ func stoppedBySignal(err error) bool {
 	return ok && status.Signaled() && status.Signal() == syscall.SIGTERM
 }
 
-func how(err error) string {
+func exitReason(err error) string {
 	if err == nil {
 		return "exit status 0"
 	}
@@ -208,15 +208,15 @@ func (c *child) release() {
 	}
 }
 
-// alive resets the count of unexpected ends.
-func (c *child) alive() {
+// resetDeaths resets the count of unexpected ends.
+func (c *child) resetDeaths() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deaths = 0
 }
 
-// hopeless returns an error if the process has ended unexpectedly three times.
-func (c *child) hopeless() error {
+// checkCrashLoop returns an error if the process has ended unexpectedly three times.
+func (c *child) checkCrashLoop() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.deaths < 3 {

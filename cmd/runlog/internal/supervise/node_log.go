@@ -9,7 +9,7 @@ import (
 
 // Limits of what a nodeLog keeps in memory.
 const (
-	keptLines    = 8
+	maxLastLines = 8
 	maxLineBytes = 4096
 )
 
@@ -23,9 +23,9 @@ type nodeLog struct {
 	file   io.Writer
 	report func(string)
 
-	mu   sync.Mutex
-	part []byte // the current, incomplete line
-	kept []string
+	mu        sync.Mutex
+	part      []byte // the current, incomplete line
+	lastLines []string
 }
 
 // Write never returns an error, because a full disk must not block the child.
@@ -45,10 +45,10 @@ func (l *nodeLog) Write(p []byte) (int, error) {
 }
 
 func (l *nodeLog) line(s string) {
-	if len(l.kept) == keptLines {
-		l.kept = append(l.kept[:0], l.kept[1:]...)
+	if len(l.lastLines) == maxLastLines {
+		l.lastLines = append(l.lastLines[:0], l.lastLines[1:]...)
 	}
-	l.kept = append(l.kept, s)
+	l.lastLines = append(l.lastLines, s)
 	isError := strings.Contains(s, "level=ERROR") || strings.Contains(s, `"level":"ERROR"`)
 	raft := strings.Contains(s, "component=raft") || strings.Contains(s, `"component":"raft`)
 	if isError && !raft || strings.Contains(s, IgnoredWarning) || strings.HasPrefix(s, "panic:") || strings.HasPrefix(s, "fatal error:") {
@@ -60,5 +60,5 @@ func (l *nodeLog) line(s string) {
 func (l *nodeLog) last() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append([]string(nil), l.kept...)
+	return append([]string(nil), l.lastLines...)
 }

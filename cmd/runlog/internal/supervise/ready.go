@@ -35,10 +35,10 @@ func (c *child) ready(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if isReady(ctx, c.node.URL()) {
-			c.alive()
+			c.resetDeaths()
 			return nil
 		}
-		if err := c.hopeless(); err != nil {
+		if err := c.checkCrashLoop(); err != nil {
 			return err
 		}
 		select {

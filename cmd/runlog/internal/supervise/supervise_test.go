@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// node answers /readyz until it gets a signal.
+// node serves /readyz until it gets a signal.
 func node(addr string) {
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
