@@ -38,7 +38,10 @@ func (s *session) packEndedRuns(ctx context.Context) {
 		}
 		sleep.For(ctx, checkEvery)
 		s.awaitUntil(ctx, due, func(now *fsm.ArchiveState) bool {
-			return now.SetAt != setAt || err == nil && now.WaitingRuns >= event.MaxPackRuns || due.IsZero() && now.WaitingRuns > 0
+			settingSent := now.SetAt != setAt
+			packIsFull := err == nil && now.WaitingRuns >= event.MaxPackRuns // after an error, the backoff comes first
+			firstRunWaits := due.IsZero() && now.WaitingRuns > 0
+			return settingSent || packIsFull || firstRunWaits
 		})
 	}
 }

@@ -35,6 +35,24 @@ const (
 	logHeaderBytes = len(logMagic) + 4*8 + 1 + 2*8
 )
 
+// The offsets of the fields in the header.
+const (
+	firstAt     = 8
+	lastAt      = 16
+	termAt      = 24
+	hashAt      = 32
+	secureAt    = 40
+	bodySumAt   = 41
+	headerSumAt = 49
+)
+
+// The values of the field "secure".
+const (
+	secureUnknown = 0
+	secureNo      = 1
+	secureYes     = 2
+)
+
 const (
 	// logWindow is the compression window. It limits the memory of writer and reader.
 	logWindow = 1 << 20
@@ -57,11 +75,11 @@ func (h *logHeader) encode() []byte {
 	}
 	switch {
 	case h.secure == nil:
-		b = append(b, 0)
+		b = append(b, secureUnknown)
 	case *h.secure:
-		b = append(b, 2)
+		b = append(b, secureYes)
 	default:
-		b = append(b, 1)
+		b = append(b, secureNo)
 	}
 	b = binary.BigEndian.AppendUint64(b, h.bodySum)
 	return binary.BigEndian.AppendUint64(b, xxhash.Sum64(b))
@@ -86,12 +104,12 @@ func readLogHeader(r io.Reader) (logHeader, error) {
 		return logHeader{}, badFormat("it does not begin with %s, or a newer version of runlog wrote it", logMagic)
 	}
 	number := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
-	h := logHeader{first: number(8), last: number(16), term: number(24), hash: number(32), bodySum: number(41)}
-	if number(49) != xxhash.Sum64(b[:49]) || h.first == 0 || h.first > h.last {
+	h := logHeader{first: number(firstAt), last: number(lastAt), term: number(termAt), hash: number(hashAt), bodySum: number(bodySumAt)}
+	if number(headerSumAt) != xxhash.Sum64(b[:headerSumAt]) || h.first == 0 || h.first > h.last {
 		return logHeader{}, badFormat("the checksum of its header does not match")
 	}
-	if b[40] != 0 {
-		h.secure = new(b[40] == 2)
+	if b[secureAt] != secureUnknown {
+		h.secure = new(b[secureAt] == secureYes)
 	}
 	return h, nil
 }

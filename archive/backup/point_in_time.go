@@ -42,7 +42,8 @@ func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (u
 		}
 		later := false
 		damage = eachDecoded(decoder, objects, o, func(at uint64, e event.Entry) {
-			if later = later || e.Time > t; !later {
+			later = later || e.Time > t
+			if !later {
 				index = max(index, at)
 			}
 		})

@@ -31,7 +31,8 @@ func (s *Shipper) repairGaps(ctx context.Context) {
 		needed := false
 		err := s.writeBaseIf(ctx, func() bool { needed = s.progress.needsBase(); return needed })
 		recordAttempt(ctx, s.cfg.Logger, s.progress, &s.progress.baseErr, "bases", err)
-		if s.repairPause.after(ctx, err); err != nil {
+		s.repairPause.after(ctx, err)
+		if err != nil {
 			continue
 		}
 		if needed {

@@ -124,7 +124,8 @@ func (a cancellableStore) Get(ctx context.Context, key string, offset, length in
 	opened := make(chan error, 1)
 	err := a.start(ctx, func() {
 		content, err := a.Store.Get(reading, key, offset, length)
-		if opened <- err; err == nil {
+		opened <- err
+		if err == nil {
 			defer content.Close()
 			_, err = io.Copy(w, content)
 			w.CloseWithError(err)

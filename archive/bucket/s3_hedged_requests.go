@@ -51,7 +51,8 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 	send := func() {
 		ctx, cancel := context.WithCancel(r.Context())
 		request, number := r.Clone(ctx), len(cancels)
-		if cancels = append(cancels, cancel); len(body) > 0 {
+		cancels = append(cancels, cancel)
+		if len(body) > 0 {
 			request.Body = io.NopCloser(bytes.NewReader(body))
 		}
 		running.Go(func() {
@@ -66,8 +67,9 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	running.Wait()
-	for close(results); len(results) > 0; {
-		if loser := <-results; loser.err == nil {
+	close(results)
+	for loser := range results {
+		if loser.err == nil {
 			loser.resp.Body.Close()
 		}
 	}

@@ -48,7 +48,8 @@ func parseRules(document []byte) (rules []lifecycleRule, err error) {
 		if written.Action != nil {
 			r, applies = written.googleRule.effect()
 		}
-		if r.name = strconv.Quote(written.ID); written.ID == "" {
+		r.name = strconv.Quote(written.ID)
+		if written.ID == "" {
 			r.name = fmt.Sprint("number ", i+1)
 		}
 		if applies {
@@ -144,8 +145,9 @@ func (g googleRule) effect() (r lifecycleRule, applies bool) {
 	if c.IsLive == nil || !*c.IsLive {
 		r.oldVersionDays = max(c.Age, *cmp.Or(c.DaysSinceNoncurrentTime, new(0)), 1)
 	}
-	return r, g.Action.Delete != nil && c.DaysSinceCustomTime == nil && c.CustomTimeBefore == "" &&
-		(len(suffixes) == 0 || slices.ContainsFunc(suffixes, canEndKey))
+	needsCustomTime := c.DaysSinceCustomTime != nil || c.CustomTimeBefore != ""
+	suffixCanMatch := len(suffixes) == 0 || slices.ContainsFunc(suffixes, canEndKey)
+	return r, g.Action.Delete != nil && !needsCustomTime && suffixCanMatch
 }
 
 // canEndKey reports whether a key of the archive can end with suffix. Keys end with a digit, ".parquet" or "owner".

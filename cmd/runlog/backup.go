@@ -157,7 +157,8 @@ func lostPacksError(lost []backup.LostPack) error {
 	var runs uint64
 	var list strings.Builder
 	for i, p := range lost {
-		if runs += p.Runs; i < maxNamed {
+		runs += p.Runs
+		if i < maxNamed {
 			fmt.Fprintf(&list, "%s (%s)\n", cli.OneLine(p.Key), cli.Plural(p.Runs, "run"))
 		}
 	}

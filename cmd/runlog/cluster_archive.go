@@ -61,7 +61,8 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 	default:
 		return change, cli.UsageError("the archive can be switched on or off. Its location is a flag of the nodes: serve --archive URL")
 	}
-	if change.TakeOver = c.TakeOver; c.TakeOver && c.Switch != "on" {
+	change.TakeOver = c.TakeOver
+	if c.TakeOver && c.Switch != "on" {
 		return change, cli.UsageError("--take-over needs on")
 	}
 	if c.KeepLocal != "" {

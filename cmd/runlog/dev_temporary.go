@@ -86,7 +86,8 @@ func awaitTemporary(ctx context.Context, url string) bool {
 			return false
 		}
 		if res, err := direct.RoundTrip(req); err == nil {
-			if res.Body.Close(); res.StatusCode == http.StatusOK {
+			res.Body.Close()
+			if res.StatusCode == http.StatusOK {
 				return true
 			}
 		}

@@ -98,14 +98,16 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 	continued := map[event.RunID]bool{}
 	for _, status := range []event.Status{event.StatusFailed, event.StatusLost} {
 		q := c.query()
-		if q.Status, q.Limit = cmp.Or(q.Status, status), event.MaxRunLimit; q.Status != status {
+		q.Status, q.Limit = cmp.Or(q.Status, status), event.MaxRunLimit
+		if q.Status != status {
 			continue
 		}
 		for run, err := range cl.RunsWith(ctx, q, cli.Latest) {
 			if err != nil {
 				return nil, err
 			}
-			if continued[run.RetryOf] = true; run.CallerRunID == "" || c.Caller != "" {
+			continued[run.RetryOf] = true
+			if run.CallerRunID == "" || c.Caller != "" {
 				runs = append(runs, event.Run{RunID: run.RunID, StartedAt: run.StartedAt})
 			}
 		}

@@ -72,7 +72,8 @@ func printStats(w io.Writer, stats *event.Stats) error {
 func printTokens(w io.Writer, usage []event.ModelUsage) {
 	cached := slices.ContainsFunc(usage, func(u event.ModelUsage) bool { return u.CachedInputTokens > 0 })
 	row := func(provider, model string, input, output, cachedInput any) {
-		if fmt.Fprintf(w, "%s\t%s\t%v\t%v", provider, model, input, output); cached {
+		fmt.Fprintf(w, "%s\t%s\t%v\t%v", provider, model, input, output)
+		if cached {
 			fmt.Fprintf(w, "\t%v", cachedInput)
 		}
 		fmt.Fprintln(w)

@@ -66,7 +66,8 @@ func Parse(expression, zone string, origin time.Time) (Table, error) {
 		return Table{}, fmt.Errorf("must have a minute 0-59, an hour 0-23, a day 1-31, a month 1-12 or JAN-DEC, and a weekday 0-7 or SUN-SAT: %w", err)
 	}
 	t := Table{fields: parsed.(*cron.SpecSchedule)}
-	if t.fields.Location = location; t.After(origin).IsZero() {
+	t.fields.Location = location
+	if t.After(origin).IsZero() {
 		return Table{}, ErrNever
 	}
 	return t, nil

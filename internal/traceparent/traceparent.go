@@ -23,7 +23,8 @@ type Parent struct {
 	Sampled bool
 }
 
-// Parse reads version 00 of the header traceparent, from W3C Trace Context.
+// Parse reads version 00 of the header traceparent, from W3C Trace Context. It has 55 characters: "00-", the trace id
+// in 32 hex digits, "-", the span id in 16, "-", and the flags in 2.
 func Parse(text string) (p Parent, ok bool) {
 	if len(text) != 55 {
 		return p, false

@@ -89,7 +89,8 @@ func (h claimingHosts) start(ctx context.Context) (client.ClaimedRun, time.Durat
 	})
 	run, err := h.claim(ctx, "idle")
 	arrived := time.Now()
-	if user.Wait(); ctx.Err() != nil {
+	user.Wait()
+	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	return run, arrived.Sub(began), err

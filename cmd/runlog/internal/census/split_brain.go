@@ -40,7 +40,8 @@ func (c Census) Split() *SplitError {
 	servers := map[string][]string{}
 	for _, v := range c.Responses {
 		if id := v.Cluster.ClusterID; id != "" {
-			if servers[id] = append(servers[id], v.Server); len(servers[id]) == 1 {
+			servers[id] = append(servers[id], v.Server)
+			if len(servers[id]) == 1 {
 				ids = append(ids, id)
 			}
 		}

@@ -44,7 +44,11 @@ func unsafeRune(r rune) bool {
 	case r < 0x20, r >= 0x7f && r < 0xa0:
 		return true
 	}
-	return r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 || r == 0x200e || r == 0x200f || r == 0x061c
+	// These characters of Unicode change the direction of text.
+	embedsOrOverrides := r >= 0x202a && r <= 0x202e
+	isolates := r >= 0x2066 && r <= 0x2069
+	marks := r == 0x200e || r == 0x200f || r == 0x061c
+	return embedsOrOverrides || isolates || marks
 }
 
 // OneLine returns printable text on one line.

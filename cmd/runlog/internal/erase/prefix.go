@@ -37,14 +37,16 @@ func checkPrefix(prefix string, ids []string) (warning string, err error) {
 	if last, _ := utf8.DecodeLastRuneInString(prefix); !inWord(last) {
 		return "", nil
 	}
-	var cut string
+	var cut string // an id that the prefix cuts inside a word
 	var whole, cutsOwner bool
 	for _, id := range ids {
 		rest := id[len(prefix):]
-		if next, _ := utf8.DecodeRuneInString(rest); !inWord(next) && (!strings.Contains(rest, ":") || rest[0] == ':' || rest[0] == '/') {
+		next, _ := utf8.DecodeRuneInString(rest)
+		inOwner := strings.Contains(rest, ":") // the name of an owner ends at a colon
+		if !inWord(next) && (!inOwner || rest[0] == ':' || rest[0] == '/') {
 			whole = true
-		} else if owner := strings.Contains(rest, ":"); cut == "" || owner && !cutsOwner {
-			cut, cutsOwner = id, owner
+		} else if cut == "" || inOwner && !cutsOwner {
+			cut, cutsOwner = id, inOwner
 		}
 	}
 	switch {

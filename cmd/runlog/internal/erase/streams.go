@@ -104,7 +104,8 @@ func (j *Job) deleteStreams(ctx context.Context, report *Report) (reasons map[ev
 	}
 	err, reasons = group.Wait(), map[event.StreamName]error{}
 	for i, name := range l.selected {
-		if reasons[name] = results[i]; results[i] == nil {
+		reasons[name] = results[i]
+		if results[i] == nil {
 			report.Streams++
 		}
 	}

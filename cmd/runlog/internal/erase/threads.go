@@ -62,7 +62,8 @@ func (j *Job) deleteAll(ctx context.Context, threads []event.ThreadSummary, repo
 	for deadline := (time.Time{}); len(threads) > 0 && (deadline.IsZero() || time.Now().Before(deadline)); {
 		results := j.deleteEach(ctx, threads)
 		for i, t := range threads {
-			if reasons[t.ThreadID] = results[i]; results[i] == nil {
+			reasons[t.ThreadID] = results[i]
+			if results[i] == nil {
 				deleted[t.ThreadID] = true
 			}
 		}

@@ -105,7 +105,8 @@ func (n ids) writeInto(object []byte) []byte {
 func (r *recording) eventsAs(n ids) []event.Event {
 	events := make([]event.Event, len(r.events))
 	for i, e := range r.events {
-		if events[i] = e.Event; e.Header.Type == event.TypeRunStarted || isEnd(e) {
+		events[i] = e.Event
+		if e.Header.Type == event.TypeRunStarted || isEnd(e) {
 			events[i].Raw = n.writeInto(e.Raw)
 		}
 	}

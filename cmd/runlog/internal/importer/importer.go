@@ -72,7 +72,8 @@ func (im Import) Run(ctx context.Context, files []string, report func(Result)) e
 		}
 	}()
 	for j := range p.jobs {
-		if <-j.done; j.result != nil {
+		<-j.done
+		if j.result != nil {
 			report(*j.result)
 		}
 	}

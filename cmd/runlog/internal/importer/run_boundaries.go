@@ -101,7 +101,8 @@ func (s *layoutBuilder) add(e eventfile.Entry) {
 		run, p.ambiguous = s.bySubject(e.Header)
 	}
 	if run != nil {
-		if p.run = &run.runExtent; !p.ambiguous {
+		p.run = &run.runExtent
+		if !p.ambiguous {
 			s.current, run.last = run, len(s.events)
 		}
 	}
@@ -117,7 +118,8 @@ func (s *layoutBuilder) start(e eventfile.Entry) *runInProgress {
 		s.runs = append(s.runs, &run.runExtent)
 	}
 	if e.Header.Type == event.TypeRunStarted {
-		if run.id, run.started = id, true; id != "" {
+		run.id, run.started = id, true
+		if id != "" {
 			s.named[id] = run
 		}
 	}
@@ -204,7 +206,8 @@ func (l *layout) complete() error {
 		case len(open) == 0, p.end && l.events[at-1].end: // some producers end a run twice
 			p.run = ended
 		default:
-			if p.run = open[len(open)-1]; len(open) > 1 && unclear == nil {
+			p.run = open[len(open)-1]
+			if len(open) > 1 && unclear == nil {
 				unclear = &eventfile.LineError{Line: int(p.line), Err: fmt.Errorf(
 					"runs %q and %q write at the same time, and this event has no runId: save the runs in separate files", open[len(open)-2].id, p.run.id)}
 			}
