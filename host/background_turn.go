@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -174,18 +175,18 @@ func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
 	}
 	id := event.RunID(backgroundPrefix(s.id) + strings.ToLower(rand.Text()))
 	if notices := s.takeNotices(); notices != nil {
-		return nil, h.writeNotices(s, id, state.newest(), notices)
+		return nil, writeNotices(h.ctx, h.cfg.Client, s, id, state.newest(), notices)
 	}
 	return h.createBackgroundRun(s, id, state.newest())
 }
 
 // writeNotices writes a run that has only notices, in one append.
-func (h *Host) writeNotices(s *session, id, parent event.RunID, notices []json.RawMessage) error {
+func writeNotices(ctx context.Context, c *client.Client, s *session, id, parent event.RunID, notices []json.RawMessage) error {
 	var events []event.Event
 	for _, notice := range notices {
 		events = append(events, translation.NewScribe(id, 1).Update(notice)...)
 	}
-	return writeWhole(h.ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, parent, nil, false, events...))
+	return writeWhole(ctx, c, id, translation.WholeRun(s.id, id, parent, nil, false, events...))
 }
 
 // createBackgroundRun creates a run with a lease. It returns nil if another run has made the thread busy meanwhile.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/translation"
 )
@@ -93,7 +94,7 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 			continue
 		}
 		id := hashedRun(s.id, "closed-", q.InterruptID)
-		input, results, stopped, err := h.closingContent(ctx, s.id, id, q)
+		input, results, stopped, err := closingContent(ctx, h.cfg.Client, s.id, id, q)
 		if err == nil {
 			err = writeWhole(ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, parent, input, false, results...))
 		}
@@ -116,15 +117,15 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 // closingContent returns the content of the run that closes an interrupt. input repeats the user's decision, if there
 // was one. If the turn was stopped, stopped is its last run, and results has a result for each call that the cluster
 // did not see in that run.
-func (h *Host) closingContent(ctx context.Context, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
-	runs, at, err := runsAround(ctx, h.cfg.Client, thread, q.RunID, endsTurn)
+func closingContent(ctx context.Context, c *client.Client, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
+	runs, at, err := runsAround(ctx, c, thread, q.RunID, endsTurn)
 	if err != nil {
 		return nil, nil, "", err
 	}
 	status, payload := "cancelled", json.RawMessage(nil)
 	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isBookkeeping(r) }); next >= 0 {
 		resuming := runs[at+1+next]
-		in, _ := inputOf(ctx, h.cfg.Client, resuming.RunID) // without the input, the interrupt is closed as cancelled
+		in, _ := inputOf(ctx, c, resuming.RunID) // without the input, the interrupt is closed as cancelled
 		givenStatus, givenPayload, ok := in.AnswerTo(q.InterruptID)
 		if ok {
 			status, payload = givenStatus, givenPayload
@@ -132,7 +133,7 @@ func (h *Host) closingContent(ctx context.Context, thread event.ThreadID, id eve
 		if ok && resuming.Status == event.StatusCancelled {
 			scribe := translation.NewScribe(id, 1)
 			for _, run := range runs[:at+2+next] {
-				if err := eachEvent(ctx, h.cfg.Client, run, scribe.Recall); err != nil {
+				if err := eachEvent(ctx, c, run, scribe.Recall); err != nil {
 					return nil, nil, "", err
 				}
 			}

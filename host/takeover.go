@@ -257,7 +257,7 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 // abandon ends a run whose host died. It does not release the run to let the cluster end it: a released run is free,
 // and the next host would take it over before the cluster can end it.
 func (h *Host) abandon(run *heldRun, background bool) error {
-	err := h.recall(run)
+	err := recall(h.ctx, h.cfg.Client, run)
 	switch {
 	case err != nil:
 		h.log.Warn("the calls of a run that ends are not marked as interrupted", "run", run.id(), "error", err)

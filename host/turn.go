@@ -89,7 +89,7 @@ func (h *Host) work(run *heldRun, job task) (err error) {
 	case <-run.ctx.Done():
 	}
 	if !job.orderly {
-		err = h.recall(run)
+		err = recall(h.ctx, h.cfg.Client, run)
 	}
 	var agent *process
 	var prompt json.RawMessage

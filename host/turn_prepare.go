@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -99,12 +100,12 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 // recall reads what is unfinished before a run continues or begins: the run itself, the runs of its turn before each
 // interrupt, and turns that have failed or were stopped.
 // It closes what they have left open, and gives each of their calls a result.
-func (h *Host) recall(run *heldRun) error {
+func recall(ctx context.Context, c *client.Client, run *heldRun) error {
 	isEnd := completesTurn
 	if run.input.Answers() { // a decision must not find the interrupt of a stopped turn
 		isEnd = endsTurn
 	}
-	runs, at, err := runsAround(h.ctx, h.cfg.Client, run.thread(), run.id(), isEnd)
+	runs, at, err := runsAround(ctx, c, run.thread(), run.id(), isEnd)
 	if err != nil {
 		return fmt.Errorf("read the unfinished runs: %w", err)
 	}
@@ -112,7 +113,7 @@ func (h *Host) recall(run *heldRun) error {
 		if !earlier.Ended && earlier.RunID != run.id() {
 			continue // another client works on it
 		}
-		if err := eachEvent(h.ctx, h.cfg.Client, earlier, run.scribe.Recall); err != nil {
+		if err := eachEvent(ctx, c, earlier, run.scribe.Recall); err != nil {
 			return fmt.Errorf("read the unfinished runs: %w", err)
 		}
 	}
