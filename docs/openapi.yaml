@@ -3050,7 +3050,7 @@ components:
         ended: {type: boolean}
         endedAt: {$ref: "#/components/schemas/Number"}
         value: {description: What the child's agent has returned.}
-        unset: {description: "The member unset of the child's last step record: the fields of a typed value that were not set."}
+        unset: {description: "The field unset of the child's last step record: the fields of a typed value that were not set."}
         error: {type: string, description: Why the call has no value.}
         code: {type: string, description: "step_timeout, question_expired, or the code of the child's RUN_ERROR."}
         cause: {type: object, additionalProperties: true, description: "The cause in the child's failure record, or else that failure without its stack."}
