@@ -75,7 +75,7 @@ const resumeAll =
   "Resume all agents? Their waiting runs start, and schedules create runs again. An agent with a pause of its own stays paused.";
 
 /**
- * Returns JSON, or the problem if the reader may not see it.
+ * Returns the JSON of a GET request. If access is denied, it returns the problem and does not throw.
  * @param {string} path
  */
 const allowed = (path) => get(path).catch((e) => (e instanceof Problem && e.status === 403 ? e : Promise.reject(e)));

@@ -1,5 +1,5 @@
-// The frame of every page: navigation, the state of the connection, errors. The path says which view it shows, as it
-// says which resource the API returns.
+// The entry point of the web UI. It draws the frame around every view (navigation, connection state and errors), and
+// loads the view that the URL's path names.
 import { render, html, nothing } from "./libraries/lit-html/lit-html.js";
 import { listenForSlash, searchBox } from "./search/search-box.js";
 import { authorization, signIn, signOut } from "./api/credential.js";

@@ -1,4 +1,4 @@
-// The state of the archive, on the page of the cluster.
+// The state of the archive, as a section of the cluster view.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { figure } from "./list-summary.js";
 import { ago, bytes, count, duration, number, roundDuration } from "./text/format.js";

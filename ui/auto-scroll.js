@@ -1,4 +1,4 @@
-// Keeps the reader of a growing transcript at its end, but only a reader who is there.
+// Scrolls a growing transcript to its end, unless the user has scrolled up.
 
 /** How many pixels above the end still count as the end. */
 const near = 48;
@@ -11,7 +11,7 @@ export class EndKeeper {
 
   /**
    * @param {() => Element | null} box returns the element that scrolls
-   * @param {() => void} changed is called when the reader leaves or reaches the end
+   * @param {() => void} changed is called when the user leaves or reaches the end
    */
   constructor(box, changed) {
     this.box = box;
@@ -23,7 +23,7 @@ export class EndKeeper {
         if (!el || (e.target === document ? document.scrollingElement : e.target) !== el) return;
         const was = this.atEnd;
         const low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
-        this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // a text that grows is no reason to leave the end
+        this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // only scrolling up leaves the end
         this.#top = el.scrollTop;
         if (was !== this.atEnd) changed();
       },
@@ -31,7 +31,7 @@ export class EndKeeper {
     );
   }
 
-  /** Keeps what is in view in its place while something is added above it. */
+  /** Keeps the visible content still when the next drawing adds content above it. */
   hold() {
     const el = this.box();
     if (!el) return;
@@ -39,7 +39,7 @@ export class EndKeeper {
     this.#below = el.scrollHeight - el.scrollTop;
   }
 
-  /** Stays at the place that the page has just scrolled to. */
+  /** Stops following the end, so that the current scroll position stays. */
   stay() {
     this.atEnd = false;
     this.changed();

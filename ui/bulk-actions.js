@@ -1,4 +1,5 @@
-// Cancels or retries all runs of a filter: it counts them, asks, and shows the progress.
+// The dialog that cancels or retries all runs of a filter. It counts the runs, lets the user confirm, and shows the
+// progress.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { cancelsQuestions, isUpgraded, mayAnywhere } from "./api/permissions.js";
 import { get, isOfArchive, isTemporary, Problem, runPath, send, withCursor } from "./api/request.js";
@@ -17,17 +18,17 @@ import { count, number } from "./text/format.js";
  * @property {string} done the word for a run that it has changed
  * @property {string} needless the words for a run that did not need it
  * @property {string} effect
- * @property {boolean} [leavesQuestions] unless the reader includes them
+ * @property {boolean} [leavesQuestions] unless the user includes them
  * @property {string[]} statuses of the runs that it can change
- * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds chooses among the runs. A round ends before
- *   the next begins
+ * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds selects the runs to change, and groups
+ *   them into rounds. A round ends before the next begins
  * @property {(runId: string, questions: boolean) => Promise<boolean>} send reports whether it has changed the run. It
- *   can be repeated
+ *   is safe to retry
  */
 
 /** A browser has six connections to a node, and the list needs two. */
 const atOnce = 4;
-/** The dialog names this many refused runs. */
+/** The dialog names this many rejected runs. */
 const mostRefusals = 20;
 
 /**
@@ -56,8 +57,8 @@ const actions = [
     effect:
       "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
     rounds(runs) {
-      // The end of one run must start no work in another: it could free a thread or a place, or fail the call of its
-      // caller.
+      // The end of one run must not start work in another. It could free a thread or a concurrency slot, or fail the
+      // call of its caller. So runs that wait are cancelled first, and children after their callers.
       const chosen = runs.filter((r) => !r.deferOn);
       const ids = new Set(chosen.map((r) => r.runId));
       const roundOf = (/** @type {Listed} */ r) =>
@@ -113,11 +114,11 @@ class Batch {
   needless = 0;
   /** @type {{runId: string, why: string}[]} */
   refused = [];
-  /** Whether the last request got no answer. */
+  /** Whether the last request got no response. */
   stalled = false;
   stopped = false;
   /**
-   * How many questions of the filter the action leaves open, if that is known.
+   * How many interrupts of the filter the action leaves open, if that is known.
    * @type {number | undefined}
    */
   questions = 0;
@@ -125,7 +126,7 @@ class Batch {
   /** @type {Listed[]} */
   #runs = [];
   /**
-   * The runs that have asked those questions.
+   * The interrupted runs that have raised those interrupts.
    * @type {Listed[]}
    */
   #askers = [];
@@ -186,7 +187,7 @@ class Batch {
     }
   }
 
-  /** It leaves out the children of the selected runs, because the cancel of a caller closes their questions. */
+  /** Counts open interrupts. Children of the selected runs do not count, because cancelling a caller closes theirs. */
   async #countQuestions() {
     if (!this.action.leavesQuestions || this.query.has("wait")) return;
     const askers = [];
@@ -196,7 +197,7 @@ class Batch {
         askers.push(...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")));
       this.questions = this.stopped ? undefined : askers.reduce((sum, r) => sum + (r.pendingInterrupts ?? 0), 0);
     } catch {
-      this.questions = undefined; // the reader can still cancel the open runs
+      this.questions = undefined; // the user can still cancel the open runs
     }
     this.#askers = askers;
   }
@@ -219,7 +220,7 @@ class Batch {
   }
 
   /**
-   * Repeats the request until the cluster has decided, or the reader stops.
+   * Repeats the request until the cluster has decided, or the user stops.
    * @param {string} runId
    */
   async #change(runId) {
@@ -249,7 +250,7 @@ export class Bulk {
   }
 
   /**
-   * The buttons for the actions that a filter leaves.
+   * The buttons for the actions that can apply to the runs of a filter.
    * @param {() => URLSearchParams} filter returns the query of the list
    */
   buttons(filter) {
@@ -282,7 +283,7 @@ export class Bulk {
   }
 
   /**
-   * The first call stops the work, so that the reader sees how far it came. The next one closes the dialog.
+   * The first call stops the work, so that the user sees how far it came. The next one closes the dialog.
    * @param {Event} e
    */
   #leave(e) {

@@ -1,4 +1,4 @@
-// The nodes of the cluster, as the node sees them that serves this page.
+// The cluster view: the nodes, readiness, archive and retention, as reported by the node that serves the web UI.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { archive } from "./archive-status.js";
 import { copyCurl, curl } from "./copy-button.js";
@@ -30,7 +30,7 @@ export async function open(frame) {
   const load = async () => {
     [cluster, readiness, retention, archived] = await Promise.all([
       get("/v1/cluster"),
-      // A node that is not ready answers 503.
+      // A node that is not ready responds with 503.
       get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : null)),
       get("/v1/cluster/retention").catch(() => null),
       get("/v1/cluster/archive").catch(() => null),

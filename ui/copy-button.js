@@ -1,4 +1,4 @@
-// Buttons that copy a text, for example the command that prints what the page shows.
+// Buttons that copy a text, for example the command that prints what the web UI shows.
 import { html } from "./libraries/lit-html/lit-html.js";
 import { authorization } from "./api/credential.js";
 
@@ -6,7 +6,7 @@ import { authorization } from "./api/credential.js";
 const quote = (text) => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /**
- * Returns a shell command for a request. It never contains the key or ticket of this page, but the name of a variable.
+ * Returns a shell command for a request. It never contains the key or ticket of the web UI, but the name of a variable.
  * @param {string} path
  * @param {string} [body]
  */

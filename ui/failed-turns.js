@@ -7,9 +7,7 @@ import { turnsOf } from "./thread-branch.js";
 /** @import { Run } from "./types.d.ts" */
 
 export class FailedTurns {
-  /**
-   * The failed and lost runs among the shown messages, the newest first. A retry stands for the run that it continues.
-   */
+  /** The failed and lost runs among the visible messages, the newest first. Runs that were retried are left out. */
   runs;
   #turns;
 
@@ -25,6 +23,7 @@ export class FailedTurns {
   }
 
   /**
+   * The lines to show above a message.
    * @param {string} messageId "" is the end of the branch
    * @param {Causes} causes
    */

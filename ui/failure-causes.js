@@ -1,6 +1,6 @@
-// What went wrong in the failed runs of a list. A list has no errors, because it never waits for the archive. The
-// packages give all readers the same message for every exception, and only the steps of a run have the exception
-// itself.
+// Loads the error of each failed run in a list, with extra requests. The API's lists have no errors, because a list
+// never waits for the archive. Also, the error of a run has the same message for every exception of an agent. The
+// exception itself is only in the run's steps.
 import { get, isOfArchive, isTemporary, runPath } from "./api/request.js";
 import { causeOf, headline, stepsOf } from "./run/steps.js";
 import { bare } from "./text/markup.js";
@@ -59,7 +59,7 @@ export class Causes {
         this.changed();
       }
     } catch {
-      /* the list asks again when it changes */
+      /* read is called again when the list changes */
     }
     this.#busy = false;
   }

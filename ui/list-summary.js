@@ -1,4 +1,4 @@
-// What a run or a thread is about, in a few words and numbers.
+// Table cells that the lists of runs and of threads share: title, agent, tool calls and tokens.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { bare } from "./text/markup.js";
 import { briefId, number, short } from "./text/format.js";
@@ -7,7 +7,7 @@ import { tokensInWords } from "./token-counts.js";
 /** @import { Drawn, Summary } from "./types.d.ts" */
 
 /**
- * The first cell of a row: the title, and the id below it. Without a title, the id takes its place.
+ * The first cell of a row: the title if there is one, and the id.
  * @param {string} href
  * @param {string} id
  * @param {{title?: string} | undefined} summary

@@ -5,9 +5,9 @@ import { send } from "./api/request.js";
 /** @import { Frame } from "./types.d.ts" */
 
 /**
- * A link cannot send the key or ticket. So the page gets the text itself, and gives it to the browser as a file.
+ * A link cannot send the key or ticket. So the web UI gets the text itself, and gives it to the browser as a file.
  * @param {Frame} frame
- * @param {string} path answers Markdown
+ * @param {string} path of a route that serves Markdown
  * @param {string} name of the file, without its extension
  */
 export function downloadMarkdown(frame, path, name) {

@@ -1,11 +1,11 @@
-// The metadata of a run or a thread.
+// Shows the metadata of a run or a thread as chips that link to a filtered list.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { isUpgraded } from "./api/permissions.js";
 import { bare } from "./text/markup.js";
 
 /** @import { Metadata } from "./types.d.ts" */
 
-/** How many members are shown. */
+/** How many fields are shown. */
 const most = 12;
 
 /**

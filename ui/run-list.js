@@ -62,7 +62,7 @@ export async function open(frame) {
   const load = async () => {
     const page = await read(path());
     if (!page) return;
-    // Older runs that the reader has loaded stay.
+    // Older runs that the user has loaded stay.
     const known = new Set(page.runs.map((r) => r.runId));
     const oldest = page.runs.at(-1)?.startedAt ?? Infinity;
     const older = page.next && runs ? runs.filter((r) => !known.has(r.runId) && r.startedAt <= oldest) : [];
@@ -127,7 +127,7 @@ export async function open(frame) {
 
   const reload = soon(load, frame.fail);
   await followChanges(frame, ({ change, runId }) => {
-    // A reload keeps older pages.
+    // A reload keeps the older pages, so a deleted run must be removed here.
     if (change === "deleted" || change === "purged") runs = runs?.filter((r) => r.runId !== runId);
     changed.add(runId);
     setTimeout(() => {
@@ -140,7 +140,7 @@ export async function open(frame) {
   setInterval(() => {
     if (document.hidden) return;
     frame.draw(); // times count up
-    if (!runs || runs.some((r) => !r.ended)) reload(); // an event is no change
+    if (!runs || runs.some((r) => !r.ended)) reload(); // the change feed does not report new events
   }, 5000);
 }
 

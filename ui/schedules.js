@@ -1,4 +1,4 @@
-// The schedules on the page of the agents.
+// The table of schedules in the agents view, with its filter and paging.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { counting, dateAndTime } from "./text/format.js";
@@ -43,7 +43,7 @@ export class Schedules {
   }
 
   /**
-   * @param {SchedulePage | undefined} page nothing if the reader may not see it
+   * @param {SchedulePage | undefined} page nothing if the user may not see it
    * @param {boolean} allPaused
    */
   draw(page, allPaused) {
@@ -89,7 +89,7 @@ const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
     ${s.expiresAt ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>` : nothing}</td></tr>`;
 
 /**
- * The times are in the reader's zone, which they name because the schedule can have another one.
+ * The times are in the user's zone, which they name because the schedule can have another one.
  * @param {Schedule} s
  */
 function times({ next, expiresAt = Infinity }) {
@@ -104,7 +104,7 @@ function times({ next, expiresAt = Infinity }) {
 const zones = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });
 
 /**
- * The short name of the reader's zone, such as "CET".
+ * The short name of the user's zone, such as "CET".
  * @param {number} time
  */
 const zoneAt = (time) => zones.formatToParts(time).find(({ type }) => type === "timeZoneName")?.value;

@@ -1,4 +1,5 @@
-// One branch of a thread, and the places at which an edit or a new answer has made another version.
+// An edited message or a regenerated reply forks a thread into branches. This file loads one branch, and draws the
+// links to the other versions at each fork.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { getExact, runPath } from "./api/request.js";
 
@@ -69,7 +70,7 @@ export class Versions {
    */
   #next = new Map();
   /**
-   * The runs that have another version, by the message before which the page says so. "" is the end.
+   * The runs that have another version, by the message before which the web UI says so. "" is the end.
    * @type {Map<string, string[]>}
    */
   #marks = new Map();

@@ -1,4 +1,4 @@
-// The heading of a thread, and the form that changes its title. The title is a member of the thread's metadata.
+// The heading of a thread, and the form that changes its title. The title is a field of the thread's metadata.
 import { html } from "./libraries/lit-html/lit-html.js";
 import { titleIn } from "./metadata.js";
 import { isUpgraded, may } from "./api/permissions.js";

@@ -1,4 +1,4 @@
-// One thread: one branch of its conversation, its runs, and its questions.
+// The thread view: one branch of the conversation, with the thread's runs and interrupts.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { inTurnOrder, isSummary, readBranch, startOfView, Versions } from "./thread-branch.js";
 import { Causes } from "./failure-causes.js";
@@ -66,7 +66,7 @@ export async function open(frame) {
     },
     frame.live,
   ).catch(frame.fail);
-  // No event tells that a run is ready or has got a host, or that a question has expired.
+  // No event reports that a run is ready or has got a host, or that an interrupt has expired.
   setInterval(
     () =>
       (thread.activeRun?.wait || thread.interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt)) &&
@@ -101,7 +101,7 @@ export async function open(frame) {
       void causes.read(failed.runs);
       const above = (/** @type {Message} */ m) =>
         html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
-      // Until then, it can be a chat that has only begun.
+      // A thread without messages counts as a job only after a run has ended. Until then, it can be a new chat.
       const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended);
       return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
       <div class="bar">${title.draw(thread)}${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>

@@ -4,7 +4,7 @@ import { number } from "./text/format.js";
 /** @import { Tokens } from "./types.d.ts" */
 
 /**
- * Hosts write these numbers, so a member can have any type.
+ * Adds up token counts. Hosts write these fields, so a field can have any type.
  * @param {(Partial<Tokens> | undefined)[]} list
  * @returns {Required<Tokens>}
  */

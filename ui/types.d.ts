@@ -1,4 +1,4 @@
-// The JSON of the HTTP API, as far as the page reads it. docs/openapi.yaml describes it completely.
+// The JSON of the HTTP API, as far as the web UI reads it. docs/openapi.yaml describes it completely.
 import type { TemplateResult } from "lit-html";
 
 export type Status = "running" | "completed" | "waiting" | "cancelled" | "failed" | "lost";
@@ -87,7 +87,7 @@ export interface Creator {
   sub?: string;
 }
 
-/** The credential of the page, and the level of the cluster. */
+/** The credential of the web UI, and the level of the cluster. */
 export interface Caller {
   open: boolean;
   key?: string;
@@ -264,7 +264,7 @@ export interface Call {
   toolCallId: string;
   name: string;
   arguments: string;
-  /** Only the page uses "asked": for a pending call whose question is closed. */
+  /** Only the web UI uses "asked": for a pending call whose interrupt is closed. */
   status: "streaming" | "called" | "pending" | "asked" | "completed" | "interrupted";
   failed?: boolean;
   startedOffset: number;
@@ -326,7 +326,7 @@ export interface Event {
   metadata?: { "runlog.withdrawn"?: unknown } | null;
 }
 
-/** An event with its place in the run. */
+/** An event with its position in the run. */
 export interface Record {
   offset: number;
   epoch: number;
@@ -350,7 +350,7 @@ export interface Interrupt {
   answeredBy?: Creator;
 }
 
-/** An interrupt with what a person needs to answer it. Only the list of all questions has `agent` and `askedAt`. */
+/** An interrupt with what a person needs to decide on it. Only the list of all interrupts has `agent` and `askedAt`. */
 export interface Question extends Interrupt {
   threadId: string;
   toolCall?: { name: string; arguments?: string };
@@ -386,18 +386,18 @@ export type Drawn = TemplateResult | typeof import("lit-html").nothing;
 
 /** What a view can do with the frame around it. app.js implements it. */
 export interface Frame {
-  /** The id in the page's address, or "". */
+  /** The id in the web UI's address, or "". */
   id: string;
-  /** The query of the page's address. */
+  /** The query of the web UI's address. */
   query: URLSearchParams;
   /** Shows a view. It is drawn now, and each time that draw is called. drawn is called after each drawing. */
   show(title: string, view: () => Drawn, drawn?: () => void): void;
-  /** Draws the page again. Many calls in one frame cost as much as one. */
+  /** Draws the web UI again. Many calls in one frame cost as much as one. */
   draw(): void;
-  /** Says whether the page follows live data. undefined: there is nothing to follow. */
+  /** Says whether the web UI follows live data. undefined: there is nothing to follow. */
   live(connected: boolean | undefined): void;
   /** Shows a message for a few seconds. */
   notice(text: string): void;
-  /** Shows why the page cannot show its data. If the cause is temporary, what is shown stays. */
+  /** Shows why the web UI cannot show its data. If the cause is temporary, what is shown stays. */
   fail(error: unknown): void;
 }

@@ -1,4 +1,4 @@
-// Runs that have no host: why they wait, and the queue of a thread.
+// Shows the status of a run, why it waits if it has no host, and the queue of a thread.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { hasJobs } from "./api/permissions.js";
@@ -36,7 +36,7 @@ export const awaited = (reason) => (Object.hasOwn(waits, reason) ? waits[reason]
 export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
 
 /**
- * The status of a run. An open run without a host does not look like one that works, and a run whose questions are
+ * The status of a run. An open run without a host does not look like one that works, and a run whose interrupts are
  * closed does not look like one that waits.
  * @param {Run} run
  */
@@ -114,7 +114,7 @@ export const jobFacts = ({ scheduledAt, priority, keepWaiting, ended }) =>
   ].filter(Boolean);
 
 /**
- * The messages that wait for their turn, in the order in which they are answered.
+ * The messages that wait for their turn, in the order in which they are executed.
  * @param {Queued[]} queued
  */
 export const queue = (queued) =>

@@ -1,11 +1,12 @@
-// What happens to runs: created, acquired, ended and so on.
+// Follows the cluster's change feed, which reports when a run is created, acquired, ended and so on. The lists use it
+// to reload themselves.
 import { get } from "./request.js";
 import { follow } from "./stream.js";
 
 /** @import { Change, Frame } from "../types.d.ts" */
 
 /**
- * Calls onChange for each change from now on. It returns when the first position is known: what the page reads after
+ * Calls onChange for each change from now on. It returns when the first position is known: what the web UI reads after
  * that, together with the changes, misses nothing.
  * @param {Frame} frame
  * @param {(change: Change) => void} onChange
@@ -25,8 +26,8 @@ export async function followChanges(frame, onChange) {
 }
 
 /**
- * Returns a function that calls load soon, however often it is called itself. A cluster in which much happens does not
- * get more requests: the pause is at least ten times as long as an answer takes.
+ * Returns a function that schedules a call of load. Calls during the pause share one load. The pause is ten times as
+ * long as the last load took, within limits, so a busy cluster does not get more requests.
  * @param {() => Promise<void>} load
  * @param {(error: unknown) => void} fail
  */

@@ -1,5 +1,5 @@
-// The key or ticket of a cluster with access control. It stays in this tab: it is never part of an address, and it is
-// forgotten when the tab is closed.
+// The sign-in for a cluster with access control. The key or ticket is stored for this browser tab only. It is never
+// part of a URL, and it is gone when the tab is closed.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 
 /** @import { Problem } from "./request.js" */
@@ -21,7 +21,7 @@ const reasons = /** @type {{[reason: string]: string}} */ ({
 });
 
 /**
- * Asks for a key or a ticket.
+ * The form in which the user enters a key or a ticket.
  * @param {Problem} problem
  */
 export function signIn(problem) {
@@ -36,7 +36,7 @@ export function signIn(problem) {
   </form>`;
 }
 
-/** Forgets the key or ticket, so that the page asks for another one. */
+/** The button that removes the stored key or ticket, so that the sign-in form appears again. */
 export const signOut = () =>
   html`<button class="quiet" @click=${() => {
     sessionStorage.removeItem(name);

@@ -1,12 +1,13 @@
+// Helpers that limit requests when the view changes faster than the node responds, as when the user drags a slider.
 import { isTemporary } from "./request.js";
 
 /**
- * The answer to a question that changes faster than the node answers. It asks one question at a time, and the next one
- * is always the newest.
+ * Loads the value for the most recently wanted key. Only one request runs at a time. Keys that are superseded during
+ * that request are never loaded.
  * @template K, V
  */
 export class Latest {
-  /** @type {K | undefined} the question that value answers */
+  /** @type {K | undefined} the key for which value was loaded */
   key;
   /** @type {V | undefined} */
   value;
@@ -16,7 +17,7 @@ export class Latest {
 
   /**
    * @param {(key: K) => Promise<V>} load
-   * @param {() => void} changed is called after each answer
+   * @param {() => void} changed is called after each response
    * @param {(error: unknown) => void} fail
    */
   constructor(load, changed, fail) {
@@ -26,7 +27,7 @@ export class Latest {
   }
 
   /**
-   * Asks a question, and returns the newest answer so far, which can belong to an earlier question.
+   * Starts to load a key if necessary. It returns the newest value so far, which can belong to an earlier key.
    * @param {K} key
    */
   want(key) {
@@ -35,7 +36,7 @@ export class Latest {
     return this.value;
   }
 
-  /** Asks the last question once more. */
+  /** Loads the last wanted key again. */
   again() {
     this.key = undefined;
     if (!this.#busy && this.#wanted !== undefined) this.#ask();
@@ -60,8 +61,7 @@ export class Latest {
 }
 
 /**
- * Returns a function that calls load, but not too often: the pause after an answer is five times as long as the answer
- * took.
+ * Wraps load so that it pauses between calls. The pause is five times as long as the last call took, within limits.
  * @template V
  * @param {() => Promise<V>} load
  * @returns {(key: string) => Promise<V>}

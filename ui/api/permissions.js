@@ -1,16 +1,16 @@
-// What the reader's credential and the cluster's level allow. The page uses it only to leave out what cannot work. The
+// What the user's credential and the cluster's level allow. The web UI uses it only to leave out what cannot work. The
 // node decides each request.
 import { get } from "./request.js";
 
 /** @import { Caller, Creator } from "../types.d.ts" */
 
 /**
- * The first level of a cluster with retries, the list of questions, the metadata of threads, and the filters for these.
+ * The first level of a cluster with retries, the list of interrupts, the metadata of threads, and the filters for these.
  */
 const upgradedLevel = 9;
 /** The first level with the settings of agents, and with schedules. */
 export const jobsLevel = 11;
-/** The first level with the filter threadPrefix, and with cancels of questions. */
+/** The first level with the filter threadPrefix, and with cancels of interrupts. */
 export const changesLevel = 12;
 /** The first level with retries from a step, and with the filters children and minDurationMs. */
 export const lifetimesLevel = 13;
@@ -24,24 +24,24 @@ let caller = { open: true };
  */
 let keyNames = new Map();
 
-/** Asks the node. Call it before the other functions. */
+/** Loads the user's permissions and the cluster's level. Call it before the other functions. */
 export async function learnCaller() {
   caller = await get("/v1/access");
   if (caller.open) return;
+  // If the keys cannot be listed, the web UI shows their ids instead of their names.
   /** @type {{keys: {id: string, name?: string}[]}} */
-  // The page then shows ids.
   const { keys } = caller.sub ? { keys: [] } : await get("/v1/keys").catch(() => ({ keys: [] }));
   keyNames = new Map(keys.map(({ id, name }) => [id, name]));
   keyNames.set(caller.key, caller.name);
 }
 
-/** Reports whether all nodes have what this page can use. */
+/** Reports whether all nodes have at least `upgradedLevel`. */
 export const isUpgraded = () => (caller.level ?? 0) >= upgradedLevel;
 
 /** Reports whether all nodes have the settings of agents, and schedules. */
 export const hasJobs = () => (caller.level ?? 0) >= jobsLevel;
 
-/** Reports whether all nodes can cancel the questions of a run. */
+/** Reports whether all nodes can cancel the interrupts of a run. */
 export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
 
 /**
@@ -51,7 +51,7 @@ export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
 export const hasLevel = (level) => (caller.level ?? 0) >= level;
 
 /**
- * Says that a part of the page needs newer nodes.
+ * Says that a part of the web UI needs newer nodes.
  * @param {string} what
  */
 export const needsUpgrade = (what, level = upgradedLevel) =>

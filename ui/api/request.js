@@ -1,7 +1,7 @@
-// Requests to the node that serves the page.
+// Requests to the node that serves the web UI.
 import { authorization } from "./credential.js";
 
-/** What the problems of the archive mean for a reader. */
+/** The messages that the user sees for errors of the archive, by error code. */
 const ofArchive = new Map([
   [
     "archive_unavailable",
@@ -13,11 +13,11 @@ const ofArchive = new Map([
   ],
 ]);
 
-/** An error of the API (RFC 9457), or an answer that is not from the API. */
+/** An error of the API (RFC 9457), or a response that is not from the API. */
 export class Problem extends Error {
   /**
    * @param {number} status
-   * @param {{code?: string, detail?: string, title?: string, [member: string]: any} | null} body
+   * @param {{code?: string, detail?: string, title?: string, [field: string]: any} | null} body
    */
   constructor(status, body) {
     super(
@@ -44,7 +44,7 @@ export const isTemporary = (error) =>
 export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(error.code ?? "");
 
 /**
- * Sends a request and returns a successful answer.
+ * Sends a request and returns a successful response.
  * @param {string} path
  * @param {RequestInit} [init]
  */
@@ -58,7 +58,7 @@ export async function send(path, init = {}) {
   try {
     body = await answer.json();
   } catch {
-    /* a proxy has its own pages */
+    /* a proxy response need not be JSON */
   }
   throw new Problem(answer.status, body);
 }

@@ -58,7 +58,7 @@ const visible = () =>
   });
 
 /**
- * Reads server-sent events. It returns those that arrive together as one array.
+ * Reads server-sent events. Events that arrive together are yielded as one array.
  * @param {ReadableStream<Uint8Array>} body
  * @param {AbortController} stop
  */

@@ -7,7 +7,8 @@ import { isSameCall, reviewedCalls } from "./langchain-review.js";
 
 /** @typedef {{id: string, function: {name: string, arguments: string}, runId?: string}} MadeCall */
 /**
- * The newest interrupt about a call. Without `guardsCall`, the tool itself may have asked, and can go on after a "no".
+ * The newest interrupt about a call. If `guardsCall` is false, the tool itself may have raised the interrupt, and it can
+ * continue after a denial.
  * @typedef {Interrupt & {isDenied: boolean, guardsCall: boolean}} Approval
  */
 
@@ -58,7 +59,7 @@ function statusWithResult(result, approval, working) {
 }
 
 /**
- * Returns the statuses that the interrupts of one run give its calls without a result.
+ * Returns the status of each call of one run that has no result yet, as far as the run's interrupts determine it.
  * @param {Interrupt[]} interrupts
  * @param {Message[]} messages
  * @returns {Map<string, CallStatus | undefined>}
@@ -126,7 +127,8 @@ function approvalsOf(calls, interrupts) {
 }
 
 /**
- * The run on which a host works, and the runs that it retries. A tool can also wait for a time, a message or a child.
+ * Returns the ids of the run on which a host works, and of the runs that it retries. A started run that waits for a
+ * time, a message or a child also counts, because one of its tools can be waiting.
  * @param {Thread} thread
  */
 function workingRuns({ activeRun, runs }) {

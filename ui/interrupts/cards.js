@@ -1,5 +1,5 @@
-// What a waiting run asks a person, and the buttons that answer it. The answer is a new run of the thread, whose input
-// has it. The first answer counts.
+// The cards on which a person approves, denies or cancels an interrupt. A decision is sent as a new run of the thread,
+// in the `resume` field of its input. If several people decide, the first decision counts.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "../copy-button.js";
@@ -13,21 +13,21 @@ import { reviewedCalls, shownCalls } from "./langchain-review.js";
 /** @import { Frame, Interrupt, Message, Question } from "../types.d.ts" */
 
 /**
- * @typedef {{name: string, status: "resolved" | "cancelled", payload?: string}} Answer the payload is JSON, and keeps
- *   its digits
+ * A choice on a card. The payload is JSON text, so that large numbers keep their digits.
+ * @typedef {{name: string, status: "resolved" | "cancelled", payload?: string}} Answer
  */
 
-/** How long the new run waits for a host, in ms. Then the cluster ends it, and the question is open again. */
+/** How long the new run waits for a host, in ms. Then the cluster ends it, and the interrupt is open again. */
 const takeoverMs = 60_000;
 
 /**
- * When another question takes the place of one, its buttons rest for this many ms. A click may be meant for the old
- * one.
+ * When an interrupt moves to the position of another one, clicks are ignored for this many ms. They may be meant for
+ * the old interrupt.
  */
 const settleMs = 1000;
 
 /**
- * The focus moves with its button, so a key cannot hit the wrong one.
+ * Reports whether the keyboard caused a click. The focus moves with its button, so such a click cannot hit the wrong one.
  * @param {MouseEvent} click
  */
 const isByKey = (click) => click.detail === 0 && click.target === document.activeElement;
@@ -40,7 +40,7 @@ const answers = {
 };
 
 /**
- * Adds to the interrupts of a thread what the list of all questions has: the thread and the tool call.
+ * Adds the thread id and the tool call to the interrupts of a thread. GET /v1/interrupts already includes both.
  * @param {Interrupt[]} interrupts
  * @param {string} threadId
  * @param {Message[]} messages
@@ -54,7 +54,7 @@ export const questionsOf = (interrupts, threadId, messages) =>
   }));
 
 /**
- * The text of a question.
+ * The text of an interrupt.
  * @param {Interrupt} asked
  */
 export function wording(asked) {
@@ -96,7 +96,7 @@ const wanted = ({
   ${description ? html`<p class="below" dir="auto">${description}</p>` : nothing}</div>`;
 
 /**
- * When a question expires, in ms since 1970. NaN: never.
+ * When an interrupt expires, in ms since 1970. NaN: never.
  * @param {Interrupt} asked
  */
 const expiry = ({ interrupt }) => (typeof interrupt.expiresAt === "string" ? Date.parse(interrupt.expiresAt) : NaN);
@@ -105,13 +105,13 @@ const expiry = ({ interrupt }) => (typeof interrupt.expiresAt === "string" ? Dat
 const needsWrite = (asked) => asked.interrupt.metadata?.["runlog.needs"] === "write";
 
 /**
- * What tells a question from all others.
+ * A key that identifies an interrupt across all runs.
  * @param {Interrupt} asked
  */
 export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
 /**
- * The request that answers questions of one run.
+ * The body of the request that resumes interrupts of one run.
  * @param {Question} asked one of them
  * @param {[string, Answer][]} given by the id of the interrupt
  */
@@ -140,19 +140,19 @@ function refusal(error) {
 }
 
 /**
- * An agent expects the answers to all questions of a run together. So they are sent when the reader has chosen the last
- * one.
+ * Draws the cards, and collects the decisions. An agent expects the decisions on all interrupts of a run together, so
+ * they are sent when the user has chosen the last one.
  */
 export class Cards {
-  /** @type {Map<string, Answer>} answers that are not sent yet */
+  /** @type {Map<string, Answer>} decisions that are not sent yet */
   #chosen = new Map();
   #sending = false;
-  /** The questions of the last drawing, and when the buttons work again. */
+  /** The interrupts of the last drawing, and when the buttons work again. */
   #shown = { keys: /** @type {string[]} */ ([]), stillUntil: 0 };
 
   /**
    * @param {Frame} frame
-   * @param {() => void} again loads the questions again
+   * @param {() => void} again loads the interrupts again
    * @param {(runId: string) => void} [answered] gets the new run. By default, its page is opened
    */
   constructor(frame, again, answered = (runId) => location.assign(`/ui/runs/${encodeURIComponent(runId)}`)) {
@@ -177,13 +177,13 @@ export class Cards {
     );
   }
 
-  /** Whether the buttons rest. They are never `disabled`, because that takes the focus from them. */
+  /** Whether clicks are ignored now. The buttons are never `disabled`, because they would lose the focus. */
   get #settling() {
     return performance.now() < this.#shown.stillUntil;
   }
 
   /**
-   * The questions that need a choice.
+   * The interrupts that need a choice.
    * @param {Question[]} ofRun
    */
   #together(ofRun) {
@@ -240,7 +240,7 @@ export class Cards {
      */
     const offer = (answer, obstacle) => (obstacle ? html`<span class="dim">${obstacle}</span>` : button(answer));
     /**
-     * What the command and the form propose. They must not approve what the card cannot.
+     * The decision that the curl command and the form propose. They must not approve what the card cannot approve.
      * @param {Question} q
      */
     const proposal = (q) => (approvalObstacle(q) ? answers.deny : answers.approve);
@@ -289,7 +289,8 @@ export class Cards {
   }
 
   /**
-   * The expired questions of a run. The list of all questions has only one status, so it asks the thread.
+   * Returns the ids of a run's expired interrupts. An entry with `askedAt` comes from GET /v1/interrupts, which lists
+   * only one status. In that case, the expired ones are loaded from the thread.
    * @param {Question} asked
    * @param {Question[]} ofRun
    */
@@ -302,7 +303,7 @@ export class Cards {
 }
 
 /**
- * Where a question comes from. Only the list of all questions has these facts.
+ * Where an interrupt comes from. Only the list of all interrupts has these facts.
  * @param {Question} asked
  */
 export const origin = ({ threadId, runId, agent, askedAt }) =>

@@ -1,4 +1,4 @@
-// What the payload of a decision means.
+// Reads the payload of a decision on an interrupt, to tell an approval from a denial.
 
 /** @import { Interrupt } from "../types.d.ts" */
 
@@ -6,7 +6,7 @@
 const refusals = [false, null, 0, "", "false"];
 
 /**
- * What a decision says about an approval.
+ * Returns the `approved` field of the payload, or the payload itself if it is a boolean.
  * @param {Interrupt} asked
  */
 export const approvedIn = ({ response }) =>

@@ -1,4 +1,4 @@
-// The questions of all threads. The query is that of GET /v1/interrupts.
+// The view that lists the interrupts of all threads. The URL's query has the filters of GET /v1/interrupts.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { isUpgraded, needsUpgrade } from "../api/permissions.js";
@@ -15,12 +15,12 @@ import { Cards, keyOf } from "./cards.js";
  */
 const statuses = { pending: "open", expired: "expired", resolved: "resolved", cancelled: "cancelled" };
 
-/** How many questions the page looks for at first, and with each click. */
+/** How many interrupts are loaded at first, and with each click. */
 const step = 50;
 
 /**
- * How much further it looks for shown cards that newer questions have displaced. This also limits the growth of the
- * list.
+ * New interrupts can push visible cards out of the first page. A reload then reads this many more interrupts to find
+ * those cards. This also limits the growth of the list.
  */
 const further = 500;
 
@@ -45,7 +45,7 @@ export async function open(frame) {
     )}`;
   /** @type {Awaited<ReturnType<typeof read>> | undefined} */
   let found;
-  /** @type {string | undefined} the run of the reader's last answer */
+  /** @type {string | undefined} the run of the user's last decision */
   let next;
   let most = step;
   let requests = 0;
@@ -107,14 +107,14 @@ export async function open(frame) {
   setInterval(() => {
     if (document.hidden) return;
     if (found?.questions.some((q) => q.status === "pending" && q.interrupt.expiresAt))
-      reload(); // no change tells that a question has expired
+      reload(); // the change feed does not report that an interrupt has expired
     else frame.draw();
   }, 5000);
 }
 
 /**
- * Returns the shown cards that still apply, and the other questions below them. So no button moves when a question
- * arrives.
+ * Reloads the list. Visible cards that still apply stay on top, and other interrupts follow. So no button moves when
+ * a new interrupt arrives.
  * @param {string} path
  * @param {number} most
  * @param {Question[]} shown
@@ -130,8 +130,8 @@ async function readAgain(path, most, shown) {
 }
 
 /**
- * Follows the cursors until there are enough questions. It returns all questions of a run or none, because they are
- * answered together.
+ * Follows the cursors until there are enough interrupts. It returns all interrupts of a run or none, because they are
+ * decided together.
  * @param {string} path
  * @param {number} most
  */

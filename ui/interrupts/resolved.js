@@ -1,4 +1,4 @@
-// Questions that have an answer: who gave it, and what it was.
+// The list of resolved and cancelled interrupts: who has decided, and what the decision was.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { whoIs } from "../api/permissions.js";
 import { bare } from "../text/markup.js";
@@ -8,7 +8,7 @@ import { shownCalls } from "./langchain-review.js";
 
 /** @import { Interrupt, Question } from "../types.d.ts" */
 
-/** How many characters of arguments and of an answer are shown. */
+/** How many characters of arguments and of a decision are shown. */
 const most = 1000;
 
 /** @param {Interrupt} asked */

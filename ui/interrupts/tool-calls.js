@@ -1,5 +1,5 @@
-// The calls of a thread's questions as they were asked. In the transcript, a later call with the same id can replace
-// one.
+// Loads the tool call of each interrupt of a thread, as it was when the interrupt was raised. The transcript is not
+// enough, because a later call with the same id can replace the call there.
 import { isUpgraded } from "../api/permissions.js";
 import { get } from "../api/request.js";
 import { isAnswered } from "./resolved.js";
@@ -7,7 +7,7 @@ import { keyOf } from "./cards.js";
 
 /** @import { Interrupt, Question, Thread } from "../types.d.ts" */
 
-/** Reads each call once, from the list of all questions. */
+/** Reads each call once, from the list of all interrupts. */
 export class AskedCalls {
   /** @type {Map<string, Question["toolCall"]>} */
   #calls = new Map();

@@ -1,5 +1,5 @@
 // @ts-check
-// Gives the code in the manual its colours. The node has put each line into an element of its own, and these stay.
+// Highlights the code blocks of the manual. The node has put each line into its own element, and these elements stay.
 import hljs from "../libraries/highlight.js/highlight.js";
 import nginx from "../libraries/highlight.js/nginx.js";
 

@@ -1,4 +1,5 @@
-// A run at one moment. The node computes all of it, so the page shows what the API returns.
+// Loads a "moment": the state of a run after its first N events. The node computes it, so the web UI shows what the API
+// returns. Only text deltas are applied in the browser.
 import { get, runPath } from "../api/request.js";
 
 /** @import { Call, Message, Record, Run } from "../types.d.ts" */
@@ -33,8 +34,8 @@ export async function momentAt(id, offset, most) {
 const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_FINISHED", "CUSTOM", "RAW"]);
 
 /**
- * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the page
- * asks the node for the new moment. So the rules of AG-UI have one implementation, in the node.
+ * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the web UI
+ * loads the new moment from the node. So the rules of AG-UI have one implementation, in the node.
  * @param {Moment} moment
  * @param {Record} record
  */

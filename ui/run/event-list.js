@@ -1,5 +1,5 @@
-// The events of a run in rows of the same height. Only the rows in sight exist, so the last of a million events is as
-// near as the first. Step records get no rows.
+// The tab "Events": a virtual list of a run's events. All rows have the same height, and only the visible ones are in
+// the DOM, so a run can have a million events. Step records get no rows.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, getText, isOfArchive, runPath } from "../api/request.js";
@@ -10,7 +10,7 @@ import { isStepRecord, waitIn, withdraws } from "./outline.js";
 
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 
-/** Heights in pixels. Browsers do not make an element much higher than the second one. */
+/** Heights in pixels, of a row and of the whole list. Browsers do not allow much higher elements. */
 const row = 26;
 const tallest = 15_000_000;
 /** How many events one request gets, and how many rows exist. */
@@ -18,7 +18,7 @@ const page = 200;
 const rows = 60;
 
 /**
- * Deltas and step records are not worth a stop.
+ * Reports whether the keys j and k skip an event. They skip deltas and step records.
  * @param {Event | undefined} e
  */
 const isMinor = (e) => e !== undefined && (/_(CONTENT|CHUNK|ARGS)$/.test(e.type) || isStepRecord(e));
@@ -35,7 +35,7 @@ export class Events {
   #atEnd = true;
   /** @type {number | undefined} the offset that the list was last scrolled to */
   #shown;
-  /** Whether the list is where the page has put it. The reader has not scrolled since. */
+  /** Whether the code, and not the user, has set the current scroll position. */
   #placing = false;
   /** @type {{offset: number, text?: string} | undefined} */
   #picked;
@@ -75,7 +75,7 @@ export class Events {
       () => this.#pages.delete(n),
       () =>
         setTimeout(() => {
-          // a node that does not answer is asked again later
+          // After a failure, the next drawing requests the page again.
           this.#pages.delete(n);
           this.frame.draw();
         }, 1000),
@@ -84,7 +84,7 @@ export class Events {
   }
 
   /**
-   * The rows of step records disappear. What the reader sees stays in its place.
+   * Stores loaded events. Step records among them lose their rows, so it scrolls to keep the visible rows still.
    * @param {Record[]} records
    */
   #learn(records) {
@@ -152,7 +152,7 @@ export class Events {
     const total = this.#rowOf(tail);
     const height = Math.min(tallest, total * row);
     const scale = (this.#scale = Math.max(1, (total * row) / tallest));
-    // While the run grows, only a reader at the end stays at the end.
+    // While the run grows, only a user at the end stays at the end.
     if (this.#shown !== offset && (offset < tail || this.#atEnd)) {
       this.#shown = offset;
       this.#placing = true;
@@ -164,10 +164,10 @@ export class Events {
     );
     for (const missing of offsets.filter((o) => !this.#known.has(o))) {
       if (!this.#pages.has(Math.floor(missing / page)))
-        // It is asked again.
+        // A page that fails to load is requested again, so only errors of the archive are reported.
         this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e));
     }
-    // A very long list has no place of its own for each row. There, the rows move with the reader.
+    // A very long list is scaled down, and has no fixed position for each row. Its rows follow the scroll position.
     const start = scale === 1 ? first * row : this.#top + (first - Math.floor((this.#top * scale) / row)) * row;
     const picked = this.#picked;
     const record = picked && this.#known.get(picked.offset);
@@ -220,7 +220,7 @@ export class Events {
 }
 
 /**
- * The most useful member of an event, in one line.
+ * The most useful field of an event, in one line.
  * @param {Event} e
  */
 function about(e) {

@@ -5,11 +5,11 @@ import { get, runPath } from "../api/request.js";
 /** @import { Call, OutlineAnswer, Run } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 
-/** The page reads the timestamps of a run with at most this many events. */
+/** The web UI reads the timestamps of a run with at most this many events. */
 const most = 50_000;
 
 /**
- * Returns what `runlog import` has noted about a run, or undefined for another run.
+ * Returns what `runlog import` has recorded about a run, or undefined for another run.
  * @param {Run} run
  */
 export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.import : undefined);

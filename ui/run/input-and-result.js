@@ -1,17 +1,17 @@
-// What a job was asked, and what it has returned. A chat has both in its transcript.
+// Shows the input and the result of a job. A chat does not need this, because its transcript has both.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { getExact, runPath } from "../api/request.js";
 import { output } from "../text/markup.js";
 
 /** @import { Run } from "../types.d.ts" */
 
-/** The members of an input that other parts of the page show. */
+/** The fields of an input that other parts of the web UI show. */
 const shownElsewhere = ["threadId", "runId", "parentRunId", "protocolVersion", "messages", "resume"];
 /** What clients of AG-UI send with each message. A job can use these names for its own data. */
 const ofChats = ["tools", "context", "state", "forwardedProps"];
 
 /**
- * Reads the input of a run as JSON, without the members of a chat. It is "" if nothing remains.
+ * Reads the input of a run as JSON, without the fields of a chat. It is "" if nothing remains.
  * @param {Run} run
  */
 export async function inputOf({ runId, firstRunId }) {

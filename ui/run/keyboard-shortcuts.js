@@ -1,4 +1,4 @@
-// The keys of a run's page.
+// The keyboard shortcuts of the run view, and the dialog that lists them.
 import { html } from "../libraries/lit-html/lit-html.js";
 
 /** The tabs, with the key of each. */

@@ -1,4 +1,4 @@
-// How the page of a run looks.
+// The markup of the run view: header, facts, timeline, transcript and tabs. view.js has its state.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { downloadMarkdown } from "../markdown-download.js";
@@ -41,7 +41,7 @@ export function runPage(view) {
   const input = view.input.want(view.tail > 0);
   const silent = isSilentJob(view, input);
   const tab = names.some(([key]) => key === view.tab) ? view.tab : view.narrow && !silent ? "transcript" : usual;
-  const beside = tab === "transcript" ? usual : tab; // a wide page has the transcript, too
+  const beside = tab === "transcript" ? usual : tab; // the panel never shows the transcript
   const counts = /** @type {{[tab: string]: number}} */ ({ steps: steps.length, tools: moment.tools.length });
   const now = live && !run.ended ? Date.now() : run.updatedAt;
   const imported = importOf(run);
@@ -110,7 +110,7 @@ function isSilentJob({ steps, outline, live, moment }, input) {
 }
 
 /**
- * The shown moment, and the questions of the run as they are now. When none is open, no call is pending.
+ * The shown moment, and the interrupts of the run as they are now. When none is open, no call is pending.
  * @param {RunView} view
  */
 function withQuestions(view) {

@@ -1,4 +1,5 @@
-// The present moment of a run. It follows the run's events.
+// Keeps the newest state of a run up to date from its event stream. Text deltas are applied directly. Any other event
+// that changes the transcript causes a reload from the node.
 import { isTemporary, runPath } from "../api/request.js";
 import { follow } from "../api/stream.js";
 import { addText, momentAt } from "./at-offset.js";
@@ -9,7 +10,7 @@ import { isStepRecord } from "./outline.js";
 /** @import { Outline } from "./outline.js" */
 
 export class Live {
-  /** How many of the newest messages the page has. */
+  /** How many of the newest messages the web UI has. */
   most;
   /** How many step records have arrived. */
   stepRecords = 0;
@@ -55,7 +56,7 @@ export class Live {
     this.frame.live(undefined);
   }
 
-  /** Adds events to the moment until one needs the node's answer. */
+  /** Applies the queued events to the moment, until one of them needs a reload from the node. */
   #take() {
     if (this.#asking) return;
     while (this.#waiting.length > 0) {
@@ -69,7 +70,7 @@ export class Live {
     this.frame.draw();
   }
 
-  /** Asks the node for the newest moment. */
+  /** Loads the newest moment from the node. */
   async refresh() {
     if (this.#asking) return;
     this.#asking = true;

@@ -1,4 +1,4 @@
-// The two sides of a model step: what the model was told, and what it has answered.
+// Shows the details of a model step: the instructions, tools and settings that the model got, and its reply.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { bare, output } from "../text/markup.js";
 
@@ -32,7 +32,7 @@ export const answerPart = ({
   ${calls.map((c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`)}</dd>`;
 
 /**
- * An answer in one line.
+ * A reply in one line.
  * @param {ModelAnswer} answer
  */
 export const answerLine = ({ text, calls = [] }) =>

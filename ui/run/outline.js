@@ -1,5 +1,5 @@
-// When a run was written: which epoch wrote, when much happened, when nothing did. The node computes it, and live
-// events are added here.
+// The outline of a run is the data behind its timeline: the epochs, the bursts of events, and the time of each message.
+// The node computes it once, and this file extends it with live events.
 
 /** @import { Event, Message, OutlineAnswer, Record, Run, Writing } from "../types.d.ts" */
 

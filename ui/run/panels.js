@@ -1,5 +1,4 @@
-// The views beside the transcript: tool calls, the shared state, and the run's own record. event-list.js has the
-// fourth.
+// The tabs "Tools", "State" and "Run" of the run view. event-list.js and step-tree.js have the other tabs.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { json } from "../text/markup.js";
@@ -49,7 +48,7 @@ const time = (ms, running, longest) =>
   <meter max=${longest} value=${ms} aria-hidden="true"></meter>`;
 
 /**
- * JSON that is loaded when somebody looks at it.
+ * Shows JSON that is only loaded when its tab is opened.
  * @param {string | undefined} text
  */
 export const jsonPanel = (text) => (text === undefined ? html`<p class="empty">Loading…</p>` : json(text));

@@ -11,7 +11,7 @@ import { either, status } from "../waiting-runs.js";
 
 /** @typedef {{runs: Run[], nextCursor?: string}} Children the first ones */
 
-/** How many children the page of a run shows. */
+/** How many children the run view shows. */
 const most = 20;
 
 /**
@@ -25,7 +25,7 @@ export async function childrenOf(id) {
       `/v1/runs?${new URLSearchParams({ callerRunId: id, order: "asc", summary: "true", limit: String(most) })}`,
     );
   } catch (e) {
-    if (e instanceof Problem && e.status === 403) return { runs: [] }; // this reader can see the run, but no lists
+    if (e instanceof Problem && e.status === 403) return { runs: [] }; // this user can see the run, but no lists
     throw e;
   }
 }

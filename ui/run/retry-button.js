@@ -7,7 +7,7 @@ import { withoutHashes } from "./steps.js";
 
 /** @import { Frame, Run, Step } from "../types.d.ts" */
 
-/** Why the cluster does not retry a run, and what to do, by the `reason` of its answer. */
+/** Why the cluster does not retry a run, and what to do, by the `reason` of its response. */
 const reasons = new Map([
   [
     "thread_moved_on",
@@ -119,7 +119,7 @@ export class Retry {
 }
 
 /**
- * Explains a refusal that force passes. It is empty for all others.
+ * Explains a refusal that a retry with force overrides. It returns "" for any other refusal.
  * @param {Problem} refusal
  */
 function riskOf({ body }) {
@@ -128,7 +128,7 @@ function riskOf({ body }) {
 }
 
 /**
- * The question before a retry from a step gets force.
+ * The text that the user must confirm before a retry from a step is forced.
  * @param {Problem} refusal
  * @param {(name: string) => string} label
  */
@@ -155,7 +155,7 @@ async function retryOf(runId, threadId) {
     const { runs } = await get(`/v1/runs?${new URLSearchParams({ threadId, parentRunId: runId })}`);
     return runs.find((/** @type {Run} */ r) => r.retryOf === runId) ?? null;
   } catch (e) {
-    if (e instanceof Problem && e.status === 403) return null; // this reader can see the run, but not its thread
+    if (e instanceof Problem && e.status === 403) return null; // this user can see the run, but not its thread
     throw e;
   }
 }

@@ -1,10 +1,10 @@
-// The message that a search has led to.
+// When the user opens a run from a search result, this scrolls to the message and highlights the search words.
 import { places, wordsOf } from "../text/search-highlight.js";
 
 /** @import { Moment } from "./at-offset.js" */
 
 /**
- * Returns how many of the newest messages the page needs to show a message, or undefined if the moment has too few.
+ * Returns how many of the newest messages the web UI needs to show a message, or undefined if the moment has too few.
  * A result is shown inside its call.
  * @param {Moment} moment
  * @param {string} id
@@ -17,7 +17,7 @@ export function reach({ messages, omitted }, id) {
 }
 
 /**
- * Scrolls to a message and marks the words of a search in it. It reports whether the page has the message.
+ * Scrolls to a message and marks the words of a search in it. It reports whether the web UI has the message.
  * The marks are ranges beside the elements, so they change nothing that lit-html or DOMPurify made.
  * @param {string} id
  * @param {string} q

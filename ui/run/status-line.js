@@ -1,4 +1,4 @@
-// Says in a sentence what a run does.
+// The sentence at the top of the run view that says what the run is doing, or how it has ended.
 import { counting, duration, roughly } from "../text/format.js";
 import { awaited, whyItWaits } from "../waiting-runs.js";
 import { isRunning, took } from "./tool-call.js";
@@ -16,7 +16,7 @@ const long = 10_000;
  * @param {Moment} moment
  * @param {boolean} live the moment is the present one
  * @param {string} [waitsFor] what the host has let the run wait for, if nothing was written since
- * @param {boolean} [explained] the page shows the cause of the run's failure
+ * @param {boolean} [explained] the web UI shows the cause of the run's failure
  * @returns {{text: string, tone: "" | "good" | "warn" | "bad"}}
  */
 export function sentence({ run, tools }, live, waitsFor, explained) {

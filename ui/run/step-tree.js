@@ -116,7 +116,7 @@ const marks = (step) =>
   }`;
 
 /**
- * Nobody knows how long a step ran that was cut off.
+ * The duration of a step. It is unknown for a step that was cut off.
  * @param {Step} step
  * @param {number} now
  */
@@ -128,8 +128,8 @@ const took = (step, now) =>
       : duration(Math.max(0, step.endedAt - step.startedAt));
 
 /**
- * Whether a tool has answered a call that was made before its step. A retry cannot begin there: the call would get two
- * results.
+ * Reports whether a step has given a result to a call that was made before the step. A retry cannot begin at such a
+ * step, because the call would get two results.
  * @param {Step} step
  * @param {NamedCall | undefined} call
  */

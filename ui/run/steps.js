@@ -1,4 +1,5 @@
-// The steps of a run. Only a credential with `write` may read them. For all others, a run has none.
+// Loads the steps of a run, and derives their tree, names, attempts and the cause of a failure. Only a credential with
+// `write` may read steps. For all others, a run appears to have none.
 import { may } from "../api/permissions.js";
 import { get, getExact, isTemporary, Problem, runPath } from "../api/request.js";
 

@@ -1,11 +1,11 @@
-// What can end a run, and what has stopped it: its timeout, its caller, or an expired question.
+// What can end a run, and what has stopped it: its timeout, its caller, or an expired interrupt.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { counting, dateAndTime, roundDuration } from "../text/format.js";
 import { either } from "../waiting-runs.js";
 
 /** @import { Run } from "../types.d.ts" */
 
-/** Why the questions of a child are closed, by `stoppedBy`. */
+/** Why the interrupts of a child are closed, by `stoppedBy`. */
 const closedBy = new Map([
   ["timeout", "Its time was over before its interrupt got a decision."],
   ["expiry", "Its interrupt has expired, so its call has failed."],

@@ -45,7 +45,7 @@ export function contentText(content) {
 }
 
 /**
- * The activity of a generated file has all its bytes in a URL.
+ * A replacer for JSON.stringify that hides data URLs. The activity message of a generated file has all its bytes in one.
  * @param {string} name
  * @param {unknown} value
  */

@@ -1,5 +1,5 @@
-// A transcript: messages with their tool calls, and a line where the run waited, another host took over or an answer
-// was withdrawn.
+// Draws a transcript: the messages with their tool calls. A line between them marks where the run waited, where another
+// host took over, or where a reply was withdrawn.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { isSummary } from "../thread-branch.js";
@@ -94,7 +94,7 @@ function picture({ activityType, content }) {
 }
 
 /**
- * Everything in a message that a reader can search.
+ * Everything in a message that a user can search.
  * @param {Message} m
  * @param {Map<string | undefined, Message>} results
  */
@@ -141,7 +141,7 @@ class Notes {
   }
 
   /**
-   * Returns those before the message that begins at an offset.
+   * Draws and removes the notes that belong before the message at an offset.
    * @param {number | undefined} offset
    */
   before(offset) {
@@ -195,7 +195,7 @@ function withdrawal(m) {
 }
 
 /**
- * What became of the text of each message. It is formatted again only if it has changed.
+ * A cache of formatted message texts. A text is formatted again only if it has changed.
  * @type {Map<string, {text: string, drawn: Drawn}>}
  */
 const formatted = new Map();

@@ -1,4 +1,5 @@
-// One run: live, or as it was at any offset. This file connects the parts; layout.js draws them.
+// The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
+// navigation. layout.js has the markup.
 import { get, getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
 import { Latest, paced } from "../api/latest-request.js";
 import { Cards } from "../interrupts/cards.js";
@@ -22,7 +23,7 @@ import { Tree } from "./step-tree.js";
 /** @import { Frame, Interrupt, Run, StepsAnswer } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 
-/** How many messages the page has at first, and how many each click adds. */
+/** How many messages the web UI has at first, and how many each click adds. */
 const first = 40;
 const further = 200;
 const all = 1_000_000;
@@ -121,7 +122,7 @@ export class RunView {
     this.#hit = frame.query.get("message");
     this.past = new Latest((/** @type {string} */ key) => momentAt(this.id, ...split(key)), frame.draw, frame.fail);
     this.past.value = moment;
-    // The present moment grows, so it answers no question about the past.
+    // The present moment still grows, so it must not be cached as a past moment.
     if (at !== null) this.past.key = `${moment.offset} ${this.#most}`;
     const path = runPath(this.id);
     this.state = new Latest(
@@ -136,7 +137,7 @@ export class RunView {
           const thread = await getExact(`${threadPath(run.threadId)}?messages=false&limit=1`);
           return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === this.id);
         } catch (e) {
-          if (e instanceof Problem && e.status === 403) return []; // this reader can see the run, but not its thread
+          if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
           throw e;
         }
       },
@@ -280,7 +281,7 @@ export class RunView {
     await this.#poll();
   }
 
-  /** Reads what no event tells: the lease, what the run waits for, its children, and whether the run was stopped. */
+  /** Polls what no event reports: the lease, what the run waits for, its children, and whether the run was stopped. */
   async #poll() {
     if (document.hidden) return;
     const run = await getExact(runPath(this.id));
@@ -351,7 +352,7 @@ export class RunView {
   }
 
   /**
-   * Changes how many of the newest messages the page has.
+   * Changes how many of the newest messages the web UI has.
    * @param {number} most
    */
   async #resize(most) {
@@ -381,7 +382,7 @@ export class RunView {
   }
 
   /**
-   * A link to another moment of this run needs no new page.
+   * Handles a link to another moment of this run without a reload.
    * @param {MouseEvent} e
    */
   #clicked(e) {

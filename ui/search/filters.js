@@ -1,4 +1,4 @@
-// The filters that the lists, a search and the statistics share. The page's query has those of the API, and "last" for
+// The filters that the lists, a search and the statistics share. The web UI's query has those of the API, and "last" for
 // a period that ends now.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../api/permissions.js";
@@ -26,14 +26,14 @@ const shared = { agent: "agent", since: "since", until: "until" };
  */
 const levels = { threadPrefix: changesLevel, minDurationMs: lifetimesLevel };
 
-/** With one of these filters, a reader asks for children, too. */
+/** If the query has one of these filters, child runs are listed by default. */
 const reachChildren = ["callerRunId", "threadId", "agent", "wait", "holder"];
 
 /**
  * @typedef {object} Route the filters of a route that work in every cluster
  * @property {{[name: string]: string}} labels those that are shown with a button that removes them
  * @property {string[]} [controlled] those for which the view has its own controls
- * @property {boolean} [hidesChildren] unless the reader asks for them, or they have failed
+ * @property {boolean} [hidesChildren] unless the user asks for them, or they have failed
  * @property {string} usual the period of the API if a request names none
  */
 
@@ -84,7 +84,7 @@ export class Filters {
   }
 
   /**
-   * An older node would ignore the other filters, and answer with too much.
+   * Reports whether the cluster supports a filter. An older node would ignore it, and return too much.
    * @param {string} name
    */
   #works(name) {

@@ -1,4 +1,4 @@
-// The run and the thread whose id somebody has entered in the search box.
+// Checks whether the text in the search box is the id of a run or a thread, and links to what it finds.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { get, isTemporary, runPath } from "../api/request.js";
 
@@ -10,7 +10,7 @@ import { get, isTemporary, runPath } from "../api/request.js";
  * @returns {Promise<Drawn>}
  */
 export async function linksTo(id) {
-  // Most texts are no id, or none that the reader may see.
+  // Most texts are no id, or none that the user may see.
   const find = (/** @type {string} */ path) => get(path).catch((e) => (isTemporary(e) ? Promise.reject(e) : undefined));
   const [run, list] = await Promise.all([
     find(runPath(id)),

@@ -1,4 +1,4 @@
-// The messages that contain some words. The query is that of GET /v1/search.
+// The search view, which lists the messages that contain some words. The URL's query is that of GET /v1/search.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { Latest } from "../api/latest-request.js";
@@ -11,7 +11,7 @@ import { linksTo } from "./id-lookup.js";
 
 /** @import { Frame, Hit } from "../types.d.ts" */
 
-/** How many hits the page looks for at first, and with each click. */
+/** How many hits are loaded at first, and with each click. */
 const step = 20;
 
 /** One search. The node ends each request after about a second, so a search can need many requests. */

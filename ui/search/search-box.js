@@ -1,11 +1,11 @@
-// The search box at the top of every page.
+// The search box at the top of every view.
 import { html } from "../libraries/lit-html/lit-html.js";
 
 /** @param {URLSearchParams} query of the shown search. A new search keeps its filters */
 export function searchBox(query) {
   /** @param {SubmitEvent} e */
   const submit = (e) => {
-    e.preventDefault(); // the page's policy lets no form send a request
+    e.preventDefault(); // the web UI's policy lets no form send a request
     const next = new URLSearchParams(query);
     next.set("q", String(new FormData(/** @type {HTMLFormElement} */ (e.target)).get("q")).trim());
     location.assign(`/ui/search?${next}`);
@@ -14,7 +14,7 @@ export function searchBox(query) {
     <input type="search" name="q" aria-label="Search all conversations" placeholder="Search words or an id" enterkeyhint="search" value=${query.get("q") ?? ""}></form>`;
 }
 
-/** Lets the key "/" lead to the box. On the page of a run, it leads to the run's own box. */
+/** Lets the key "/" focus the search box. In the run view, it focuses the box that searches the run. */
 export const listenForSlash = () =>
   addEventListener("keydown", (e) => {
     if (

@@ -129,7 +129,7 @@ function statuses(stats) {
     )}</div>`;
 }
 
-/** The table of tools, in the order that the reader has chosen. */
+/** The table of tools, in the order that the user has chosen. */
 class Tools {
   /** @type {keyof typeof orders} */
   #order = "Calls";

@@ -1,4 +1,5 @@
-// From the metadata of runs to their threads. Most applications name the user in each run, and not in its thread.
+// Finds threads by the metadata of their runs. Most applications put the user's id into each run, and not into the
+// thread, so a filter on the metadata of threads alone would miss them.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { get } from "../api/request.js";
 import { agentCell, named } from "../list-summary.js";

@@ -1,4 +1,4 @@
-// JSON as text. The page never decodes and encodes what it shows, because JavaScript changes large numbers.
+// JSON as text. The web UI never decodes and encodes what it shows, because JavaScript changes large numbers.
 
 /** A string, a punctuation mark, or another value. The last string can be incomplete if the text was cut. */
 const token = /"[^"\\]*(?:\\[^][^"\\]*)*(?:"|$)|[[\]{},:]|[^\s[\]{},:"]+/g;
@@ -59,7 +59,7 @@ export function valuesIn(json) {
 }
 
 /**
- * Returns the text of the last member of an object.
+ * Returns the text of the last field of an object.
  * @param {string} json
  * @param {string} name
  */

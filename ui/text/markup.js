@@ -1,5 +1,5 @@
 // Texts of agents, tools and users are not trusted. Only this file turns text into markup, and all of it goes through
-// DOMPurify. The Content-Security-Policy of the page is a second barrier.
+// DOMPurify. The Content-Security-Policy of the web UI is a second barrier.
 import { html } from "../libraries/lit-html/lit-html.js";
 import { unsafeHTML } from "../libraries/lit-html/directives/unsafe-html.js";
 import DOMPurify from "../libraries/dompurify/dompurify.js";
@@ -46,7 +46,7 @@ DOMPurify.addHook("afterSanitizeAttributes", (node) => {
     node.setAttribute("rel", "noopener noreferrer nofollow");
     node.setAttribute("target", "_blank");
   }
-  // Only the colours of terminals are classes. Other ones could make text look like a part of the page.
+  // Only the colours of terminals are classes. Other ones could make text look like a part of the web UI.
   if (node.hasAttribute("class") && !/^(ansi-[a-z-]+( |$))+$/.test(node.className)) node.removeAttribute("class");
 });
 /** @param {string} markup */
@@ -60,9 +60,9 @@ const markdownOf = new Marked({
   breaks: true,
   renderer: {
     html: ({ text }) => escape(text),
-    // A picture would be a request to the server of somebody else. The page shows its address instead.
+    // A picture would be a request to the server of somebody else. The web UI shows its address instead.
     image: ({ href, text }) => `<a href="${escape(href)}">${escape(text || "picture")} (${escape(href)})</a>`,
-    // The page has its own headings 1 and 2.
+    // The web UI has its own headings 1 and 2.
     heading({ tokens, depth }) {
       const level = Math.min(6, depth + 2);
       return `<h${level}>${this.parser.parseInline(tokens)}</h${level}>`;

@@ -1,4 +1,4 @@
-// Finds the words of a search in a text, so that the page can mark them. The node decides what a hit is.
+// Finds the words of a search in a text, so that the web UI can mark them. The node decides what a hit is.
 import { html } from "../libraries/lit-html/lit-html.js";
 
 /** A letter with its accents, or white space. Korean syllables can be written as several code points, too. */
