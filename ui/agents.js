@@ -8,6 +8,8 @@ import { Schedules } from "./schedules.js";
 import { counting, number } from "./text/format.js";
 import { awaited } from "./waiting-runs.js";
 
+const pollMs = 2000;
+
 /** @import { Agent, Frame, SchedulePage } from "./types.d.ts" */
 
 /** @param {Frame} frame */
@@ -42,29 +44,34 @@ export async function open(frame) {
     const verb = paused ? "Resume" : "Pause";
     const change = async () => {
       if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
-      await post(
-        name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`,
-        JSON.stringify({ paused: !paused }),
-        "PATCH",
-      );
+      const path = name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`;
+      await post(path, JSON.stringify({ paused: !paused }), "PATCH");
       await load();
     };
-    return !mayAnywhere("operate")
-      ? nothing
-      : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`}
-      @click=${() => change().catch((e) => (e instanceof Problem ? frame.notice(e.message) : frame.fail(e)))}>${verb}${name === undefined ? " all" : ""}</button>`;
+    if (!mayAnywhere("operate")) return nothing;
+    const onClick = () => change().catch((e) => (e instanceof Problem ? frame.notice(e.message) : frame.fail(e)));
+    const label = name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`;
+    return html`<button aria-label=${label} @click=${onClick}>${verb}${name === undefined ? " all" : ""}</button>`;
   };
   await load();
   frame.show("Agents", () => {
     const allPaused = !(listed instanceof Problem) && Boolean(listed.paused);
+    const toggleAll = listed instanceof Problem ? nothing : toggle(allPaused);
+    const pauseNote = allPaused
+      ? html`<p class="note" role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>`
+      : nothing;
+    const agentTable =
+      listed instanceof Problem
+        ? html`<p class="dim">The list of agents needs the permission <code>observe</code>.</p>`
+        : table(listed.agents, allPaused, toggle);
     return html`<section class="agents">
-      <div class="bar"><h1>Agents</h1><span class="space"></span>${copyCurl(() => curl("/v1/agents"))}${listed instanceof Problem ? nothing : toggle(allPaused)}</div>
-      ${allPaused ? html`<p class="note" role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>` : nothing}
-      ${listed instanceof Problem ? html`<p class="dim">The list of agents needs the permission <code>observe</code>.</p>` : table(listed.agents, allPaused, toggle)}
+      <div class="bar"><h1>Agents</h1><span class="space"></span>${copyCurl(() => curl("/v1/agents"))}${toggleAll}</div>
+      ${pauseNote}
+      ${agentTable}
       ${schedules.draw(scheduled instanceof Problem ? undefined : scheduled, allPaused)}</section>`;
   });
   for (;;) {
-    await new Promise((next) => setTimeout(next, 2000));
+    await new Promise((next) => setTimeout(next, pollMs));
     if (!document.hidden) await load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
   }
 }
@@ -87,21 +94,33 @@ const allowed = (path) => get(path).catch((e) => (e instanceof Problem && e.stat
  */
 function table(agents, allPaused, toggle) {
   if (agents.length === 0) return html`<p class="empty">No agent has open runs, a host or settings.</p>`;
+  /** @param {Agent} a */
+  const agentRow = (a) => {
+    const nameLink = a.agent
+      ? html`<a class="id" href=${runsOf(a, {})}>${a.agent}</a>`
+      : html`<span class="dim">no name</span>`;
+    const keepsWaiting = a.keepWaiting
+      ? html`<span class="below" title="Its runs never end as lost">keeps waiting</span>`
+      : nothing;
+    const hosts = a.hosts === 0 && a.waiting?.host ? html`<b class="bad">no host</b>` : number(a.hosts);
+    const concurrency = a.concurrency ? html`<span class="below">at most ${number(a.concurrency)}</span>` : nothing;
+    const oldestIfNarrow = a.oldestReadyMs
+      ? html`<span class="narrow dim">oldest ${counting(a.oldestReadyMs)}</span>`
+      : nothing;
+    const oldestWait = a.oldestReadyMs ? counting(a.oldestReadyMs) : none;
+    return html`<tr data-agent=${a.agent} data-paused=${String(Boolean(a.paused))}>
+      <td>${nameLink}
+        ${a.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : nothing}
+        ${keepsWaiting}</td>
+      <td class="number">${hosts}</td>
+      <td class="number">${number(a.running)}${concurrency}</td>
+      <td>${waiting(a)}${oldestIfNarrow}</td>
+      <td class="number wide" title="How long the oldest ready run has waited for a host">${oldestWait}</td>
+      <td class="action">${toggle(Boolean(a.paused), a.agent)}</td></tr>`;
+  };
   return html`<table aria-label="Agents">
     <thead><tr><th scope="col">Agent</th><th scope="col" class="number">Hosts</th><th scope="col" class="number">Running</th><th scope="col">Waiting</th><th scope="col" class="number wide">Oldest wait</th><td></td></tr></thead>
-    <tbody>${repeat(
-      agents,
-      (a) => a.agent,
-      (a) => html`<tr data-agent=${a.agent} data-paused=${String(Boolean(a.paused))}>
-      <td>${a.agent ? html`<a class="id" href=${runsOf(a, {})}>${a.agent}</a>` : html`<span class="dim">no name</span>`}
-        ${a.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : nothing}
-        ${a.keepWaiting ? html`<span class="below" title="Its runs never end as lost">keeps waiting</span>` : nothing}</td>
-      <td class="number">${a.hosts === 0 && a.waiting?.host ? html`<b class="bad">no host</b>` : number(a.hosts)}</td>
-      <td class="number">${number(a.running)}${a.concurrency ? html`<span class="below">at most ${number(a.concurrency)}</span>` : nothing}</td>
-      <td>${waiting(a)}${a.oldestReadyMs ? html`<span class="narrow dim">oldest ${counting(a.oldestReadyMs)}</span>` : nothing}</td>
-      <td class="number wide" title="How long the oldest ready run has waited for a host">${a.oldestReadyMs ? counting(a.oldestReadyMs) : none}</td>
-      <td class="action">${toggle(Boolean(a.paused), a.agent)}</td></tr>`,
-    )}</tbody></table>`;
+    <tbody>${repeat(agents, (a) => a.agent, agentRow)}</tbody></table>`;
 }
 
 const none = html`<span class="dim">–</span>`;
@@ -120,10 +139,12 @@ function waiting(a) {
   const reasons = Object.entries(a.waiting ?? {})
     .filter(([, n]) => n > 0)
     .sort(([, x], [, y]) => y - x);
-  return reasons.length === 0
-    ? none
-    : reasons.map(
-        ([wait, n]) => html`<div data-wait=${wait}>
-    ${a.agent ? html`<a href=${runsOf(a, { wait })}>${number(n)} for ${awaited(wait)}</a>` : `${number(n)} for ${awaited(wait)}`}</div>`,
-      );
+  if (reasons.length === 0) return none;
+  return reasons.map(([wait, n]) => {
+    const text = a.agent
+      ? html`<a href=${runsOf(a, { wait })}>${number(n)} for ${awaited(wait)}</a>`
+      : `${number(n)} for ${awaited(wait)}`;
+    return html`<div data-wait=${wait}>
+    ${text}</div>`;
+  });
 }

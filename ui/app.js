@@ -12,6 +12,8 @@ const [, section = "", id = ""] = location.pathname.match(/\/ui\/?([^/]*)\/?([^/
 const root = /** @type {HTMLElement} */ (document.getElementById("app"));
 const icon = new URL("./icon.svg", import.meta.url).pathname;
 
+const noticeMs = 6000;
+
 /** @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string}} */
 const page = {};
 
@@ -26,20 +28,7 @@ const frame = {
   },
   draw() {
     // A long text that grows is expensive to format. Drawing takes at most about a third of the time.
-    due ??= setTimeout(
-      () =>
-        requestAnimationFrame(() => {
-          due = undefined;
-          const start = performance.now();
-          const focused = /** @type {HTMLElement | null} */ (document.activeElement);
-          render(shell(), root);
-          // An element loses the focus when its list moves it.
-          if (focused !== document.activeElement) focused?.focus({ preventScroll: true });
-          page.drawn?.();
-          rest = start + 3 * (performance.now() - start);
-        }),
-      Math.max(0, rest - performance.now()),
-    );
+    due ??= setTimeout(() => requestAnimationFrame(drawNow), Math.max(0, rest - performance.now()));
   },
   live(connected) {
     if (page.live === connected) return;
@@ -53,7 +42,7 @@ const frame = {
       if (page.notice !== text) return;
       page.notice = undefined;
       frame.draw();
-    }, 6000);
+    }, noticeMs);
   },
   fail(error) {
     console.info(error);
@@ -71,6 +60,27 @@ const frame = {
 let due;
 let rest = 0;
 
+function drawNow() {
+  due = undefined;
+  const start = performance.now();
+  const focused = /** @type {HTMLElement | null} */ (document.activeElement);
+  render(shell(), root);
+  // An element loses the focus when its list moves it.
+  if (focused !== document.activeElement) focused?.focus({ preventScroll: true });
+  page.drawn?.();
+  rest = start + 3 * (performance.now() - start);
+}
+
+function connectionText() {
+  if (page.live === undefined) return "";
+  return page.live ? "live" : "reconnecting…";
+}
+
+function mainContent() {
+  if (page.error) return failure(page.error);
+  return page.view ? page.view() : html`<h1 class="empty">Loading…</h1>`;
+}
+
 const shell = () => html`
   <a class="skip" href="#main">Skip to content</a>
   <header class="top">
@@ -85,10 +95,10 @@ const shell = () => html`
       ${link("/docs", "Manual", false)}
     </nav>
     ${searchBox(section === "search" ? frame.query : new URLSearchParams())}
-    <span class="connection" role="status" data-live=${String(page.live ?? "")}>${page.live === undefined ? "" : page.live ? "live" : "reconnecting…"}</span>
+    <span class="connection" role="status" data-live=${String(page.live ?? "")}>${connectionText()}</span>
     ${authorization().authorization ? signOut() : nothing}
   </header>
-  <main id="main" tabindex="-1">${page.error ? failure(page.error) : page.view ? page.view() : html`<h1 class="empty">Loading…</h1>`}</main>
+  <main id="main" tabindex="-1">${mainContent()}</main>
   ${page.notice ? html`<p class="notice" role="alert">${page.notice}</p>` : nothing}`;
 
 /**
@@ -106,15 +116,22 @@ function failure(error) {
   const title =
     { 403: "Not allowed", 404: "Not found", 410: "Deleted", 416: "Not found" }[status] ?? "That did not work";
   const needs = status === 403 ? /** @type {Problem} */ (error).body?.needs : undefined;
-  return html`<section class="problem" role="alert"><h1>${title}</h1><p>${error instanceof Error ? error.message : String(error)}</p>
+  const message = error instanceof Error ? error.message : String(error);
+  return html`<section class="problem" role="alert"><h1>${title}</h1><p>${message}</p>
     ${needs ? html`<p>It needs this permission: <code>${JSON.stringify(needs)}</code></p>` : nothing}
     <p><a href="/ui/">All runs</a></p></section>`;
 }
 
 /** @param {Problem} problem */
-const archiveFailure = (problem) => html`<section class="problem" role="alert">
-  <h1>${isTemporary(problem) ? "The archive does not respond" : "The archive is damaged"}</h1><p>${problem.message}</p>
-  <p>${isTemporary(problem) ? html`<button class="primary" @click=${() => location.reload()}>Try again</button> ` : nothing}<a href="/ui/cluster">The state of the archive</a></p></section>`;
+const archiveFailure = (problem) => {
+  const retryButton = isTemporary(problem)
+    ? html`<button class="primary" @click=${() => location.reload()}>Try again</button> `
+    : nothing;
+  const title = isTemporary(problem) ? "The archive does not respond" : "The archive is damaged";
+  return html`<section class="problem" role="alert">
+  <h1>${title}</h1><p>${problem.message}</p>
+  <p>${retryButton}<a href="/ui/cluster">The state of the archive</a></p></section>`;
+};
 
 /** @param {string} part */
 function decode(part) {

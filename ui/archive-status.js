@@ -24,30 +24,45 @@ export function archive(a) {
   if (!a.url)
     return html`<section data-archive="none"><h2>There is no archive</h2><p class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
   const state = a.enabled ? "on" : "off";
+  const problemMark = a.problem ? html`, and <span class="bad">has a problem</span>` : nothing;
+  const policy = a.enabled ? kept(a.keepLocalMs) : "Nothing is written or deleted there. Archived runs stay readable.";
+  const problemNote = a.problem
+    ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span class="below">${a.problemDetail}</span></p>`
+    : nothing;
+  const inheritedNote =
+    a.inheritedPacks > 0
+      ? html`<p class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>`
+      : nothing;
+  const erasureNote = a.oldestErasureAt
+    ? html`<p class=${Date.now() - a.oldestErasureAt > mostErasure ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>`
+    : nothing;
   return html`<section data-archive=${state}>
-    <h2>The archive is ${state}${a.problem ? html`, and <span class="bad">has a problem</span>` : nothing}</h2>
-    <p class="dim">It is at <code>${a.url}</code>. ${a.enabled ? kept(a.keepLocalMs) : "Nothing is written or deleted there. Archived runs stay readable."} ${manual}.</p>
-    ${a.problem ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span class="below">${a.problemDetail}</span></p>` : nothing}
+    <h2>The archive is ${state}${problemMark}</h2>
+    <p class="dim">It is at <code>${a.url}</code>. ${policy} ${manual}.</p>
+    ${problemNote}
     ${a.warnings?.map((warning) => html`<p class="note">${warning}</p>`)}
-    ${a.inheritedPacks > 0 ? html`<p class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>` : nothing}
-    ${a.oldestErasureAt ? html`<p class=${Date.now() - a.oldestErasureAt > mostErasure ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>` : nothing}
-    ${
-      a.enabled || a.packs > 0
-        ? html`<dl class="figures">
+    ${inheritedNote}
+    ${erasureNote}
+    ${a.enabled || a.packs > 0 ? figures(a) : nothing}</section>`;
+}
+
+/** @param {Archive} a */
+function figures(a) {
+  const lag = a.enabled
+    ? html`<span class=${a.backupLagMs > mostLag ? "warn" : ""}>${duration(a.backupLagMs)}</span>`
+    : "–";
+  return html`<dl class="figures">
       ${figure("Archived runs", number(a.archivedRuns))}
       ${figure("Runs that wait", number(a.waitingRuns))}
       ${figure("Packs", html`${number(a.packs)} <small>(${bytes(a.bytes)})</small>`)}
       ${a.damagedPacks > 0 ? figure("Damaged packs", html`<span class="bad">${number(a.damagedPacks)}</span>`) : nothing}
-      ${figure("Backup is behind by", a.enabled ? html`<span class=${a.backupLagMs > mostLag ? "warn" : ""}>${duration(a.backupLagMs)}</span>` : "–")}
-      ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>`
-        : nothing
-    }</section>`;
+      ${figure("Backup is behind by", lag)}
+      ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>`;
 }
 
 /** @param {number} ms */
-const kept = (ms) =>
-  ms < 0
-    ? "Nodes keep their copies for ever."
-    : ms === 0
-      ? "Nodes drop their copy of a run as soon as it is archived."
-      : `Nodes keep their copy of an ended run for ${roundDuration(ms)}.`;
+function kept(ms) {
+  if (ms < 0) return "Nodes keep their copies for ever.";
+  if (ms === 0) return "Nodes drop their copy of a run as soon as it is archived.";
+  return `Nodes keep their copy of an ended run for ${roundDuration(ms)}.`;
+}

@@ -20,7 +20,8 @@ export class EndKeeper {
       "scroll",
       (e) => {
         const el = box();
-        if (!el || (e.target === document ? document.scrollingElement : e.target) !== el) return;
+        const scrolled = e.target === document ? document.scrollingElement : e.target;
+        if (!el || scrolled !== el) return;
         const was = this.atEnd;
         const low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
         this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // only scrolling up leaves the end

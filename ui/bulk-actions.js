@@ -31,6 +31,8 @@ const atOnce = 4;
 /** The dialog names this many rejected runs. */
 const mostRefusals = 20;
 
+const retryMs = 1000;
+
 /**
  * @param {string} runId
  * @param {string} what
@@ -61,8 +63,11 @@ const actions = [
       // call of its caller. So runs that wait are cancelled first, and children after their callers.
       const chosen = runs.filter((r) => !r.deferOn);
       const ids = new Set(chosen.map((r) => r.runId));
-      const roundOf = (/** @type {Listed} */ r) =>
-        ids.has(r.callerRunId ?? "") ? 3 : !r.wait ? 2 : r.wait.for === "thread" ? 0 : 1;
+      const roundOf = (/** @type {Listed} */ run) => {
+        if (ids.has(run.callerRunId ?? "")) return 3;
+        if (!run.wait) return 2;
+        return run.wait.for === "thread" ? 0 : 1;
+      };
       return [0, 1, 2, 3].map((round) => chosen.filter((r) => roundOf(r) === round));
     },
     send: (runId, questions) =>
@@ -147,7 +152,8 @@ class Batch {
   async select() {
     for (const status of statusesOf(this.action, this.query)) {
       for await (const page of this.#pages(status)) {
-        this.total = this.#runs.push(...page);
+        this.#runs.push(...page);
+        this.total = this.#runs.length;
         this.changed();
       }
     }
@@ -169,8 +175,14 @@ class Batch {
    * @returns {AsyncGenerator<Listed[]>}
    */
   async *#pages(status) {
+    const query = new URLSearchParams({
+      ...Object.fromEntries(this.query),
+      status,
+      limit: "1000",
+      consistency: "linearizable",
+    });
     /** @type {string | undefined} */
-    let path = `/v1/runs?${new URLSearchParams({ ...Object.fromEntries(this.query), status, limit: "1000", consistency: "linearizable" })}`;
+    let path = `/v1/runs?${query}`;
     while (path && !this.stopped) {
       /** @type {{runs: Run[], nextCursor?: string}} */
       const page = await get(path);
@@ -207,6 +219,7 @@ class Batch {
     this.phase = "working";
     this.changed();
     for (const round of this.#rounds) {
+      // The workers share one iterator, so each run is changed once.
       const left = round.values();
       await Promise.all(
         Array.from({ length: atOnce }, async () => {
@@ -226,7 +239,9 @@ class Batch {
   async #change(runId) {
     while (!this.stopped) {
       try {
-        this[(await this.action.send(runId, this.withQuestions)) ? "done" : "needless"]++;
+        const hasChanged = await this.action.send(runId, this.withQuestions);
+        if (hasChanged) this.done++;
+        else this.needless++;
         this.stalled = false;
       } catch (e) {
         this.stalled = isTemporary(e) && !isOfArchive(e) && /** @type {Problem} */ (e).code !== "queue_full";
@@ -234,7 +249,7 @@ class Batch {
       }
       this.changed();
       if (!this.stalled) return;
-      await new Promise((again) => setTimeout(again, 1000));
+      await new Promise((again) => setTimeout(again, retryMs));
     }
   }
 }
@@ -246,7 +261,9 @@ export class Bulk {
   /** @param {Frame} frame */
   constructor(frame) {
     this.frame = frame;
-    addEventListener("beforeunload", (e) => this.#batch?.phase === "working" && e.preventDefault());
+    addEventListener("beforeunload", (e) => {
+      if (this.#batch?.phase === "working") e.preventDefault();
+    });
   }
 
   /**
@@ -268,7 +285,8 @@ export class Bulk {
    * @param {URLSearchParams} query
    */
   #begin(action, query) {
-    const batch = (this.#batch = new Batch(action, query, this.frame.draw));
+    const batch = new Batch(action, query, this.frame.draw);
+    this.#batch = batch;
     batch.select().catch((e) => {
       if (this.#batch === batch) this.#close();
       this.frame.fail(e);
@@ -295,14 +313,8 @@ export class Bulk {
   dialog() {
     const batch = this.#batch;
     const leave = (/** @type {Event} */ e) => this.#leave(e);
-    return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing} @cancel=${leave}>${
-      !batch
-        ? nothing
-        : html`
-      ${batch.phase === "counting" || batch.phase === "asking" ? question(batch) : progress(batch)}
-      <p class="buttons"><button autofocus @click=${leave}>${batch.phase === "working" ? "Stop" : "Close"}</button>
-        ${batch.phase === "asking" && batch.total > 0 ? html`<button class="primary" @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>` : nothing}</p>`
-    }</dialog>`;
+    const content = batch ? dialogContent(batch, leave) : nothing;
+    return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing} @cancel=${leave}>${content}</dialog>`;
   }
 
   /** Call it after each drawing. */
@@ -313,25 +325,44 @@ export class Bulk {
   }
 }
 
+/**
+ * @param {Batch} batch
+ * @param {(e: Event) => void} leave stops the work, or closes the dialog
+ */
+function dialogContent(batch, leave) {
+  const startButton =
+    batch.phase === "asking" && batch.total > 0
+      ? html`<button class="primary" @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>`
+      : nothing;
+  return html`
+      ${batch.phase === "counting" || batch.phase === "asking" ? question(batch) : progress(batch)}
+      <p class="buttons"><button autofocus @click=${leave}>${batch.phase === "working" ? "Stop" : "Close"}</button>
+        ${startButton}</p>`;
+}
+
+/** @param {Batch} batch */
+function confirmationTitle({ phase, action, total, questions }) {
+  if (phase === "counting") return `Counting… ${count(total, "run")} so far`;
+  if (total > 0) return `${action.verb} ${count(total, "run")}?`;
+  return questions ? "No run of this filter is open" : `No run of this filter can be ${action.done}`;
+}
+
 /** @param {Batch} batch */
 function question(batch) {
-  const { phase, action, total } = batch;
-  const title =
-    phase === "counting"
-      ? `Counting… ${count(total, "run")} so far`
-      : total > 0
-        ? `${action.verb} ${count(total, "run")}?`
-        : batch.questions
-          ? "No run of this filter is open"
-          : `No run of this filter can be ${action.done}`;
-  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${phase === "asking" && action.leavesQuestions ? questionsChoice(batch) : nothing}`;
+  const { phase, action } = batch;
+  const title = confirmationTitle(batch);
+  const choice = phase === "asking" && action.leavesQuestions ? questionsChoice(batch) : nothing;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}`;
 }
 
 /** @param {Batch} batch */
 function questionsChoice(batch) {
   const include = (/** @type {Event} */ e) =>
     batch.includeQuestions(/** @type {HTMLInputElement} */ (e.target).checked);
-  return html`${cancelsQuestions() ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>` : nothing}
+  const checkbox = cancelsQuestions()
+    ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>`
+    : nothing;
+  return html`${checkbox}
     ${batch.withQuestions ? nothing : openQuestions(batch.questions)}`;
 }
 
@@ -350,10 +381,22 @@ function progress({ phase, action, total, done, needless, refused, stalled, ques
     needless > 0 && `${number(needless)} ${action.needless}`,
     refused.length > 0 && `${number(refused.length)} refused`,
   ];
-  return html`<h2 id="bulk-title" aria-live="polite">${phase === "working" ? "Keep this page open" : decided < total ? "Stopped" : "Done"}</h2>
+  const ending = decided < total ? "Stopped" : "Done";
+  const title = phase === "working" ? "Keep this page open" : ending;
+  const rejections = refused
+    .slice(0, mostRefusals)
+    .map(
+      ({ runId, why }) =>
+        html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`,
+    );
+  const stallWarning =
+    stalled && phase === "working"
+      ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>`
+      : nothing;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2>
     <progress aria-label="Progress" max=${total} value=${decided}></progress>
     <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
     ${phase === "over" ? openQuestions(questions) : nothing}
-    ${stalled && phase === "working" ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>` : nothing}
-    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${refused.slice(0, mostRefusals).map(({ runId, why }) => html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`)}</ul>`}`;
+    ${stallWarning}
+    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${rejections}</ul>`}`;
 }

@@ -14,6 +14,8 @@ import { count, number, roundDuration } from "./text/format.js";
 /** @typedef {{ready: boolean, checks: {name: string, ok: boolean, detail?: string}[]}} Readiness */
 /** @typedef {{maxAgeMs: number | null, maxRuns: number | null}} Retention */
 
+const pollMs = 2000;
+
 /** A follower is behind if it has not applied this many committed entries. */
 const behind = 1000;
 
@@ -48,27 +50,39 @@ export async function open(frame) {
     <table aria-label="Nodes">
       <thead><tr><th scope="col">Node</th><th scope="col">Role</th><th scope="col" class="number">Behind</th><th scope="col" class="number wide">Applied entries</th><th scope="col" class="wide">State</th><th scope="col" class="wide">Version</th></tr></thead>
       <tbody>${cluster.nodes.map(node)}</tbody></table>
-    ${
-      readiness
-        ? html`<h2>This node is ${readiness.ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
-    <ul class="checks">${readiness.checks.map((c) => html`<li data-check=${c.name} data-ok=${String(c.ok)}><b>${c.name}</b>${c.detail}${c.ok ? "" : html` <b class="bad">failed</b>`}</li>`)}</ul>`
-        : nothing
-    }
+    ${readiness ? readinessSection(readiness) : nothing}
     ${archived ? archive(archived) : nothing}
     ${retention ? html`<p class="dim">${kept(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`,
   );
   setInterval(() => {
     if (!document.hidden) load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
-  }, 2000);
+  }, pollMs);
+}
+
+/** @param {Readiness} readiness */
+function readinessSection({ ready, checks }) {
+  const items = checks.map((check) => {
+    const failedMark = check.ok ? "" : html` <b class="bad">failed</b>`;
+    return html`<li data-check=${check.name} data-ok=${String(check.ok)}><b>${check.name}</b>${check.detail}${failedMark}</li>`;
+  });
+  return html`<h2>This node is ${ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
+    <ul class="checks">${items}</ul>`;
+}
+
+/** @param {string} role */
+function roleLabel(role) {
+  if (role === "unreachable") return html`<b class="bad">does not respond</b>`;
+  return role === "leader" ? html`<b>leader</b>` : role;
 }
 
 /** @param {Node} n */
 function node(n) {
   const lost = n.role === "unreachable";
+  const lag = lost ? "–" : html`<span class=${n.lag > behind ? "warn" : ""}>${count(n.lag, "entry", "entries")}</span>`;
   return html`<tr data-node=${n.id} data-role=${n.role}>
     <td><a class="id" href="${location.protocol}//${n.http}/ui/cluster">${n.id}</a><span class="below">${n.http}</span></td>
-    <td>${lost ? html`<b class="bad">does not respond</b>` : n.role === "leader" ? html`<b>leader</b>` : n.role}${n.voter ? "" : ", no vote"}${n.holdsLevel ? ", holds the level" : ""}</td>
-    <td class="number">${lost ? "–" : html`<span class=${n.lag > behind ? "warn" : ""}>${count(n.lag, "entry", "entries")}</span>`}</td>
+    <td>${roleLabel(n.role)}${n.voter ? "" : ", no vote"}${n.holdsLevel ? ", holds the level" : ""}</td>
+    <td class="number">${lag}</td>
     <td class="number wide">${lost ? "–" : number(n.appliedIndex)}</td>
     <td class="wide"><code class="dim">${n.stateHash ?? ""}</code></td>
     <td class="wide dim">${n.version ?? ""}</td></tr>`;

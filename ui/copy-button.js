@@ -19,10 +19,10 @@ export function curl(path, body) {
  * A button that copies the command for a request.
  * @param {() => string} command
  */
-export const copyCurl = (command) =>
-  html`<button type="button" class="quiet" title="Copies a command that prints this as JSON${
-    authorization().authorization ? ". It reads your key from the variable RUNLOG_KEY" : ""
-  }" @click=${(/** @type {MouseEvent} */ e) => copy(e, command())}>Copy curl</button>`;
+export const copyCurl = (command) => {
+  const keyHint = authorization().authorization ? ". It reads your key from the variable RUNLOG_KEY" : "";
+  return html`<button type="button" class="quiet" title="Copies a command that prints this as JSON${keyHint}" @click=${(/** @type {MouseEvent} */ e) => copy(e, command())}>Copy curl</button>`;
+};
 
 /**
  * A button that copies any text.

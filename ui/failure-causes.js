@@ -18,7 +18,8 @@ async function readCause(listed) {
   try {
     const { error } = /** @type {Run} */ (await get(runPath(listed.runId)));
     const cause = error?.code === "agent_failed" ? causeOf(await stepsOf(listed)) : undefined;
-    return bare(((cause && headline(cause)) || error?.message || error?.code || "").slice(0, 400));
+    const text = (cause && headline(cause)) || error?.message || error?.code || "";
+    return bare(text.slice(0, 400));
   } catch (e) {
     if (isTemporary(e) && !isOfArchive(e)) throw e;
     return "";
@@ -54,7 +55,10 @@ export class Causes {
     if (this.#busy) return;
     this.#busy = true;
     try {
-      for (let run; (run = this.#wanted.find((r) => !this.#known.has(r.runId)));) {
+      for (;;) {
+        // Another call can replace the wanted runs during the await.
+        const run = this.#wanted.find((r) => !this.#known.has(r.runId));
+        if (!run) break;
         this.#known.set(run.runId, await readCause(run));
         this.changed();
       }

@@ -15,7 +15,8 @@ import { tokensInWords } from "./token-counts.js";
  */
 export function named(href, id, summary, beside = nothing) {
   const title = bare(summary?.title ?? "").trim();
-  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href} title=${id}>${briefId(id)}</a>${beside}</td>`;
+  const titleLink = title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing;
+  return html`<td class="named">${titleLink}<a class="id" href=${href} title=${id}>${briefId(id)}</a>${beside}</td>`;
 }
 
 /** @param {string | undefined} agent */
@@ -30,15 +31,23 @@ export const summaryHeads = html`<th scope="col" class="number wide">Tool calls<
 const none = html`<span class="dim">–</span>`;
 
 /** @param {Summary | undefined} s */
+function toolCallCount(s) {
+  if (!s?.toolCalls) return none;
+  const failed = s.failedToolCalls ? html`<span class="bad">${number(s.failedToolCalls)} failed</span> of ` : nothing;
+  return html`${failed}${number(s.toolCalls)}`;
+}
+
+/** @param {Summary | undefined} s */
+function tokenCount(s) {
+  if (!s?.inputTokens && !s?.outputTokens) return none;
+  const cached = s.cachedInputTokens ? html`<span class="below">${short(s.cachedInputTokens)} cached</span>` : nothing;
+  return html`<span title=${tokensInWords([s])}>${short(s.inputTokens)} / ${short(s.outputTokens)}</span>${cached}`;
+}
+
+/** @param {Summary | undefined} s */
 export const summaryCells = (s) => html`
-  <td class="number wide">${s?.toolCalls ? html`${s.failedToolCalls ? html`<span class="bad">${number(s.failedToolCalls)} failed</span> of ` : nothing}${number(s.toolCalls)}` : none}</td>
-  <td class="number wide">${
-    s?.inputTokens || s?.outputTokens
-      ? html`<span title=${tokensInWords([s])}>${short(s.inputTokens)} / ${short(s.outputTokens)}</span>${
-          s.cachedInputTokens ? html`<span class="below">${short(s.cachedInputTokens)} cached</span>` : nothing
-        }`
-      : none
-  }</td>`;
+  <td class="number wide">${toolCallCount(s)}</td>
+  <td class="number wide">${tokenCount(s)}</td>`;
 
 /**
  * A large number with its name, for a list of the class "figures".

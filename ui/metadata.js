@@ -27,11 +27,11 @@ export function metadataChips(metadata, list, except) {
     const scalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
     return scalar && name !== except && bytes(name) <= 128 && bytes(text) <= 256 ? [[name, text]] : [];
   });
-  return members.length === 0
-    ? nothing
-    : html`<ul class="metadata" aria-label="Metadata">${members.slice(0, most).map(
-        ([name, text]) => html`<li><a
-    href=${isUpgraded() ? `${list}?${new URLSearchParams([[`metadata.${name}`, text]])}` : nothing}>${name} <b>${text}</b></a></li>`,
-      )}
+  if (members.length === 0) return nothing;
+  const chips = members.slice(0, most).map(([name, text]) => {
+    const filter = new URLSearchParams([[`metadata.${name}`, text]]);
+    return html`<li><a href=${isUpgraded() ? `${list}?${filter}` : nothing}>${name} <b>${text}</b></a></li>`;
+  });
+  return html`<ul class="metadata" aria-label="Metadata">${chips}
     ${members.length > most ? html`<li class="dim">and ${members.length - most} more</li>` : nothing}</ul>`;
 }

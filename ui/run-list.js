@@ -35,6 +35,10 @@ const most = 100;
 /** An open run without an event for this long, in ms, is called silent. */
 const silent = 10_000;
 
+/** How long the row of a changed run is highlighted. */
+const highlightMs = 2000;
+const pollMs = 5000;
+
 /** @param {Frame} frame */
 export async function open(frame) {
   const { query } = frame;
@@ -82,46 +86,62 @@ export async function open(frame) {
   };
   const filters = new Filters(query, route, () => {
     choices++;
-    runs = next = undefined;
+    runs = undefined;
+    next = undefined;
     frame.draw();
     load().catch(frame.fail);
   });
   const filter = (/** @type {string} */ name, /** @type {string} */ value) => filters.set({ [name]: value });
 
+  const statusButton = (/** @type {string} */ value) => {
+    const title = value === "running" ? "All open runs, also those that wait for a host" : nothing;
+    const label = value === "waiting" ? "waiting for a decision" : value || "all";
+    return html`<button aria-pressed=${String((query.get("status") ?? "") === value)}
+      title=${title} @click=${() => filter("status", value)}>${label}</button>`;
+  };
+  const emptyText = () => {
+    if (next) return "None of the newest runs matches.";
+    if (query.size > 0) return "No run matches.";
+    const command = curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]');
+    return html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${command}</pre>`;
+  };
+  const table = () => {
+    if (!runs) return html`<p class="empty">Loading…</p>`;
+    if (runs.length === 0) return html`<div class="empty">${emptyText()}</div>`;
+    const rows = repeat(
+      runs,
+      (r) => r.runId,
+      (r) => row(r, changed.has(r.runId), causes.of(r)),
+    );
+    return html`<table class="list" aria-label="Runs">
+      <thead><tr><th scope="col">Run</th><th scope="col">Agent</th><th scope="col">Status</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
+      <tbody>${rows}</tbody></table>`;
+  };
+
   frame.show(
     "Runs",
-    () => html`
+    () => {
+      const onWaitChange = (/** @type {Event} */ e) =>
+        filter("wait", /** @type {HTMLSelectElement} */ (e.target).value);
+      const waitOptions = Object.entries(waits).map(
+        ([value, words]) =>
+          html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`,
+      );
+      const onPrefixInput = (/** @type {InputEvent} */ e) =>
+        filter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
+      const bulkButtons = bulk.buttons(() => filters.forRequest());
+      return html`
     <div class="bar"><h1>Runs</h1>
-      <div class="choices" role="group" aria-label="Status">${["", ...statuses].map(
-        (s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
-        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s === "waiting" ? "waiting for a decision" : s || "all"}</button>`,
-      )}</div>
-      <select aria-label="Waits for" @change=${(/** @type {Event} */ e) => filter("wait", /** @type {HTMLSelectElement} */ (e.target).value)}>
-        <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
+      <div class="choices" role="group" aria-label="Status">${["", ...statuses].map(statusButton)}</div>
+      <select aria-label="Waits for" @change=${onWaitChange}>
+        <option value="">Waits for…</option>${waitOptions}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
-        @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
-      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<div class="actions">${bulk.buttons(() => filters.forRequest())}${copyCurl(() => curl(path()))}</div></div>
+        @input=${onPrefixInput}>
+      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<div class="actions">${bulkButtons}${copyCurl(() => curl(path()))}</div></div>
     ${filters.others()}${toThreads(query)}${bulk.dialog()}
-    ${
-      !runs
-        ? html`<p class="empty">Loading…</p>`
-        : runs.length > 0
-          ? html`<table class="list" aria-label="Runs">
-      <thead><tr><th scope="col">Run</th><th scope="col">Agent</th><th scope="col">Status</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
-      <tbody>${repeat(
-        runs,
-        (r) => r.runId,
-        (r) => row(r, changed.has(r.runId), causes.of(r)),
-      )}</tbody></table>`
-          : html`<div class="empty">${
-              next
-                ? "None of the newest runs matches."
-                : query.size > 0
-                  ? "No run matches."
-                  : html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]')}</pre>`
-            }</div>`
-    }
-    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`,
+    ${table()}
+    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`;
+    },
     () => bulk.drawn(),
   );
 
@@ -133,7 +153,7 @@ export async function open(frame) {
     setTimeout(() => {
       changed.delete(runId);
       frame.draw();
-    }, 2000);
+    }, highlightMs);
     reload();
   });
   await load();
@@ -141,7 +161,7 @@ export async function open(frame) {
     if (document.hidden) return;
     frame.draw(); // times count up
     if (!runs || runs.some((r) => !r.ended)) reload(); // the change feed does not report new events
-  }, 5000);
+  }, pollMs);
 }
 
 /**
@@ -153,22 +173,20 @@ function row(r, changed, error) {
   const quiet = Date.now() - r.updatedAt;
   const ms = lasted(r, Date.now());
   const detail = waitDetail(r);
+  const threadLink =
+    r.threadId === r.runId
+      ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" title=${r.threadId}>thread ${briefId(r.threadId)}</a>`;
+  const isSilent = !r.ended && !r.wait && quiet >= silent;
+  const hostTitle = r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing;
+  const detailLine = detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing;
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
-    ${named(
-      `/ui/runs/${encodeURIComponent(r.runId)}`,
-      r.runId,
-      r.summary,
-      html`${relatives(r)}${
-        r.threadId === r.runId
-          ? nothing
-          : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" title=${r.threadId}>thread ${briefId(r.threadId)}</a>`
-      }`,
-    )}
+    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${relatives(r)}${threadLink}`)}
     ${agentCell(r.agent)}
-    <td class=${error ? "error" : nothing} title=${r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing}>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}
+    <td class=${error ? "error" : nothing} title=${hostTitle}>${status(r)}${detailLine}
       ${error ? html`<div title=${error}>${error}</div>` : nothing}</td>
     ${summaryCells(r.summary)}
     <td class="number wider">${number(r.tail)}</td>
     <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
-    <td>${!r.ended && !r.wait && quiet >= silent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
+    <td>${isSilent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
 }

@@ -43,30 +43,48 @@ export class Schedules {
   }
 
   /**
+   * @param {SchedulePage | undefined} page
+   * @param {boolean} allPaused
+   */
+  #table(page, allPaused) {
+    if (!page) return html`<p class="dim">This list needs the permission <code>read</code>.</p>`;
+    if (page.schedules.length === 0) {
+      const isFiltered = this.prefix || this.#cursors.length > 0;
+      return html`<p class="dim">${isFiltered ? "No schedule matches." : "There is no schedule."}</p>`;
+    }
+    const rows = repeat(
+      page.schedules,
+      (s) => s.scheduleId,
+      (s) => row(s, allPaused),
+    );
+    return html`<table aria-label="Schedules">
+          <thead><tr><th scope="col">Schedule</th><th scope="col">When</th><th scope="col">Next times</th></tr></thead>
+          <tbody>${rows}</tbody></table>`;
+  }
+
+  /**
    * @param {SchedulePage | undefined} page nothing if the user may not see it
    * @param {boolean} allPaused
    */
   draw(page, allPaused) {
     const cursors = this.#cursors;
     const next = page?.nextCursor;
+    const onPrefixInput = (/** @type {InputEvent} */ e) =>
+      this.#filter(/** @type {HTMLInputElement} */ (e.target).value);
+    const previousButton =
+      cursors.length > 0
+        ? html`<button @click=${() => this.#turn(cursors.slice(0, -1))}>Previous schedules</button> `
+        : nothing;
+    const nextButton =
+      next && next !== cursors.at(-1)
+        ? html`<button @click=${() => this.#turn([...cursors, next])}>Next schedules</button>`
+        : nothing;
     return html`<div class="bar"><h2>Schedules</h2>
         <input aria-label="Schedule id begins with" placeholder="Schedule id begins with…" .value=${this.prefix}
-          @input=${(/** @type {InputEvent} */ e) => this.#filter(/** @type {HTMLInputElement} */ (e.target).value)}></div>
-      ${
-        !page
-          ? html`<p class="dim">This list needs the permission <code>read</code>.</p>`
-          : page.schedules.length === 0
-            ? html`<p class="dim">${this.prefix || cursors.length > 0 ? "No schedule matches." : "There is no schedule."}</p>`
-            : html`<table aria-label="Schedules">
-          <thead><tr><th scope="col">Schedule</th><th scope="col">When</th><th scope="col">Next times</th></tr></thead>
-          <tbody>${repeat(
-            page.schedules,
-            (s) => s.scheduleId,
-            (s) => row(s, allPaused),
-          )}</tbody></table>`
-      }
-      ${cursors.length > 0 ? html`<button @click=${() => this.#turn(cursors.slice(0, -1))}>Previous schedules</button> ` : nothing}
-      ${next && next !== cursors.at(-1) ? html`<button @click=${() => this.#turn([...cursors, next])}>Next schedules</button>` : nothing}`;
+          @input=${onPrefixInput}></div>
+      ${this.#table(page, allPaused)}
+      ${previousButton}
+      ${nextButton}`;
   }
 }
 
@@ -74,19 +92,35 @@ export class Schedules {
  * @param {Schedule} s
  * @param {boolean} allPaused
  */
-const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
+const row = (s, allPaused) => {
+  const lastRunLink = s.lastRunId
+    ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>`
+    : nothing;
+  const skipWarning = s.skipped
+    ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>`
+    : nothing;
+  const expiryWarning = s.expiresAt
+    ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>`
+    : nothing;
+  return html`<tr data-schedule-id=${s.scheduleId}>
   <td><span class="id">${s.scheduleId}</span>
-    <span class="links">${agentLink(s)} ${s.lastRunId ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>` : nothing}</span></td>
+    <span class="links">${agentLink(s)} ${lastRunLink}</span></td>
   <td><code>${s.cron}</code><span class="below">${s.zone ?? "UTC"}</span></td>
-  <td>${
-    s.paused || allPaused
-      ? html`<span class="pill" data-wait="pause">paused</span>`
-      : s.blocked
-        ? html`<span class="pill" data-wait="run">waits for its last run</span><div class="dim">It skips each time until that run ends.</div>`
-        : times(s)
-  }
-    ${s.skipped ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>` : nothing}
-    ${s.expiresAt ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>` : nothing}</td></tr>`;
+  <td>${outlook(s, allPaused)}
+    ${skipWarning}
+    ${expiryWarning}</td></tr>`;
+};
+
+/**
+ * The next times of a schedule, or why it creates no runs now.
+ * @param {Schedule} s
+ * @param {boolean} allPaused
+ */
+function outlook(s, allPaused) {
+  if (s.paused || allPaused) return html`<span class="pill" data-wait="pause">paused</span>`;
+  if (!s.blocked) return times(s);
+  return html`<span class="pill" data-wait="run">waits for its last run</span><div class="dim">It skips each time until that run ends.</div>`;
+}
 
 /**
  * The times are in the user's zone, which they name because the schedule can have another one.
@@ -98,7 +132,8 @@ function times({ next, expiresAt = Infinity }) {
     .filter((time) => time < expiresAt)
     .map((time) => ({ time, text: new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle }) }));
   if (!first) return nothing;
-  return html`${first.text} <span class="dim">${zoneAt(first.time)}, in ${counting(first.time - Date.now())}</span>${later.map(({ text }) => html`<span class="below">${text}</span>`)}`;
+  const laterTimes = later.map(({ text }) => html`<span class="below">${text}</span>`);
+  return html`${first.text} <span class="dim">${zoneAt(first.time)}, in ${counting(first.time - Date.now())}</span>${laterTimes}`;
 }
 
 const zones = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });

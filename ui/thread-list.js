@@ -17,6 +17,19 @@ import { ago, number } from "./text/format.js";
  *   Summary, metadata?: Metadata}} Row
  */
 
+/** @param {Row} t */
+const threadRow = (t) => {
+  const nameCell = named(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, {
+    title: titleIn(t.metadata) || t.summary?.title,
+  });
+  return html`<tr data-thread-id=${t.threadId}>
+        ${nameCell}
+        ${agentCell(t.agent)}<td class="number wide">${number(t.runs)}</td>
+        ${summaryCells(t.summary)}
+        <td class="ids wide">${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
+        <td>${ago(t.lastActivity)}</td></tr>`;
+};
+
 /** @param {Frame} frame */
 export async function open(frame) {
   const { query } = frame;
@@ -46,42 +59,37 @@ export async function open(frame) {
   const older = () => read(next ?? "", threads ?? []);
   const filters = new Filters(query, { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" }, () => {
     choices++;
-    threads = next = undefined;
+    threads = undefined;
+    next = undefined;
     frame.draw();
     load().catch(frame.fail);
   });
 
-  frame.show(
-    "Threads",
-    () => html`
+  const emptyText = () => {
+    if (next) return "None of the newest threads matches.";
+    return query.size > 0 ? "No thread matches." : "No thread yet.";
+  };
+  const table = () => {
+    if (!threads) return html`<p class="empty">Loading…</p>`;
+    if (threads.length === 0) return runs.length > 0 ? nothing : html`<p class="empty">${emptyText()}</p>`;
+    return html`<table class="list" aria-label="Threads">
+      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col" class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th scope="col">Last activity</th></tr></thead>
+      <tbody>${repeat(threads, (t) => t.threadId, threadRow)}</tbody></table>`;
+  };
+
+  frame.show("Threads", () => {
+    const onPrefixInput = (/** @type {InputEvent} */ e) =>
+      filters.set({ prefix: /** @type {HTMLInputElement} */ (e.target).value });
+    return html`
     <div class="bar"><h1>Threads</h1>
       <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
-        @input=${(/** @type {InputEvent} */ e) => filters.set({ prefix: /** @type {HTMLInputElement} */ (e.target).value })}>
+        @input=${onPrefixInput}>
       ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path()))}</div>
     ${filters.others()}
-    ${
-      !threads
-        ? html`<p class="empty">Loading…</p>`
-        : threads.length > 0
-          ? html`<table class="list" aria-label="Threads">
-      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col" class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th scope="col">Last activity</th></tr></thead>
-      <tbody>${repeat(
-        threads,
-        (t) => t.threadId,
-        (t) => html`<tr data-thread-id=${t.threadId}>
-        ${named(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, { title: titleIn(t.metadata) || t.summary?.title })}
-        ${agentCell(t.agent)}<td class="number wide">${number(t.runs)}</td>
-        ${summaryCells(t.summary)}
-        <td class="ids wide">${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
-        <td>${ago(t.lastActivity)}</td></tr>`,
-      )}</tbody></table>`
-          : runs.length > 0
-            ? nothing
-            : html`<p class="empty">${next ? "None of the newest threads matches." : query.size > 0 ? "No thread matches." : "No thread yet."}</p>`
-    }
+    ${table()}
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}
-    ${threads ? threadsOf(runs, threads) : nothing}`,
-  );
+    ${threads ? threadsOf(runs, threads) : nothing}`;
+  });
   await followChanges(frame, soon(load, frame.fail));
   await load();
 }

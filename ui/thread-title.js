@@ -26,12 +26,11 @@ export class Title {
       ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>`
       : html`<h1>${threadId}</h1>`;
     if (!isUpgraded() || !may("create", { threadId }) || runs.length === 0) return heading;
-    return html`${heading}${
-      !this.#editing
-        ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`
-        : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title" aria-label="Title" value=${title}>
-        <button class="primary">Save</button><button type="button" class="quiet" @click=${() => this.#edit(false)}>Cancel</button></form>`
-    }`;
+    const renameControl = !this.#editing
+      ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`
+      : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title" aria-label="Title" value=${title}>
+        <button class="primary">Save</button><button type="button" class="quiet" @click=${() => this.#edit(false)}>Cancel</button></form>`;
+    return html`${heading}${renameControl}`;
   }
 
   /** @param {boolean} editing */

@@ -26,6 +26,9 @@ import { queue, status } from "./waiting-runs.js";
 
 /** @import { Frame, Message, Question, Run, Summary, Thread } from "./types.d.ts" */
 
+const pollMs = 3000;
+
+/** How many messages are loaded at first, and how many each click adds. */
 const first = 60;
 const further = 200;
 
@@ -67,18 +70,20 @@ export async function open(frame) {
     frame.live,
   ).catch(frame.fail);
   // No event reports that a run is ready or has got a host, or that an interrupt has expired.
-  setInterval(
-    () =>
-      (thread.activeRun?.wait || thread.interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt)) &&
-      again(),
-    3000,
-  );
+  setInterval(() => {
+    const canExpire = thread.interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt);
+    if (thread.activeRun?.wait || canExpire) again();
+  }, pollMs);
 
   const scroll = new EndKeeper(() => document.querySelector(".transcript"), frame.draw);
   const more = async () => {
     most += further;
     await load().catch(frame.fail);
     scroll.hold();
+    frame.draw();
+  };
+  const scrollToEnd = () => {
+    scroll.atEnd = true;
     frame.draw();
   };
   frame.show(
@@ -98,13 +103,44 @@ export async function open(frame) {
         messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join(),
       );
       const failed = new FailedTurns(branch, known?.runs ?? thread.runs);
-      void causes.read(failed.runs);
+      causes.read(failed.runs);
       const above = (/** @type {Message} */ m) =>
         html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
       // A thread without messages counts as a job only after a run has ended. Until then, it can be a new chat.
       const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended);
+      const runRow = (/** @type {Run} */ r) => {
+        const creator = r.createdBy ? html`<span class="below">created by ${whoIs(r.createdBy)}</span>` : nothing;
+        const nameCell = named(
+          `/ui/runs/${encodeURIComponent(r.runId)}`,
+          r.runId,
+          known?.byRun.get(r.runId),
+          html`${relatives(r)}${creator}`,
+        );
+        return html`<tr data-run-id=${r.runId} data-status=${r.status}>
+            ${nameCell}
+            <td>${status({ ...r, pendingInterrupts: pending(r) })}</td><td>${ago(r.updatedAt)}</td></tr>`;
+      };
+      const activeStatus = thread.activeRun ? status(thread.activeRun) : nothing;
+      const missingRunNote =
+        missingRunId && omitted === 0
+          ? html`<p class="turning" role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>`
+          : nothing;
+      const conversation = transcript({
+        messages,
+        omitted,
+        tools: [],
+        statuses: statusesInThread(thread, branch),
+        run,
+        now: Date.now(),
+        runIds,
+        above,
+        more,
+      });
+      const branchEnd = head
+        ? html`<p class="turning" role="note">This version ends here. <a href=${location.pathname}>Show the newest one</a></p>`
+        : queue(thread.queued ?? []);
       return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
-      <div class="bar">${title.draw(thread)}${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>
+      <div class="bar">${title.draw(thread)}${activeStatus}<span class="space"></span>
         ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
       ${metadataChips(thread.metadata, "/ui/threads", "title")}
       <div class="now"><p class="dim">${known?.complete ? totals([...known.byRun.values()]) : nothing}
@@ -112,25 +148,14 @@ export async function open(frame) {
       ${cards.draw(open.filter(isCurrent))}
       <div class="columns" data-tab="thread">
         <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
-          ${missingRunId && omitted === 0 ? html`<p class="turning" role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>` : nothing}
-          ${transcript({ messages, omitted, tools: [], statuses: statusesInThread(thread, branch), run, now: Date.now(), runIds, above, more })}
+          ${missingRunNote}
+          ${conversation}
           ${versions.above("")}${failed.above("", causes)}
-          ${head ? html`<p class="turning" role="note">This version ends here. <a href=${location.pathname}>Show the newest one</a></p>` : queue(thread.queued ?? [])}
-          ${
-            scroll.atEnd
-              ? nothing
-              : html`<button class="newest" @click=${() => {
-                  scroll.atEnd = true;
-                  frame.draw();
-                }}>↓ Newest</button>`
-          }</div>
+          ${branchEnd}
+          ${scroll.atEnd ? nothing : html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`}</div>
         <div class="panel" tabindex="0">${answered(questions.filter(isAnswered))}<table class="list" aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
-          <tbody>${thread.runs.map(
-            (r) => html`<tr data-run-id=${r.runId} data-status=${r.status}>
-            ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId), html`${relatives(r)}${r.createdBy ? html`<span class="below">created by ${whoIs(r.createdBy)}</span>` : nothing}`)}
-            <td>${status({ ...r, pendingInterrupts: pending(r) })}</td><td>${ago(r.updatedAt)}</td></tr>`,
-          )}</tbody></table></div>
+          <tbody>${thread.runs.map(runRow)}</tbody></table></div>
       </div></section>`;
     },
     () => {

@@ -24,7 +24,7 @@ export function sumOf(list) {
  */
 export function tokensInWords(list) {
   const { inputTokens: input, outputTokens: output, cachedInputTokens: cached } = sumOf(list);
-  return input + output === 0
-    ? ""
-    : `${number(input)} input${cached > 0 ? ` (${number(cached)} cached)` : ""} and ${number(output)} output tokens`;
+  if (input + output === 0) return "";
+  const cachedText = cached > 0 ? ` (${number(cached)} cached)` : "";
+  return `${number(input)} input${cachedText} and ${number(output)} output tokens`;
 }

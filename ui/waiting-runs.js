@@ -46,7 +46,10 @@ export function status({ status, ended, wait, skipped, takenBy, pendingInterrupt
   if (status === "waiting" && pendingInterrupts === 0)
     return html`<span class="pill" data-status="closed" title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
   if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for a decision</span>`;
-  if (ended || !wait) return pill(takenBy ? "taken" : skipped ? "skipped" : status);
+  if (ended || !wait) {
+    if (takenBy) return pill("taken");
+    return pill(skipped ? "skipped" : status);
+  }
   return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
 }
 
@@ -57,8 +60,11 @@ export function status({ status, ended, wait, skipped, takenBy, pendingInterrupt
 export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
   if (!ended && lease?.state === "lapsed") return "its host is silent";
   if (wait?.for === "caller" && deferOn) return `runs if ${either(deferOn)}`;
-  if (wait?.until)
-    return `${wait.for !== "time" ? "at most" : epoch > 0 ? "continues in" : "starts in"} ${counting(wait.until - Date.now())}`;
+  if (wait?.until) {
+    let words = "at most";
+    if (wait.for === "time") words = epoch > 0 ? "continues in" : "starts in";
+    return `${words} ${counting(wait.until - Date.now())}`;
+  }
   return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
 }
 
@@ -82,7 +88,8 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
     case "thread":
       return "Waits until the older runs of its thread have ended.";
     case "time":
-      return !when ? "Waits for its time." : epoch > 0 ? `Sleeps, and continues ${when}.` : `Starts ${when}.`;
+      if (!when) return "Waits for its time.";
+      return epoch > 0 ? `Sleeps, and continues ${when}.` : `Starts ${when}.`;
     case "message":
       return `Waits for a message in its thread.${latest}`;
     case "calls":
@@ -91,10 +98,11 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
       return "Waits until its caller has ended.";
     case "pause":
       return "Waits until its agent is resumed.";
-    case "limit":
-      return !limit
-        ? "Waits for a slot, because its agent has as many runs on hosts as its concurrency allows."
-        : `Waits for a slot in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${hasJobs() ? " The concurrency of its agent can hold it back, too." : ""}`;
+    case "limit": {
+      if (!limit) return "Waits for a slot, because its agent has as many runs on hosts as its concurrency allows.";
+      const otherCause = hasJobs() ? " The concurrency of its agent can hold it back, too." : "";
+      return `Waits for a slot in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${otherCause}`;
+    }
     case "host":
       return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
     default:

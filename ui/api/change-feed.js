@@ -5,6 +5,9 @@ import { follow } from "./stream.js";
 
 /** @import { Change, Frame } from "../types.d.ts" */
 
+const minPauseMs = 200;
+const maxPauseMs = 10_000;
+
 /**
  * Calls onChange for each change from now on. It returns when the first position is known: what the web UI reads after
  * that, together with the changes, misses nothing.
@@ -32,7 +35,7 @@ export async function followChanges(frame, onChange) {
  * @param {(error: unknown) => void} fail
  */
 export function soon(load, fail) {
-  let pause = 200;
+  let pause = minPauseMs;
   let waiting = false;
   return () => {
     if (waiting) return;
@@ -41,7 +44,8 @@ export function soon(load, fail) {
       const start = performance.now();
       waiting = false;
       if (!document.hidden) await load().catch(fail);
-      pause = Math.min(10_000, Math.max(200, 10 * (performance.now() - start)));
+      const loadMs = performance.now() - start;
+      pause = Math.min(maxPauseMs, Math.max(minPauseMs, 10 * loadMs));
     }, pause);
   };
 }

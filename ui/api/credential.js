@@ -37,11 +37,13 @@ export function signIn(problem) {
 }
 
 /** The button that removes the stored key or ticket, so that the sign-in form appears again. */
-export const signOut = () =>
-  html`<button class="quiet" @click=${() => {
+export function signOut() {
+  const removeCredential = () => {
     sessionStorage.removeItem(name);
     location.reload();
-  }}>Sign out</button>`;
+  };
+  return html`<button class="quiet" @click=${removeCredential}>Sign out</button>`;
+}
 
 /** @param {SubmitEvent} e */
 function keep(e) {

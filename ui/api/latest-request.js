@@ -1,6 +1,10 @@
 // Helpers that limit requests when the view changes faster than the node responds, as when the user drags a slider.
 import { isTemporary } from "./request.js";
 
+const retryMs = 1000;
+const minPauseMs = 200;
+const maxPauseMs = 5000;
+
 /**
  * Loads the value for the most recently wanted key. Only one request runs at a time. Keys that are superseded during
  * that request are never loaded.
@@ -52,7 +56,7 @@ export class Latest {
         this.changed();
       } catch (e) {
         this.fail(e);
-        if (isTemporary(e)) await new Promise((again) => setTimeout(again, 1000));
+        if (isTemporary(e)) await new Promise((again) => setTimeout(again, retryMs));
         else this.key = key;
       }
     }
@@ -73,7 +77,7 @@ export function paced(load) {
     const start = performance.now();
     const value = await load();
     const end = performance.now();
-    earliest = end + Math.min(5000, Math.max(200, 5 * (end - start)));
+    earliest = end + Math.min(maxPauseMs, Math.max(minPauseMs, 5 * (end - start)));
     return value;
   };
 }

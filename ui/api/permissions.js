@@ -5,7 +5,8 @@ import { get } from "./request.js";
 /** @import { Caller, Creator } from "../types.d.ts" */
 
 /**
- * The first level of a cluster with retries, the list of interrupts, the metadata of threads, and the filters for these.
+ * The first level of a cluster with retries, the list of interrupts, the metadata of threads, and the filters for
+ * these.
  */
 const upgradedLevel = 9;
 /** The first level with the settings of agents, and with schedules. */
@@ -62,15 +63,14 @@ export const needsUpgrade = (what, level = upgradedLevel) =>
  * @param {"write" | "create"} verb
  * @param {{threadId: string, runId?: string}} object
  */
-export const may = (verb, { threadId, runId }) =>
-  caller.open ||
-  (caller.grants ?? []).some(
-    ({ may, prefix, thread, run }) =>
-      may.includes(verb) &&
-      (prefix === undefined
-        ? thread === threadId || (run !== undefined && run === runId)
-        : threadId.startsWith(prefix) || runId?.startsWith(prefix)),
-  );
+export function may(verb, { threadId, runId }) {
+  if (caller.open) return true;
+  return (caller.grants ?? []).some((grant) => {
+    if (!grant.may.includes(verb)) return false;
+    if (grant.prefix !== undefined) return threadId.startsWith(grant.prefix) || runId?.startsWith(grant.prefix);
+    return grant.thread === threadId || (grant.run !== undefined && grant.run === runId);
+  });
+}
 
 /**
  * Reports whether any grant of the credential has a verb.
@@ -84,5 +84,6 @@ export const mayAnywhere = (verb) => caller.open || (caller.grants ?? []).some((
  */
 export function whoIs({ key, sub }) {
   const name = keyNames.get(key);
-  return sub ? `${sub} (key ${name || key})` : name ? `key ${name} (${key})` : `key ${key}`;
+  if (sub) return `${sub} (key ${name || key})`;
+  return name ? `key ${name} (${key})` : `key ${key}`;
 }

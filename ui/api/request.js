@@ -87,11 +87,14 @@ export async function getExact(path) {
   const text = await getText(path);
   const { rawJSON } = /** @type {any} */ (JSON);
   /** @type {(name: string, value: unknown, context?: {source: string}) => unknown} */
-  const keep = (_, value, context) =>
-    typeof value === "number" && context && String(value) !== context.source && context.source.length > 15
-      ? rawJSON(context.source)
-      : value;
-  return JSON.parse(text, rawJSON && /[\d.]{16}/.test(text) ? keep : undefined);
+  const keepDigits = (_, value, context) => {
+    if (typeof value !== "number" || !context) return value;
+    const losesDigits = String(value) !== context.source && context.source.length > 15;
+    return losesDigits ? rawJSON(context.source) : value;
+  };
+  // A double holds 15 digits exactly. The reviver is slow, so it only runs if the text has a longer number.
+  const needsReviver = rawJSON && /[\d.]{16}/.test(text);
+  return JSON.parse(text, needsReviver ? keepDigits : undefined);
 }
 
 /**

@@ -15,7 +15,9 @@ export async function follow(path, onEvents, onLive) {
   for (let wait = shortest; ; wait = Math.min(2 * wait, longest)) {
     await visible();
     const stop = new AbortController();
-    const hide = () => document.hidden && stop.abort();
+    const hide = () => {
+      if (document.hidden) stop.abort();
+    };
     document.addEventListener("visibilitychange", hide);
     try {
       const answer = await send(path(), { signal: stop.signal, headers: { accept: "text/event-stream" } });

@@ -7,8 +7,8 @@ import { isSameCall, reviewedCalls } from "./langchain-review.js";
 
 /** @typedef {{id: string, function: {name: string, arguments: string}, runId?: string}} MadeCall */
 /**
- * The newest interrupt about a call. If `guardsCall` is false, the tool itself may have raised the interrupt, and it can
- * continue after a denial.
+ * The newest interrupt about a call. If `guardsCall` is false, the tool itself may have raised the interrupt, and it
+ * can continue after a denial.
  * @typedef {Interrupt & {isDenied: boolean, guardsCall: boolean}} Approval
  */
 
@@ -53,8 +53,10 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
 function statusWithResult(result, approval, working) {
   const status = statusOfResult(result);
   if (!approval?.byRunId || status === "interrupted") return status;
-  if (result.runId !== approval.byRunId)
-    return status === "denied" && !approval.isDenied && working.has(approval.byRunId) ? "running" : status;
+  if (result.runId !== approval.byRunId) {
+    const isApprovedNow = status === "denied" && !approval.isDenied && working.has(approval.byRunId);
+    return isApprovedNow ? "running" : status;
+  }
   return approval.isDenied && approval.guardsCall ? "denied" : status;
 }
 
@@ -90,8 +92,10 @@ export function statusOfResult({ metadata, error }) {
  * @param {Approval | undefined} approval
  * @returns {CallStatus | undefined}
  */
-const withoutApproval = (approval) =>
-  approval?.status === "pending" ? "approval" : approval?.isDenied ? "denied" : undefined;
+function withoutApproval(approval) {
+  if (approval?.status === "pending") return "approval";
+  return approval?.isDenied ? "denied" : undefined;
+}
 
 /**
  * Finds the interrupt of each call. LangChain's interrupts name no ids, so they belong to the last equal calls of their
@@ -134,16 +138,15 @@ function approvalsOf(calls, interrupts) {
 function workingRuns({ activeRun, runs }) {
   /** @type {Set<string>} */
   const ids = new Set();
-  if (
-    !activeRun ||
-    (activeRun.wait && !(activeRun.epoch > 0 && ["time", "message", "calls"].includes(activeRun.wait.for)))
-  )
-    return ids;
-  for (
-    let id = /** @type {string | undefined} */ (activeRun.runId);
-    id && !ids.has(id);
-    id = [activeRun, ...runs].find((run) => run.runId === id)?.retryOf
-  )
+  if (!activeRun) return ids;
+  const { wait, epoch } = activeRun;
+  const isWorking = !wait || (epoch > 0 && ["time", "message", "calls"].includes(wait.for));
+  if (!isWorking) return ids;
+  /** @type {string | undefined} */
+  let id = activeRun.runId;
+  while (id && !ids.has(id)) {
     ids.add(id);
+    id = [activeRun, ...runs].find((run) => run.runId === id)?.retryOf;
+  }
   return ids;
 }

@@ -27,7 +27,8 @@ const takeoverMs = 60_000;
 const settleMs = 1000;
 
 /**
- * Reports whether the keyboard caused a click. The focus moves with its button, so such a click cannot hit the wrong one.
+ * Reports whether the keyboard caused a click. The focus moves with its button, so such a click cannot hit the wrong
+ * one.
  * @param {MouseEvent} click
  */
 const isByKey = (click) => click.detail === 0 && click.target === document.activeElement;
@@ -88,18 +89,26 @@ function denialObstacle(asked) {
 }
 
 /** @param {import("./langchain-review.js").ShownCall} call */
-const wanted = ({
-  name,
-  arguments: args = "",
-  description,
-}) => html`<div class="wanted"><span class="name">${name}</span>${output(args)}
+function wanted({ name, arguments: args = "", description }) {
+  return html`<div class="wanted"><span class="name">${name}</span>${output(args)}
   ${description ? html`<p class="below" dir="auto">${description}</p>` : nothing}</div>`;
+}
 
 /**
  * When an interrupt expires, in ms since 1970. NaN: never.
  * @param {Interrupt} asked
  */
 const expiry = ({ interrupt }) => (typeof interrupt.expiresAt === "string" ? Date.parse(interrupt.expiresAt) : NaN);
+
+/**
+ * Says that an interrupt has expired, or when it will.
+ * @param {Interrupt} asked
+ */
+function expiryLabel(asked) {
+  if (asked.status === "expired") return html`<span class="pill">expired</span>`;
+  const leftMs = expiry(asked) - Date.now();
+  return leftMs > 0 ? html`<span>expires in ${roughly(leftMs)}</span>` : nothing;
+}
 
 /** @param {Interrupt} asked */
 const needsWrite = (asked) => asked.interrupt.metadata?.["runlog.needs"] === "write";
@@ -117,10 +126,10 @@ export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interrup
  */
 function requestOf({ threadId, runId }, given) {
   const metadata = JSON.stringify({ "runlog.askedBy": runId });
-  const resume = given.map(
-    ([id, { status, payload }]) =>
-      `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payload === undefined ? "" : `,"payload":${payload}`},"metadata":${metadata}}`,
-  );
+  const resume = given.map(([id, { status, payload }]) => {
+    const payloadField = payload === undefined ? "" : `,"payload":${payload}`;
+    return `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payloadField},"metadata":${metadata}}`;
+  });
   return `{"threadId":${JSON.stringify(threadId)},"takeoverMs":${takeoverMs},"input":{"resume":[${resume}]}}`;
 }
 
@@ -171,10 +180,20 @@ export class Cards {
     return repeat(
       runs,
       (ofRun) => ofRun[0].runId,
-      (ofRun) => html`<section class="questions" data-open=${String(ofRun.some((q) => q.status === "pending"))}>
-      ${origin(ofRun[0])}${repeat(ofRun, keyOf, (asked) => this.#card(asked, ofRun))}
-      ${this.#together(ofRun).length > 1 ? html`<p class="dim together">These ${count(this.#together(ofRun).length, "decision")} are sent together when you have chosen the last one.</p>` : nothing}</section>`,
+      (ofRun) => this.#runSection(ofRun),
     );
+  }
+
+  /** @param {Question[]} ofRun */
+  #runSection(ofRun) {
+    const pendingCount = this.#together(ofRun).length;
+    const togetherNote =
+      pendingCount > 1
+        ? html`<p class="dim together">These ${count(pendingCount, "decision")} are sent together when you have chosen the last one.</p>`
+        : nothing;
+    return html`<section class="questions" data-open=${String(pendingCount > 0)}>
+      ${origin(ofRun[0])}${repeat(ofRun, keyOf, (asked) => this.#card(asked, ofRun))}
+      ${togetherNote}</section>`;
   }
 
   /** Whether clicks are ignored now. The buttons are never `disabled`, because they would lose the focus. */
@@ -195,14 +214,15 @@ export class Cards {
    * @param {Question[]} ofRun
    */
   #card(asked, ofRun) {
-    const left = expiry(asked) - Date.now();
-    const expired = asked.status === "expired";
+    const controls = may("create", { threadId: asked.threadId })
+      ? this.#buttons(asked, ofRun)
+      : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`;
     return html`<div class="question" role="group" data-interrupt-id=${asked.interruptId} data-status=${asked.status} aria-label="Interrupt">
       <p class="asked" dir="auto">${wording(asked)}</p>
       <p class="terms">${needsWrite(asked) ? html`<span class="pill">needs write</span>` : nothing}
-        ${expired ? html`<span class="pill">expired</span>` : left > 0 ? html`<span>expires in ${roughly(left)}</span>` : nothing}</p>
+        ${expiryLabel(asked)}</p>
       ${shownCalls(asked).map(wanted)}
-      ${may("create", { threadId: asked.threadId }) ? this.#buttons(asked, ofRun) : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`}</div>`;
+      ${controls}</div>`;
   }
 
   /**
@@ -212,15 +232,19 @@ export class Cards {
   #buttons(asked, ofRun) {
     const chosen = this.#chosen.get(keyOf(asked));
     const several = this.#together(ofRun).length > 1;
-    const button = (
-      /** @type {Answer} */ answer,
-      name = answer.name,
-    ) => html`<button type="button" class=${answer === answers.approve && !several ? "primary" : ""}
-      aria-disabled=${String(this.#sending || this.#settling)} aria-pressed=${several ? String(chosen === answer) : nothing}
-      @click=${(/** @type {MouseEvent} */ e) => (!this.#settling || isByKey(e)) && this.#choose(asked, answer, ofRun)}>${name}</button>`;
+    const button = (/** @type {Answer} */ answer, name = answer.name) => {
+      const onClick = (/** @type {MouseEvent} */ e) => {
+        if (!this.#settling || isByKey(e)) this.#choose(asked, answer, ofRun);
+      };
+      return html`<button type="button" class=${answer === answers.approve && !several ? "primary" : ""}
+        aria-disabled=${String(this.#sending || this.#settling)} aria-pressed=${several ? String(chosen === answer) : nothing}
+        @click=${onClick}>${name}</button>`;
+    };
     const withdraw = button(answers.withdraw, "Cancel the interrupt");
-    if (asked.status === "expired")
-      return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${this.#together(ofRun).length > 0 ? nothing : withdraw}</div>`;
+    if (asked.status === "expired") {
+      const action = this.#together(ofRun).length > 0 ? nothing : withdraw;
+      return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${action}</div>`;
+    }
     if (needsWrite(asked) && !may("write", { threadId: asked.threadId }))
       return html`<div class="bar"><span class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
     /** @param {SubmitEvent} e */
@@ -244,18 +268,18 @@ export class Cards {
      * @param {Question} q
      */
     const proposal = (q) => (approvalObstacle(q) ? answers.deny : answers.approve);
-    return html`<div class="bar">${offer(answers.approve, approvalObstacle(asked))}${offer(answers.deny, denialObstacle(asked))}
-      ${copyCurl(() =>
-        curl(
-          "/v1/runs",
-          requestOf(
-            asked,
-            this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? proposal(q)]),
-          ),
-        ),
-      )}
+    const command = () => {
+      /** @type {[string, Answer][]} */
+      const proposed = this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? proposal(q)]);
+      return curl("/v1/runs", requestOf(asked, proposed));
+    };
+    const approveButton = offer(answers.approve, approvalObstacle(asked));
+    const denyButton = offer(answers.deny, denialObstacle(asked));
+    const example = `{"approved": ${proposal(asked) === answers.approve}}`;
+    return html`<div class="bar">${approveButton}${denyButton}
+      ${copyCurl(command)}
       <details><summary>Another decision</summary><form @submit=${other}>
-        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false" .defaultValue=${`{"approved": ${proposal(asked) === answers.approve}}`}></textarea>
+        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false" .defaultValue=${example}></textarea>
         <button aria-disabled=${String(this.#sending)} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
   }
 
@@ -278,7 +302,8 @@ export class Cards {
         ]),
       );
       for (const id of await this.#expired(asked, ofRun)) if (!given.has(id)) given.set(id, answers.withdraw);
-      this.answered((await post("/v1/runs", requestOf(asked, [...given]))).runId);
+      const created = await post("/v1/runs", requestOf(asked, [...given]));
+      this.answered(created.runId);
     } catch (e) {
       this.frame.notice(refusal(e));
     }
@@ -306,9 +331,9 @@ export class Cards {
  * Where an interrupt comes from. Only the list of all interrupts has these facts.
  * @param {Question} asked
  */
-export const origin = ({ threadId, runId, agent, askedAt }) =>
-  askedAt === undefined
-    ? nothing
-    : html`<header>
+export function origin({ threadId, runId, agent, askedAt }) {
+  if (askedAt === undefined) return nothing;
+  return html`<header>
   <a class="id" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>
   <a class="thread" href="/ui/runs/${encodeURIComponent(runId)}">run ${runId}</a>${agentLink({ agent })}<span class="space"></span>${ago(askedAt)}</header>`;
+}

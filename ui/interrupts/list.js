@@ -24,6 +24,8 @@ const step = 50;
  */
 const further = 500;
 
+const pollMs = 5000;
+
 /** @param {Frame} frame */
 export async function open(frame) {
   if (!isUpgraded()) {
@@ -36,13 +38,12 @@ export async function open(frame) {
   }
   const { query } = frame;
   const status = () => query.get("status") || "pending";
-  const path = () =>
-    `/v1/interrupts?${new URLSearchParams(
-      [
-        ["status", status()],
-        ["prefix", query.get("prefix") ?? ""],
-      ].filter(([, value]) => value),
-    )}`;
+  const path = () => {
+    const filters = new URLSearchParams({ status: status() });
+    const prefix = query.get("prefix");
+    if (prefix) filters.set("prefix", prefix);
+    return `/v1/interrupts?${filters}`;
+  };
   /** @type {Awaited<ReturnType<typeof read>> | undefined} */
   let found;
   /** @type {string | undefined} the run of the user's last decision */
@@ -56,7 +57,9 @@ export async function open(frame) {
     found = answer;
     frame.draw();
   };
-  const again = () => void load().catch(frame.fail);
+  const again = () => {
+    load().catch(frame.fail);
+  };
   /**
    * @param {string} name
    * @param {string} value
@@ -65,7 +68,8 @@ export async function open(frame) {
     if (value) query.set(name, value);
     else query.delete(name);
     history.replaceState(null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
-    [found, most] = [undefined, step];
+    found = undefined;
+    most = step;
     frame.draw();
     again();
   };
@@ -73,43 +77,49 @@ export async function open(frame) {
     next = runId;
   });
 
-  frame.show(
-    "Interrupts",
-    () => html`<section class="inbox">
-    <div class="bar"><h1>Interrupts</h1>
-      <div class="choices" role="group" aria-label="Status">${Object.entries(statuses).map(
-        ([value, words]) => html`<button aria-pressed=${String(status() === value)}
-        @click=${() => filter("status", value === "pending" ? "" : value)}>${words}</button>`,
-      )}</div>
-      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
-        @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
-      <span class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${
-      !found
-        ? html`<p class="empty">Loading…</p>`
-        : html`${cards.draw(found.questions.filter((q) => !isAnswered(q)))}${answered(found.questions.filter(isAnswered))}
+  const loadMore = () => {
+    most = (found?.questions.length ?? 0) + step;
+    again();
+  };
+  const list = () => {
+    if (!found) return html`<p class="empty">Loading…</p>`;
+    const openCards = cards.draw(found.questions.filter((q) => !isAnswered(q)));
+    return html`${openCards}${answered(found.questions.filter(isAnswered))}
       ${found.questions.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
-      ${
-        found.more
-          ? html`<button @click=${() => {
-              most = (found?.questions.length ?? 0) + step;
-              again();
-            }}>More interrupts</button>`
-          : nothing
-      }`
-    }
-    ${next ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>` : nothing}</section>`,
-  );
+      ${found.more ? html`<button @click=${loadMore}>More interrupts</button>` : nothing}`;
+  };
+
+  frame.show("Interrupts", () => {
+    const statusButtons = Object.entries(statuses).map(
+      ([value, words]) => html`<button aria-pressed=${String(status() === value)}
+        @click=${() => filter("status", value === "pending" ? "" : value)}>${words}</button>`,
+    );
+    const onPrefixInput = (/** @type {InputEvent} */ e) =>
+      filter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
+    const sentNote = next
+      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>`
+      : nothing;
+    return html`<section class="inbox">
+    <div class="bar"><h1>Interrupts</h1>
+      <div class="choices" role="group" aria-label="Status">${statusButtons}</div>
+      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
+        @input=${onPrefixInput}>
+      <span class="space"></span>${copyCurl(() => curl(path()))}</div>
+    ${list()}
+    ${sentNote}</section>`;
+  });
 
   const reload = soon(load, frame.fail);
-  await followChanges(frame, ({ change }) => /^(created|waiting|ended|deleted|purged)$/.test(change) && reload());
+  await followChanges(frame, ({ change }) => {
+    if (/^(created|waiting|ended|deleted|purged)$/.test(change)) reload();
+  });
   await load();
   setInterval(() => {
     if (document.hidden) return;
     if (found?.questions.some((q) => q.status === "pending" && q.interrupt.expiresAt))
       reload(); // the change feed does not report that an interrupt has expired
     else frame.draw();
-  }, 5000);
+  }, pollMs);
 }
 
 /**
@@ -138,10 +148,10 @@ async function readAgain(path, most, shown) {
 async function read(path, most) {
   /** @type {Question[]} */
   const questions = [];
-  for (let cursor = ""; ;) {
-    const page = await getExact(
-      `${path}&limit=${Math.min(most, further)}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`,
-    );
+  let cursor = "";
+  for (;;) {
+    const cursorParameter = cursor && `&cursor=${encodeURIComponent(cursor)}`;
+    const page = await getExact(`${path}&limit=${Math.min(most, further)}${cursorParameter}`);
     questions.push(...page.interrupts);
     cursor = page.nextCursor;
     if (!cursor) return { questions, more: false };

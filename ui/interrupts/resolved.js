@@ -21,22 +21,30 @@ export const answered = (questions) =>
     : html`<ul class="answered" aria-label="Decided interrupts">${questions.map(line)}</ul>`;
 
 /** @param {Question} asked */
+function decisionLabel(asked) {
+  if (asked.status === "cancelled") return "Cancelled";
+  if (approvedIn(asked) === true) return "Approved";
+  return isDenial(asked) ? "Denied" : "Resolved";
+}
+
+/** @param {Question} asked */
 function line(asked) {
   const { response, answeredBy, byRunId } = asked;
-  const verdict =
-    asked.status === "cancelled"
-      ? "Cancelled"
-      : approvedIn(asked) === true
-        ? "Approved"
-        : isDenial(asked)
-          ? "Denied"
-          : "Resolved";
+  const verdict = decisionLabel(asked);
   const text = JSON.stringify(response) ?? "";
+  // The label already says all about a plain approval or denial.
   const saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
+  const calls = shownCalls(asked).map(
+    (call) => html`<p class="below"><span class="name">${call.name}</span> ${cut(call.arguments ?? "")}</p>`,
+  );
+  const decidedBy = answeredBy ? ` by ${whoIs(answeredBy)}` : nothing;
+  const runLink = byRunId
+    ? html` <a class="thread" href="/ui/runs/${encodeURIComponent(byRunId)}">in run ${byRunId}</a>`
+    : nothing;
   return html`<li data-interrupt-id=${asked.interruptId} data-status=${asked.status} data-verdict=${verdict}>${origin(asked)}
     <p class="asked" dir="auto">${wording(asked)}</p>
-    ${shownCalls(asked).map((call) => html`<p class="below"><span class="name">${call.name}</span> ${cut(call.arguments ?? "")}</p>`)}
-    <p><b>${verdict}</b>${answeredBy ? ` by ${whoIs(answeredBy)}` : nothing}${byRunId ? html` <a class="thread" href="/ui/runs/${encodeURIComponent(byRunId)}">in run ${byRunId}</a>` : nothing}</p>
+    ${calls}
+    <p><b>${verdict}</b>${decidedBy}${runLink}</p>
     ${saysMore ? html`<p class="below">${cut(text)}</p>` : nothing}</li>`;
 }
 

@@ -15,7 +15,7 @@ function* tokensOf(text, language) {
   const template = document.createElement("template");
   template.innerHTML = hljs.highlight(text, { language }).value;
   const walker = document.createTreeWalker(template.content, NodeFilter.SHOW_TEXT);
-  for (let node; (node = walker.nextNode());) {
+  for (let node = walker.nextNode(); node; node = walker.nextNode()) {
     // A comment or a string can have several lines.
     for (const piece of String(node.textContent).split(/(?<=\n)/))
       yield { piece, className: node.parentElement?.className };

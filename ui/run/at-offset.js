@@ -41,11 +41,8 @@ const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_F
  */
 export function addText(moment, { offset, time, event }) {
   if (!silent.has(event.type) || event.name === "runlog.taken") {
-    if (
-      (event.type !== "TEXT_MESSAGE_CONTENT" && event.type !== "REASONING_MESSAGE_CONTENT") ||
-      typeof event.delta !== "string"
-    )
-      return false;
+    const isTextDelta = event.type === "TEXT_MESSAGE_CONTENT" || event.type === "REASONING_MESSAGE_CONTENT";
+    if (!isTextDelta || typeof event.delta !== "string") return false;
     const message = only(moment, String(event.messageId));
     if (!message) return false;
     message.content = (message.content ?? "") + event.delta;
@@ -65,10 +62,8 @@ export function addText(moment, { offset, time, event }) {
 function only(moment, id) {
   if (!moment.run.open?.messages.includes(id)) return undefined;
   const found = moment.messages.filter((m) => m.id === id || m.id?.startsWith(id + "--"));
-  return found.length === 1 &&
-    found[0].id === id &&
-    typeof (found[0].content ?? "") === "string" &&
-    !/tool|activity/.test(found[0].role)
-    ? found[0]
-    : undefined;
+  if (found.length !== 1 || found[0].id !== id) return undefined;
+  const [message] = found;
+  const isPlainText = typeof (message.content ?? "") === "string" && !/tool|activity/.test(message.role);
+  return isPlainText ? message : undefined;
 }

@@ -57,19 +57,7 @@ export class Events {
   #load(offset, tail) {
     const n = Math.floor(offset / page);
     const end = Math.min(tail, (n + 1) * page);
-    const loading =
-      this.#pages.get(n) ??
-      (async () => {
-        for (let next = n * page; next < end;) {
-          // an answer with large events has only some of them
-          if (this.#known.has(next)) {
-            next++;
-            continue;
-          }
-          const { events } = await get(`${runPath(this.id)}/events?from=${next}&limit=${end - next}`);
-          this.#learn(events);
-        }
-      })();
+    const loading = this.#pages.get(n) ?? this.#loadRange(n * page, end);
     this.#pages.set(n, loading);
     loading.then(
       () => this.#pages.delete(n),
@@ -81,6 +69,24 @@ export class Events {
         }, 1000),
     );
     return loading;
+  }
+
+  /**
+   * Loads the missing events from an offset up to, but not including, another.
+   * @param {number} from
+   * @param {number} end
+   */
+  async #loadRange(from, end) {
+    let next = from;
+    while (next < end) {
+      if (this.#known.has(next)) {
+        next++;
+        continue;
+      }
+      // If the events are large, a response has only some of them.
+      const { events } = await get(`${runPath(this.id)}/events?from=${next}&limit=${end - next}`);
+      this.#learn(events);
+    }
   }
 
   /**
@@ -151,7 +157,8 @@ export class Events {
   panel(offset, tail) {
     const total = this.#rowOf(tail);
     const height = Math.min(tallest, total * row);
-    const scale = (this.#scale = Math.max(1, (total * row) / tallest));
+    const scale = Math.max(1, (total * row) / tallest);
+    this.#scale = scale;
     // While the run grows, only a user at the end stays at the end.
     if (this.#shown !== offset && (offset < tail || this.#atEnd)) {
       this.#shown = offset;
@@ -169,22 +176,31 @@ export class Events {
     }
     // A very long list is scaled down, and has no fixed position for each row. Its rows follow the scroll position.
     const start = scale === 1 ? first * row : this.#top + (first - Math.floor((this.#top * scale) / row)) * row;
-    const picked = this.#picked;
-    const record = picked && this.#known.get(picked.offset);
     const here = this.#rowOf(offset) - 1;
+    const footer = this.#picked ? this.#pickedEvent(this.#picked) : this.#hint(tail);
+    const visibleRows = repeat(
+      offsets,
+      (o) => o,
+      (o, i) => this.#row(o, first + i, start + i * row, first + i === here),
+    );
     return html`<div class="events">
-      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${repeat(
-        offsets,
-        (o) => o,
-        (o, i) => this.#row(o, first + i, start + i * row, first + i === here),
-      )}</div></div>
-      ${
-        picked
-          ? html`<section class="picked" aria-label="Event ${picked.offset}"><p><b>Event ${number(picked.offset)}</b>
-        ${record ? html` · ${exactClock(record.time)} · epoch ${record.epoch}` : nothing} · <a href="?at=${picked.offset + 1}">the run at this moment</a></p>
-        ${picked.text === undefined ? html`<p class="empty">Loading…</p>` : json(picked.text.trim())}</section>`
-          : html`<p class="dim">${count(tail, "event")}. Click one to see it as it was sent.${this.#hidden.length > 0 ? " Step records are left out." : ""}</p>`
-      }</div>`;
+      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${visibleRows}</div></div>
+      ${footer}</div>`;
+  }
+
+  /** @param {{offset: number, text?: string}} picked */
+  #pickedEvent({ offset, text }) {
+    const record = this.#known.get(offset);
+    const timeAndEpoch = record ? html` · ${exactClock(record.time)} · epoch ${record.epoch}` : nothing;
+    return html`<section class="picked" aria-label="Event ${offset}"><p><b>Event ${number(offset)}</b>
+        ${timeAndEpoch} · <a href="?at=${offset + 1}">the run at this moment</a></p>
+        ${text === undefined ? html`<p class="empty">Loading…</p>` : json(text.trim())}</section>`;
+  }
+
+  /** @param {number} tail */
+  #hint(tail) {
+    const omission = this.#hidden.length > 0 ? " Step records are left out." : "";
+    return html`<p class="dim">${count(tail, "event")}. Click one to see it as it was sent.${omission}</p>`;
   }
 
   /**
@@ -195,9 +211,11 @@ export class Events {
    */
   #row(offset, n, top, here) {
     const record = this.#known.get(offset);
+    const colour = record ? epochColour(record.epoch) : nothing;
+    const summary = record ? about(record.event) : "";
     return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
-      <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${record ? epochColour(record.epoch) : nothing}></span>
-      <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${record ? about(record.event) : ""}</span></div>`;
+      <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${colour}></span>
+      <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${summary}</span></div>`;
   }
 
   /** @param {UIEvent} e */

@@ -5,7 +5,7 @@ import { bare } from "../text/markup.js";
 import { count } from "../text/format.js";
 import { headline, namer, tries } from "./steps.js";
 
-/** @import { NamedCall } from "../types.d.ts" */
+/** @import { NamedCall, Step } from "../types.d.ts" */
 /** @import { Cause } from "./steps.js" */
 
 /**
@@ -15,18 +15,27 @@ import { headline, namer, tries } from "./steps.js";
  */
 export function cause(found, tools, pick) {
   const { step, stack, outer } = found;
+  const title = headline(found);
+  const fullText = () => (stack?.includes(found.message) ? stack : [title, stack].filter(Boolean).join("\n"));
+  const stackWithoutTitle = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
   return html`<section class="cause" aria-label="Cause">
-    <header><h2 tabindex="0">${bare(headline(found))}</h2>
-      ${
-        step
-          ? html`<button class="quiet" @click=${() => pick(step.name)}>in step <span class="name">${namer(tools)(step)}</span>${
-              tries(step) > 1 ? `, after ${count(tries(step), "attempt")}` : ""
-            }</button>`
-          : nothing
-      }
-      <span class="space"></span>${copyText("Copy error", () => (stack?.includes(found.message) ? stack : [headline(found), stack].filter(Boolean).join("\n")))}</header>
-    ${stack ? trace(stack.startsWith(`${headline(found)}\n`) ? stack.slice(headline(found).length + 1) : stack) : nothing}
+    <header><h2 tabindex="0">${bare(title)}</h2>
+      ${step ? stepButton(step, tools, pick) : nothing}
+      <span class="space"></span>${copyText("Copy error", fullText)}</header>
+    ${stack ? trace(stackWithoutTitle ?? "") : nothing}
     ${outer ? html`<details><summary>The stack of the agent</summary>${trace(outer)}</details>` : nothing}</section>`;
+}
+
+/**
+ * The button that opens the step in which the exception was thrown.
+ * @param {Step} step
+ * @param {NamedCall[]} tools
+ * @param {(name: string) => void} pick
+ */
+function stepButton(step, tools, pick) {
+  const name = namer(tools)(step);
+  const attempts = tries(step) > 1 ? `, after ${count(tries(step), "attempt")}` : "";
+  return html`<button class="quiet" @click=${() => pick(step.name)}>in step <span class="name">${name}</span>${attempts}</button>`;
 }
 
 /**

@@ -46,7 +46,10 @@ export async function recordedTimes(run) {
  */
 function milliseconds(n) {
   if (typeof n !== "number" || n < 0 || n >= 1e19) return -1;
-  return n >= 1e18 ? n / 1e6 : n >= 1e15 && n < 1e16 ? n / 1e3 : n >= 1e9 && n < 1e10 ? n * 1e3 : n;
+  if (n >= 1e18) return n / 1e6; // nanoseconds
+  if (n >= 1e15 && n < 1e16) return n / 1e3; // microseconds
+  if (n >= 1e9 && n < 1e10) return n * 1e3; // seconds
+  return n;
 }
 
 /**

@@ -26,19 +26,23 @@ export async function inputOf({ runId, firstRunId }) {
 }
 
 /**
+ * The public result of a run as text, or else the returned value that only writers may read.
+ * @param {unknown} result
+ * @param {string | undefined} returned
+ */
+function resultText(result, returned) {
+  if (result === undefined || result === null) return returned;
+  return typeof result === "string" ? result : JSON.stringify(result);
+}
+
+/**
  * @param {string | undefined} input
  * @param {Run} run as it is now
  * @param {string | undefined} returned what only writers may read
  * @param {boolean} ended at the shown moment
  */
 export function job(input, { result }, returned, ended) {
-  const shown = !ended
-    ? undefined
-    : result === undefined || result === null
-      ? returned
-      : typeof result === "string"
-        ? result
-        : JSON.stringify(result);
+  const shown = ended ? resultText(result, returned) : undefined;
   /**
    * @param {string} name
    * @param {string | undefined} text

@@ -40,30 +40,40 @@ export function runPage(view) {
   const usual = names[1][0];
   const input = view.input.want(view.tail > 0);
   const silent = isSilentJob(view, input);
-  const tab = names.some(([key]) => key === view.tab) ? view.tab : view.narrow && !silent ? "transcript" : usual;
+  const defaultTab = view.narrow && !silent ? "transcript" : usual;
+  const tab = names.some(([key]) => key === view.tab) ? view.tab : defaultTab;
   const beside = tab === "transcript" ? usual : tab; // the panel never shows the transcript
   const counts = /** @type {{[tab: string]: number}} */ ({ steps: steps.length, tools: moment.tools.length });
   const now = live && !run.ended ? Date.now() : run.updatedAt;
-  const imported = importOf(run);
+  const tabButtons = names.map(([key, [name]]) => {
+    const badge = key in counts ? html` <small>${number(counts[key])}</small>` : nothing;
+    return html`<button role="tab" id="tab-${key}" data-tab=${key} aria-selected=${String(key === tab)}
+      aria-controls="panel" tabindex=${key === tab ? 0 : -1} @click=${() => view.open(key)} @keydown=${nextTab}>${name}${badge}</button>`;
+  });
+  const scrollToEnd = () => {
+    view.scroll.atEnd = true;
+    frame.draw();
+  };
+  const threadLink =
+    run.threadId === view.id
+      ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`;
+  const onFindInput = (/** @type {InputEvent} */ e) => view.search(/** @type {HTMLInputElement} */ (e.target).value);
   return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset} ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${silent}>
     <div class="bar">
       <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
-      ${run.threadId === view.id ? nothing : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`}
+      ${threadLink}
       ${agentLink(run)}${relatives(run)}
       <span class="space"></span>
       ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
       ${copyCurl(() => curl(shownPath(view, tab)))}
       ${view.retry.draw(view.run)}
-      ${view.run.ended || run.ended || !may("create", view.run) ? nothing : html`<button class="danger" ?disabled=${view.run.cancelRequested} @click=${() => cancel(view)}>${view.run.stoppedBy === "timeout" ? "Stopping…" : view.run.cancelRequested ? "Cancelling…" : "Cancel run"}</button>`}
+      ${view.run.ended || run.ended || !may("create", view.run) ? nothing : cancelButton(view)}
     </div>
     ${found ? cause(found, calls(view), (name) => view.openStep(name)) : nothing}
     <div class="now">
       <p role="status" data-tone=${what.tone}>${what.text}</p>
-      <p class="dim">${
-        imported
-          ? html`${count(moment.offset, "event")} · imported from ${imported.file} ${ago(run.startedAt)}`
-          : html`${run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing}${count(moment.offset, "event")} · began ${ago(run.startedAt)}`
-      }</p>
+      <p class="dim">${originLine(view, moment)}</p>
     </div>
     ${facts(view, steps)}
     ${job(input, view.run, view.steps.returned, run.ended)}
@@ -71,28 +81,39 @@ export function runPage(view) {
     ${time(view)}
     <div class="heads">
       <h2>Transcript</h2>
-      <input type="search" aria-label="Find in this run" placeholder="Find" .value=${view.find} @input=${(/** @type {InputEvent} */ e) => view.search(/** @type {HTMLInputElement} */ (e.target).value)}>
+      <input type="search" aria-label="Find in this run" placeholder="Find" .value=${view.find} @input=${onFindInput}>
       <button class="quiet" aria-label="Keys" title="Keys" @click=${showKeys}>?</button>
-      <div role="tablist" aria-label="Views">${names.map(
-        ([key, [name]]) => html`<button role="tab" id="tab-${key}" data-tab=${key} aria-selected=${String(key === tab)}
-        aria-controls="panel" tabindex=${key === tab ? 0 : -1} @click=${() => view.open(key)} @keydown=${nextTab}>${name}${key in counts ? html` <small>${number(counts[key])}</small>` : nothing}</button>`,
-      )}</div>
+      <div role="tablist" aria-label="Views">${tabButtons}</div>
     </div>
     <div class="columns" data-tab=${tab}>
       <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
         ${transcript({ ...moment, statuses: statusesInRun(questions, moment.messages), now, outline: view.outline, find: view.find, more: () => view.earlier() })}
-        ${
-          view.scroll.atEnd || !live
-            ? nothing
-            : html`<button class="newest" @click=${() => {
-                view.scroll.atEnd = true;
-                frame.draw();
-              }}>↓ Newest</button>`
-        }
+        ${view.scroll.atEnd || !live ? nothing : html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`}
       </div>
       <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${beside}" tabindex="0">${panel(view, beside, moment, steps, now)}</div>
     </div>
     ${keyList()}</section>`;
+}
+
+/** @param {RunView} view */
+function cancelButton(view) {
+  const { stoppedBy, cancelRequested } = view.run;
+  let label = "Cancel run";
+  if (stoppedBy === "timeout") label = "Stopping…";
+  else if (cancelRequested) label = "Cancelling…";
+  return html`<button class="danger" ?disabled=${cancelRequested} @click=${() => cancel(view)}>${label}</button>`;
+}
+
+/**
+ * The number of events, and where they come from: an imported file or a host.
+ * @param {RunView} view
+ * @param {Moment} moment
+ */
+function originLine(view, { run, offset }) {
+  const imported = importOf(run);
+  if (imported) return html`${count(offset, "event")} · imported from ${imported.file} ${ago(run.startedAt)}`;
+  const host = run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing;
+  return html`${host}${count(offset, "event")} · began ${ago(run.startedAt)}`;
 }
 
 /**
@@ -136,9 +157,10 @@ function facts(view, steps) {
   const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
   const hasChildren = view.at === null && (view.children.want("")?.runs.length ?? 0) > 0;
   const all = hasChildren ? tokensInWords([view.familyTokens.want("")]) : "";
-  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${jobFacts(run)}${endingFacts(run)}${tokens ? html`<p>${tokens}</p>` : nothing}${
-    all ? html`<p data-with-children>With children: ${all}</p>` : nothing
-  }${metadataChips(metadata, "/ui/runs")}</div>`;
+  const creator = createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing;
+  const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
+  const totalTokens = all ? html`<p data-with-children>With children: ${all}</p>` : nothing;
+  return html`<div class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
 }
 
 /**
@@ -190,29 +212,36 @@ function time(view) {
   const live = view.at === null;
   const width = Math.max(280, Math.min(document.documentElement.clientWidth, 1680) - (view.narrow ? 24 : 48));
   const timed = !importOf(run) || view.times;
+  const chart = () => {
+    if (!outline) return html`<div class="timeline" aria-busy="true"></div>`;
+    return timeline({
+      outline,
+      tools: view.tools,
+      steps: view.steps.steps,
+      earlierCalls: view.earlierCalls,
+      width,
+      offset,
+      live,
+      open: !view.live?.moment.run.ended,
+      go: (to) => view.go(to, true),
+      openStep: (name) => view.openStep(name),
+    });
+  };
+  const clockText = () => {
+    if (!timed || !outline || tail <= 0) return "";
+    const isLoaded = offset > 0 && view.moment.offset === offset;
+    return ` · ${exactClock(isLoaded ? view.moment.run.updatedAt : outline.timeAt(offset))}`;
+  };
+  const onSlide = (/** @type {InputEvent} */ e) => view.go(Number(/** @type {HTMLInputElement} */ (e.target).value));
+  const endControl = live
+    ? html`<span class="end">${run.ended ? "end" : "now"}</span>`
+    : html`<button class="primary" @click=${() => view.go(null, true)}>Back to ${run.ended ? "the end" : "now"}</button>`;
   return html`<figure class="time">
-    ${
-      !timed
-        ? nothing
-        : outline
-          ? timeline({
-              outline,
-              tools: view.tools,
-              steps: view.steps.steps,
-              earlierCalls: view.earlierCalls,
-              width,
-              offset,
-              live,
-              open: !view.live?.moment.run.ended,
-              go: (to) => view.go(to, true),
-              openStep: (name) => view.openStep(name),
-            })
-          : html`<div class="timeline" aria-busy="true"></div>`
-    }
+    ${timed ? chart() : nothing}
     <div class="slider">
-      <input type="range" aria-label="Offset" aria-valuetext="event ${offset} of ${tail}" min="0" max=${tail} .value=${String(offset)} @input=${(/** @type {InputEvent} */ e) => view.go(Number(/** @type {HTMLInputElement} */ (e.target).value))}>
-      <output>${number(offset).padStart(number(tail).length, "\u00a0")} / ${number(tail)}${timed && outline && tail > 0 ? ` · ${exactClock(offset > 0 && view.moment.offset === offset ? view.moment.run.updatedAt : outline.timeAt(offset))}` : ""}</output>
-      ${live ? html`<span class="end">${run.ended ? "end" : "now"}</span>` : html`<button class="primary" @click=${() => view.go(null, true)}>Back to ${run.ended ? "the end" : "now"}</button>`}
+      <input type="range" aria-label="Offset" aria-valuetext="event ${offset} of ${tail}" min="0" max=${tail} .value=${String(offset)} @input=${onSlide}>
+      <output>${number(offset).padStart(number(tail).length, "\u00a0")} / ${number(tail)}${clockText()}</output>
+      ${endControl}
     </div></figure>`;
 }
 
@@ -230,24 +259,16 @@ function holder({ outline, moment }) {
  * @param {string} tab
  */
 function shownPath(view, tab) {
-  const what = tab === "run" ? "" : `/${tab}`;
-  const at =
-    view.at === null || tab === "steps"
-      ? ""
-      : tab === "events"
-        ? `?from=${Math.max(0, view.at - 1)}`
-        : `?at=${view.at}`;
-  return runPath(view.id) + what + at;
+  const path = runPath(view.id) + (tab === "run" ? "" : `/${tab}`);
+  if (view.at === null || tab === "steps") return path;
+  if (tab === "events") return path + `?from=${Math.max(0, view.at - 1)}`;
+  return path + `?at=${view.at}`;
 }
 
 /** @param {RunView} view */
 async function cancel(view) {
-  if (
-    !confirm(
-      `Cancel the run ${view.id}? ${view.run.wait ? "It has no host, so it ends at once." : "Its host is asked to end it."}`,
-    )
-  )
-    return;
+  const effect = view.run.wait ? "It has no host, so it ends at once." : "Its host is asked to end it.";
+  if (!confirm(`Cancel the run ${view.id}? ${effect}`)) return;
   try {
     view.run = await post(`${runPath(view.id)}/cancel`, '{"reason":"cancelled on the web page"}');
     view.frame.draw();

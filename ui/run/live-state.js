@@ -76,7 +76,8 @@ export class Live {
     this.#asking = true;
     let pause = 100; // more events can come together with the first one
     try {
-      for (let done = false; !done;) {
+      let done = false;
+      while (!done) {
         await new Promise((next) => setTimeout(next, pause));
         try {
           this.moment = await momentAt(this.id, this.outline.tail, this.most);

@@ -19,17 +19,30 @@ export function toldParts(step, told) {
   if (step.told === undefined) return nothing;
   if (!told) return html`<dt>Instructions</dt><dd><p class="cut">The node has left them out of this long run.</p></dd>`;
   const settings = Object.entries(told.settings ?? {});
-  return html`<dt>Instructions</dt><dd data-instructions>${told.instructions ? html`<pre class="prose" tabindex="0">${bare(told.instructions)}</pre>` : "none"}</dd>
-    ${told.tools.length > 0 ? html`<dt>Tools</dt><dd data-tools><span class="name">${told.tools.join(", ")}</span></dd>` : nothing}
-    ${settings.length > 0 ? html`<dt>Settings</dt><dd data-settings>${settings.map(([name, value]) => html`<p><span class="dim">${name}</span> <code>${JSON.stringify(value)}</code></p>`)}</dd>` : nothing}`;
+  const instructions = told.instructions
+    ? html`<pre class="prose" tabindex="0">${bare(told.instructions)}</pre>`
+    : "none";
+  const toolNames =
+    told.tools.length > 0
+      ? html`<dt>Tools</dt><dd data-tools><span class="name">${told.tools.join(", ")}</span></dd>`
+      : nothing;
+  const settingLines = settings.map(
+    ([name, value]) => html`<p><span class="dim">${name}</span> <code>${JSON.stringify(value)}</code></p>`,
+  );
+  return html`<dt>Instructions</dt><dd data-instructions>${instructions}</dd>
+    ${toolNames}
+    ${settings.length > 0 ? html`<dt>Settings</dt><dd data-settings>${settingLines}</dd>` : nothing}`;
 }
 
 /** @param {ModelAnswer} answer */
-export const answerPart = ({
-  text,
-  calls = [],
-}) => html`<dt>Reply</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
-  ${calls.map((c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`)}</dd>`;
+export function answerPart({ text, calls = [] }) {
+  const replyText = text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing;
+  const callLines = calls.map(
+    (c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`,
+  );
+  return html`<dt>Reply</dt><dd data-answer>${replyText}
+  ${callLines}</dd>`;
+}
 
 /**
  * A reply in one line.

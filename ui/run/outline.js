@@ -161,7 +161,8 @@ export class Outline {
     if (i < 0) return this.from;
     const a = this.activity[i];
     const events = (this.activity[i + 1]?.startedOffset ?? this.tail) - a.startedOffset;
-    return a.startedAt + (events > 1 ? (last - a.startedOffset) / (events - 1) : 0) * (a.lastAt - a.startedAt);
+    const fraction = events > 1 ? (last - a.startedOffset) / (events - 1) : 0;
+    return a.startedAt + fraction * (a.lastAt - a.startedAt);
   }
 
   /**

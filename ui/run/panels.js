@@ -22,18 +22,23 @@ export function toolsPanel({ tools, run }, find, now) {
     return html`<p class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
   const shown = found.slice(-most).reverse();
   const longest = Math.max(1, ...shown.map((t) => took(t, run, now) ?? 0));
+  /** @param {Moment["tools"][number]} call */
+  const callRow = (call) => {
+    const lastOffsetAfter = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
+    return html`<tr data-tool-call-id=${call.toolCallId} data-status=${outcome(call)}>
+      <td><a class="name" href="?at=${lastOffsetAfter}" title="Show the run at this moment">${call.name}</a><span class="below">${call.arguments}</span></td>
+      <td class="status">${outcome(call)}</td>
+      <td class="number">${time(took(call, run, now), isRunning(call, run), longest)}</td>
+      <td class="number dim">${clock(call.startedAt)}</td></tr>`;
+  };
+  const limitNote =
+    found.length > most
+      ? html`<p class="dim">These are the newest ${most} of ${count(found.length, "call")}. Use Find to see others.</p>`
+      : nothing;
   return html`<table class="tools" aria-label="Tool calls">
     <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th scope="col" class="number">Began</th></tr></thead>
-    <tbody>${repeat(
-      shown,
-      (t) => t.toolCallId,
-      (t) => html`<tr data-tool-call-id=${t.toolCallId} data-status=${outcome(t)}>
-      <td><a class="name" href="?at=${(t.resultOffset ?? t.endedOffset ?? t.startedOffset) + 1}" title="Show the run at this moment">${t.name}</a><span class="below">${t.arguments}</span></td>
-      <td class="status">${outcome(t)}</td>
-      <td class="number">${time(took(t, run, now), isRunning(t, run), longest)}</td>
-      <td class="number dim">${clock(t.startedAt)}</td></tr>`,
-    )}</tbody></table>
-    ${found.length > most ? html`<p class="dim">These are the newest ${most} of ${count(found.length, "call")}. Use Find to see others.</p>` : nothing}`;
+    <tbody>${repeat(shown, (call) => call.toolCallId, callRow)}</tbody></table>
+    ${limitNote}`;
 }
 
 /**

@@ -44,16 +44,27 @@ const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;
  * Links to the caller of a run, to the run that it retries, and to the run that has taken it.
  * @param {Run} run
  */
-export const relatives = ({ callerRunId, retryOf, takenBy }) =>
-  html`${retryOf ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${briefId(retryOf)}</a>` : nothing}${
-    callerRunId
-      ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${briefId(callerRunId)}</a>`
-      : nothing
-  }${
-    takenBy
-      ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${briefId(takenBy)}</a>`
-      : nothing
-  }`;
+export const relatives = ({ callerRunId, retryOf, takenBy }) => {
+  const retryLink = retryOf
+    ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${briefId(retryOf)}</a>`
+    : nothing;
+  const callerLink = callerRunId
+    ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${briefId(callerRunId)}</a>`
+    : nothing;
+  const takerLink = takenBy
+    ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${briefId(takenBy)}</a>`
+    : nothing;
+  return html`${retryLink}${callerLink}${takerLink}`;
+};
+
+/** @param {Run} r */
+const childRow = (r) => {
+  const deferredMark = r.deferOn
+    ? html` <small class="dim" title="Runs if its caller ends as ${either(r.deferOn)}">deferred</small>`
+    : nothing;
+  return html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
+      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}${deferredMark}</td><td>${ago(r.updatedAt)}</td></tr>`;
+};
 
 /**
  * @param {string} id the caller
@@ -65,13 +76,9 @@ export function childrenTable(id, children, until, live) {
   const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [];
   const more = children?.nextCursor && runs.length === most;
   if (runs.length === 0) return nothing;
+  const heading = more ? `The first ${most} child runs. Show all` : count(runs.length, "child run");
   return html`<section class="children" aria-label="Child runs">
-    <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></h2>
+    <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${heading}</a></h2>
     <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
-    <tbody>${repeat(
-      runs,
-      (r) => r.runId,
-      (r) => html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
-      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}${r.deferOn ? html` <small class="dim" title="Runs if its caller ends as ${either(r.deferOn)}">deferred</small>` : nothing}</td><td>${ago(r.updatedAt)}</td></tr>`,
-    )}</tbody></table></section>`;
+    <tbody>${repeat(runs, (r) => r.runId, childRow)}</tbody></table></section>`;
 }

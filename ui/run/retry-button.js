@@ -66,14 +66,12 @@ export class Retry {
    * @param {(name: string) => string} label names a step for people
    */
   from(run, { name, parent }, label) {
-    const isPossible = !parent && !/^%(?!2[35F])/.test(name) && (run.status === "failed" || run.status === "lost");
-    if (
-      !isPossible ||
-      !hasLevel(lifetimesLevel) ||
-      !may("create", { threadId: run.threadId }) ||
-      !may("write", { threadId: run.threadId })
-    )
-      return nothing;
+    // The names of the packages' own steps begin with "%". %23, %25 and %2F are only escaped characters.
+    const isInternal = /^%(?!2[35F])/.test(name);
+    const hasFailed = run.status === "failed" || run.status === "lost";
+    if (parent || isInternal || !hasFailed || !hasLevel(lifetimesLevel)) return nothing;
+    const thread = { threadId: run.threadId };
+    if (!may("create", thread) || !may("write", thread)) return nothing;
     return html`<button class="from" ?disabled=${this.#sending} title="Runs this step again in a new run, and all that came after it"
       @click=${() => this.#send({ from: name }, label)}>Retry from here</button>`;
   }
@@ -81,8 +79,11 @@ export class Retry {
   /** A step of this run is also a step of its retries. Only the last of them can be retried. */
   async #lastOfChain() {
     let last = this.runId;
-    for (let next; (next = await retryOf(last, this.threadId));) last = next.runId;
-    return last;
+    for (;;) {
+      const next = await retryOf(last, this.threadId);
+      if (!next) return last;
+      last = next.runId;
+    }
   }
 
   async #force() {
@@ -98,10 +99,8 @@ export class Retry {
     this.#sending = true;
     this.frame.draw();
     try {
-      const { runId } = await post(
-        `${runPath(options.from ? await this.#lastOfChain() : this.runId)}/retry`,
-        JSON.stringify(options),
-      );
+      const failedRunId = options.from ? await this.#lastOfChain() : this.runId;
+      const { runId } = await post(`${runPath(failedRunId)}/retry`, JSON.stringify(options));
       location.assign(`/ui/runs/${encodeURIComponent(runId)}`);
     } catch (e) {
       if (!(e instanceof Problem)) {

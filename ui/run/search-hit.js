@@ -13,7 +13,8 @@ export function reach({ messages, omitted }, id) {
   let i = messages.findIndex((m) => (m.id ?? "") === id);
   const { role, toolCallId } = messages[i] ?? {};
   if (role === "tool") i = messages.findIndex((m) => m.toolCalls?.some((c) => c.id === toolCallId));
-  return i >= 0 ? messages.length - i : omitted > 0 ? undefined : messages.length;
+  if (i >= 0) return messages.length - i;
+  return omitted > 0 ? undefined : messages.length;
 }
 
 /**
@@ -51,7 +52,7 @@ export function reveal(id, q) {
 function rangesIn(message, words) {
   const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT);
   const ranges = [];
-  for (let text; (text = texts.nextNode());) {
+  for (let text = texts.nextNode(); text; text = texts.nextNode()) {
     const parent = /** @type {Element} */ (text.parentElement);
     if (parent.closest("header, .arguments, .result, .took")) continue;
     // A result is another message.

@@ -5,19 +5,22 @@ import { isRunning, took } from "./tool-call.js";
 import { whyItStopped } from "./stop-reason.js";
 import { lasted } from "./imported-times.js";
 
-/** @import { Call } from "../types.d.ts" */
+/** @import { Call, Run } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 
 /** A run that writes nothing for this long, in ms, is called silent. */
 const quiet = 3000;
+/** After a silence of this many ms, the line becomes a warning. */
 const long = 10_000;
+
+/** @typedef {{text: string, tone: "" | "good" | "warn" | "bad"}} StatusLine */
 
 /**
  * @param {Moment} moment
  * @param {boolean} live the moment is the present one
  * @param {string} [waitsFor] what the host has let the run wait for, if nothing was written since
  * @param {boolean} [explained] the web UI shows the cause of the run's failure
- * @returns {{text: string, tone: "" | "good" | "warn" | "bad"}}
+ * @returns {StatusLine}
  */
 export function sentence({ run, tools }, live, waitsFor, explained) {
   const now = live ? Date.now() : run.updatedAt;
@@ -37,67 +40,88 @@ export function sentence({ run, tools }, live, waitsFor, explained) {
   if (run.error && !(explained && run.error.code === "agent_failed"))
     return { text: run.error.message + (run.error.code ? ` (${run.error.code})` : ""), tone: "bad" };
   if (run.ended) {
-    const end =
-      run.status === "cancelled"
-        ? "Was cancelled"
-        : run.status === "completed"
-          ? "Finished"
-          : run.status === "failed"
-            ? "Failed"
-            : "Ended";
+    const end = endVerb(run.status);
     const ms = lasted(run, run.updatedAt);
     return { text: ms === undefined ? `${end}.` : `${end} after ${duration(ms)}.`, tone: "" };
   }
   const running = tools.filter((t) => isRunning(t, run));
-  const since = (/** @type {Call} */ call) => {
-    const ms = took(call, run, now);
-    return ms === undefined ? "" : ` for ${counting(ms)}`;
-  };
-  if (!live) {
-    if (waitsFor) return { text: `It was waiting for ${awaited(waitsFor)}.`, tone: "" };
-    const names = running.map((t) => `${t.name} had been running${since(t)}`);
-    return {
-      text:
-        names.length > 0
-          ? `${list(names)}.`
-          : run.open?.messages.length
-            ? "A message was being written."
-            : "It was running.",
-      tone: "",
-    };
-  }
-  const silence = now - run.updatedAt;
-  const lapsed = run.lease?.state === "lapsed";
+  if (!live) return { text: pastActivity(run, running, now, waitsFor), tone: "" };
+  return liveActivity(run, running, now, waitsFor);
+}
+
+/** @param {Run["status"]} status of an ended run */
+function endVerb(status) {
+  if (status === "cancelled") return "Was cancelled";
+  if (status === "completed") return "Finished";
+  if (status === "failed") return "Failed";
+  return "Ended";
+}
+
+/**
+ * Returns a text such as " for 3 s", or "" if the duration of the call is unknown.
+ * @param {Call} call
+ * @param {Run} run
+ * @param {number} now
+ */
+function runningTime(call, run, now) {
+  const ms = took(call, run, now);
+  return ms === undefined ? "" : ` for ${counting(ms)}`;
+}
+
+/**
+ * Says what an open run was doing at an earlier moment.
+ * @param {Run} run
+ * @param {Call[]} running
+ * @param {number} now
+ * @param {string} [waitsFor]
+ */
+function pastActivity(run, running, now, waitsFor) {
+  if (waitsFor) return `It was waiting for ${awaited(waitsFor)}.`;
+  const calls = running.map((call) => `${call.name} had been running${runningTime(call, run, now)}`);
+  if (calls.length > 0) return `${list(calls)}.`;
+  return run.open?.messages.length ? "A message was being written." : "It was running.";
+}
+
+/**
+ * Returns a sentence about a lease that has expired, or was released without a planned wait. Otherwise it returns "".
+ * @param {Run} run
+ * @param {string} [waitsFor]
+ */
+function leaseRemark({ lease, wait }, waitsFor) {
+  if (lease?.state === "lapsed") return ` The lease of ${lease.holder} has expired: another host can take over.`;
   // The event and the state can arrive in any order.
-  const planned = waitsFor || /^(time|message|calls)$/.test(run.wait?.for ?? "");
-  const lease = lapsed
-    ? ` The lease of ${run.lease?.holder} has expired: another host can take over.`
-    : run.lease?.state === "released" && !planned
-      ? ` ${run.lease.holder} has released it.`
-      : "";
-  if (run.wait)
-    return {
-      text: whyItWaits(run) + lease,
-      tone: run.wait.for === "host" && silence > quiet && !waitsFor ? "warn" : "",
-    };
-  if (waitsFor && !lapsed)
-    return {
-      text:
-        run.lease?.state === "held"
-          ? `Continues after its wait for ${awaited(waitsFor)}.`
-          : `Waits for ${awaited(waitsFor)}.`,
-      tone: "",
-    };
-  const tone = lapsed || silence > long ? "warn" : "good";
-  if (running.length > 0)
-    return { text: `${list(running.map((t) => `${t.name} has been running${since(t)}`))}.${lease}`, tone };
+  const planned = waitsFor || /^(time|message|calls)$/.test(wait?.for ?? "");
+  return lease?.state === "released" && !planned ? ` ${lease.holder} has released it.` : "";
+}
+
+/**
+ * Says what an open run is doing now.
+ * @param {Run} run
+ * @param {Call[]} running
+ * @param {number} now
+ * @param {string} [waitsFor]
+ * @returns {StatusLine}
+ */
+function liveActivity(run, running, now, waitsFor) {
+  const silence = now - run.updatedAt;
+  const isExpired = run.lease?.state === "lapsed";
+  const lease = leaseRemark(run, waitsFor);
+  if (run.wait) {
+    const lacksHost = run.wait.for === "host" && silence > quiet && !waitsFor;
+    return { text: whyItWaits(run) + lease, tone: lacksHost ? "warn" : "" };
+  }
+  if (waitsFor && !isExpired) {
+    const hasHost = run.lease?.state === "held";
+    const text = hasHost ? `Continues after its wait for ${awaited(waitsFor)}.` : `Waits for ${awaited(waitsFor)}.`;
+    return { text, tone: "" };
+  }
+  const tone = isExpired || silence > long ? "warn" : "good";
+  const calls = running.map((call) => `${call.name} has been running${runningTime(call, run, now)}`);
+  if (calls.length > 0) return { text: `${list(calls)}.${lease}`, tone };
   if (run.tail === 0) return { text: `No event yet.${lease}`, tone };
-  return {
-    text:
-      (silence > quiet ? `No event for ${silence < 60_000 ? counting(silence) : roughly(silence)}.` : "Is writing.") +
-      lease,
-    tone,
-  };
+  const silenceText = silence < 60_000 ? counting(silence) : roughly(silence);
+  const activity = silence > quiet ? `No event for ${silenceText}.` : "Is writing.";
+  return { text: activity + lease, tone };
 }
 
 /**

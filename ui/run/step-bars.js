@@ -38,16 +38,20 @@ export function arrangeSteps(steps, scale, until) {
     const x = Math.min(scale.width - 3, start);
     const end = Math.max(x + 3, stop);
     for (let n = top; n < mostRows; n++) {
-      const row = (rows[n] ??= []);
+      rows[n] ??= [];
+      const row = rows[n];
       const last = row.at(-1);
-      if (last && end - x < thin && (last.steps > 1 || last.end - last.x < thin) && x >= last.x && x - last.end < 2) {
-        Object.assign(
-          last,
-          { end: Math.max(last.end, end), steps: last.steps + 1 },
-          step.status === "finished" ? {} : { step },
-        );
-      } else if (last && last.end > x + 3) continue;
-      else row.push({ x, end, step, spans, steps: 1 });
+      const lastIsShort = last && (last.steps > 1 || last.end - last.x < thin);
+      if (lastIsShort && end - x < thin && x >= last.x && x - last.end < 2) {
+        last.end = Math.max(last.end, end);
+        last.steps++;
+        // A joined bar shows the status of a step that has not finished.
+        if (step.status !== "finished") last.step = step;
+      } else if (last && last.end > x + 3) {
+        continue; // this row is occupied
+      } else {
+        row.push({ x, end, step, spans, steps: 1 });
+      }
       for (const child of children) place(child, n + 1);
       return;
     }
@@ -69,21 +73,20 @@ export function drawSteps(rows, tools, scale, { y, height, row }) {
       const top = y + n * row;
       const name = steps > 1 ? count(steps, "step") : nameOf(step);
       const repeated = steps === 1 && tries(step) > 1;
-      const words =
-        steps > 1
-          ? name
-          : `${name}: ${statusOf(step)}${step.endedAt === undefined ? "" : `, ${duration(Math.max(0, step.endedAt - step.startedAt))}`}${repeated ? `, ${count(tries(step), "attempt")}` : ""}`;
+      const took = step.endedAt === undefined ? "" : `, ${duration(Math.max(0, step.endedAt - step.startedAt))}`;
+      const attempts = repeated ? `, ${count(tries(step), "attempt")}` : "";
+      const words = steps > 1 ? name : `${name}: ${statusOf(step)}${took}${attempts}`;
+      const attemptBars = repeated
+        ? spans.map(({ from, to, status }) => {
+            const left = Math.min(end - 3, scale.x(from));
+            return svg`<rect data-status=${status} x=${left} y=${top} width=${Math.max(3, scale.x(to) - left)} height=${height} rx="3"/>`;
+          })
+        : nothing;
+      const label = shortened(repeated ? `${name} ×${tries(step)}` : name, end - x);
       return svg`<g class="span" data-step=${step.name} data-status=${step.status}>
       <rect class=${repeated ? "between" : ""} x=${x} y=${top} width=${end - x} height=${height} rx="3"/>
-      ${
-        repeated
-          ? spans.map(({ from, to, status }) => {
-              const left = Math.min(end - 3, scale.x(from));
-              return svg`<rect data-status=${status} x=${left} y=${top} width=${Math.max(3, scale.x(to) - left)} height=${height} rx="3"/>`;
-            })
-          : nothing
-      }
-      <text x=${x + 6} y=${top + 12}>${shortened(repeated ? `${name} ×${tries(step)}` : name, end - x)}</text><title>${words}</title></g>`;
+      ${attemptBars}
+      <text x=${x + 6} y=${top + 12}>${label}</text><title>${words}</title></g>`;
     }),
   );
 }

@@ -65,40 +65,47 @@ export class Tree {
     const all = treeOf(steps).flatMap(flatten);
     if (all.length === 0)
       return html`<p class="empty">${steps.length > 0 ? "No step contains this." : "No step has begun."}</p>`;
-    const at = all.findIndex((b) => b.step.name === picked);
-    const rows = all.slice(Math.max(0, Math.min(at < 0 ? Infinity : at, all.length - this.#most)));
+    // The newest steps are shown, and earlier ones back to the open step.
+    const pickedIndex = all.findIndex((b) => b.step.name === picked);
+    const newestFrom = Math.max(0, all.length - this.#most);
+    const rows = all.slice(pickedIndex < 0 ? newestFrom : Math.min(pickedIndex, newestFrom));
     const scale = outline?.activity.length ? new Scale(outline.activity, now, 100) : undefined;
     const calls = new Map(tools.map((t) => [t.toolCallId, t]));
     const label = (/** @type {string} */ name) => {
       const tool = calls.get(steps.find((s) => s.name === name)?.toolCallId ?? "");
       return tool ? `${tool.name} (${name})` : withoutHashes(name);
     };
-    return html`${shown.retryOf ? html`<p class="dim before">The steps that had finished before are in <a href="/ui/runs/${encodeURIComponent(shown.retryOf)}?tab=steps">the run that this one retries</a>.</p>` : nothing}
-      ${
-        rows.length < all.length
-          ? html`<button class="earlier" @click=${() => {
-              this.#most = rows.length + first;
-              this.draw();
-            }}>${count(all.length - rows.length, "earlier step")}</button>`
-          : nothing
-      }
-      <ol class="steps" aria-label="Steps">${repeat(
-        rows,
-        (b) => b.step.name,
-        ({ step, depth }) => {
-          const spans = spansOf(step, now).map((span) => ({
-            ...span,
-            host: span.attempt.host ?? outline?.epochs.find((e) => e.epoch === span.attempt.epoch)?.holder,
-          }));
-          const open = step.name === picked;
-          const call = calls.get(step.toolCallId ?? "");
-          return html`<li data-step=${step.name} data-status=${step.status} data-depth=${Math.min(deepest, depth)}>
+    const showEarlier = () => {
+      this.#most = rows.length + first;
+      this.draw();
+    };
+    /** @param {Branch} branch */
+    const stepItem = ({ step, depth }) => {
+      const spans = spansOf(step, now).map((span) => ({
+        ...span,
+        host: span.attempt.host ?? outline?.epochs.find((e) => e.epoch === span.attempt.epoch)?.holder,
+      }));
+      const open = step.name === picked;
+      const call = calls.get(step.toolCallId ?? "");
+      const bars = scale ? waterfall(spans, scale) : html`<span></span>`;
+      const expanded = open ? details(step, spans, call, toldOf(step, shown.told)) : nothing;
+      const retryButton = hasAnswered(step, call) ? nothing : shown.retry(step, label);
+      return html`<li data-step=${step.name} data-status=${step.status} data-depth=${Math.min(deepest, depth)}>
           <button class="step" aria-expanded=${String(open)} @click=${() => shown.pick(open ? null : step.name)}>
             <span class="what"><span class="name">${nameOf(step)}</span>${marks(step)}</span>
-            ${scale ? waterfall(spans, scale) : html`<span></span>`}<span class="took">${took(step, now)}</span>${gist(step, call)}</button>
-          ${open ? details(step, spans, call, toldOf(step, shown.told)) : nothing}${hasAnswered(step, call) ? nothing : shown.retry(step, label)}</li>`;
-        },
-      )}</ol>
+            ${bars}<span class="took">${took(step, now)}</span>${gist(step, call)}</button>
+          ${expanded}${retryButton}</li>`;
+    };
+    const retryNote = shown.retryOf
+      ? html`<p class="dim before">The steps that had finished before are in <a href="/ui/runs/${encodeURIComponent(shown.retryOf)}?tab=steps">the run that this one retries</a>.</p>`
+      : nothing;
+    const earlierButton =
+      rows.length < all.length
+        ? html`<button class="earlier" @click=${showEarlier}>${count(all.length - rows.length, "earlier step")}</button>`
+        : nothing;
+    return html`${retryNote}
+      ${earlierButton}
+      <ol class="steps" aria-label="Steps">${repeat(rows, (b) => b.step.name, stepItem)}</ol>
       ${omitted > 0 ? html`<p class="dim">The node has left out ${count(omitted, "step")} of this long run.</p>` : nothing}`;
   }
 }
@@ -110,22 +117,22 @@ const models = (step) => [...new Set(step.usage?.flatMap((u) => (u?.model ? [Str
  * What is unusual about a step.
  * @param {Step} step
  */
-const marks = (step) =>
-  html`${step.status === "finished" ? nothing : html` <b class="state">${statusOf(step)}</b>`}${
-    tries(step) > 1 ? html` <span class="attempts">${count(tries(step), "attempt")}</span>` : nothing
-  }`;
+const marks = (step) => {
+  const statusMark = step.status === "finished" ? nothing : html` <b class="state">${statusOf(step)}</b>`;
+  const attemptsMark =
+    tries(step) > 1 ? html` <span class="attempts">${count(tries(step), "attempt")}</span>` : nothing;
+  return html`${statusMark}${attemptsMark}`;
+};
 
 /**
  * The duration of a step. It is unknown for a step that was cut off.
  * @param {Step} step
  * @param {number} now
  */
-const took = (step, now) =>
-  isOpen(step)
-    ? counting(now - step.startedAt)
-    : step.endedAt === undefined
-      ? "–"
-      : duration(Math.max(0, step.endedAt - step.startedAt));
+function took(step, now) {
+  if (isOpen(step)) return counting(now - step.startedAt);
+  return step.endedAt === undefined ? "–" : duration(Math.max(0, step.endedAt - step.startedAt));
+}
 
 /**
  * Reports whether a step has given a result to a call that was made before the step. A retry cannot begin at such a
@@ -145,18 +152,17 @@ function hasAnswered(step, call) {
  */
 function gist(step, call) {
   const { inputTokens: input, outputTokens: output, cachedInputTokens: cached } = sumOf(step.usage ?? []);
-  const tokens =
-    input + output > 0
-      ? `${short(input)} in${cached > 0 ? ` (${short(cached)} cached)` : ""} / ${short(output)} out`
-      : "";
+  const cachedText = cached > 0 ? ` (${short(cached)} cached)` : "";
+  const tokens = input + output > 0 ? `${short(input)} in${cachedText} / ${short(output)} out` : "";
   const usage = [models(step).join(", "), tokens].filter(Boolean).join(" · ");
   const error = step.error ?? (isOpen(step) ? step.attempts.at(-1)?.error : undefined);
   const until = step.status === "waiting" && step.until ? `until ${dateAndTime(step.until)}` : "";
-  const plain =
-    [usage, step.answer && answerLine(step.answer)].filter(Boolean).join(" · ") ||
-    until ||
-    (error ? "" : [call?.arguments, step.result && `← ${step.result}`].filter(Boolean).join(" "));
-  return html`${plain ? html`<span class="gist">${bare(plain.slice(0, 300))}</span>` : nothing}${error ? html`<span class="gist bad">${bare(error.slice(0, 300))}</span>` : nothing}`;
+  const modelLine = [usage, step.answer && answerLine(step.answer)].filter(Boolean).join(" · ");
+  const resultLine = error ? "" : [call?.arguments, step.result && `← ${step.result}`].filter(Boolean).join(" ");
+  const plain = modelLine || until || resultLine;
+  const plainLine = plain ? html`<span class="gist">${bare(plain.slice(0, 300))}</span>` : nothing;
+  const errorLine = error ? html`<span class="gist bad">${bare(error.slice(0, 300))}</span>` : nothing;
+  return html`${plainLine}${errorLine}`;
 }
 
 /**
@@ -164,13 +170,66 @@ function gist(step, call) {
  * @param {Span[]} spans
  * @param {Scale} scale
  */
-const waterfall = (spans, scale) =>
-  html`<svg class="waterfall" aria-hidden="true"><rect class="track" y="5" width="100%" height="2"/>${spans.map(
-    ({ from, to, status }) => {
-      const x = Math.min(98, scale.x(from));
-      return svg`<rect data-status=${status} x="${x}%" width="${Math.max(2, scale.x(to) - x)}%" height="12" rx="2"/>`;
-    },
-  )}</svg>`;
+const waterfall = (spans, scale) => {
+  const rectangles = spans.map(({ from, to, status }) => {
+    const x = Math.min(98, scale.x(from));
+    return svg`<rect data-status=${status} x="${x}%" width="${Math.max(2, scale.x(to) - x)}%" height="12" rx="2"/>`;
+  });
+  return html`<svg class="waterfall" aria-hidden="true"><rect class="track" y="5" width="100%" height="2"/>${rectangles}</svg>`;
+};
+
+/**
+ * One entry in the list of a step's details.
+ * @param {string} name
+ * @param {unknown} content
+ */
+const part = (name, content) => html`<dt>${name}</dt><dd>${content}</dd>`;
+
+/**
+ * @param {Step} step
+ * @param {(Span & {host?: string})[]} spans
+ */
+function attemptsPart(step, spans) {
+  const items = spans.map(({ attempt, host, from, status }, i) => {
+    const position = i + 1 + (step.attemptsOmitted ?? 0);
+    const lasted = attempt.endedAt === undefined ? "" : duration(Math.max(0, attempt.endedAt - from));
+    const epoch = attempt.epoch > 0 ? epochMark(attempt.epoch) : nothing;
+    // An error is left out if the attempt before had the same one, or if the part "Error" shows it.
+    const isNewError = attempt.error !== spans[i - 1]?.attempt.error && (i < spans.length - 1 || !step.error);
+    return html`<li data-status=${status}>
+      <span>${position}.</span> <span>${exactClock(from)}</span> <span>${lasted}</span>
+      <b class="state">${statusOf({ ...step, status })}</b> <span class="host" title=${host ?? nothing}>${epoch} ${host}</span>
+      ${attempt.error && isNewError ? html`<span class="why">${bare(attempt.error)}</span>` : nothing}</li>`;
+  });
+  return part(spans.length > 1 ? "Attempts" : "Attempt", html`<ol class="tries">${items}</ol>`);
+}
+
+/** @param {Step} step */
+function modelPart({ usage }) {
+  if (!usage?.length) return nothing;
+  const lines = usage.map(
+    (u) =>
+      html`<p><span class="name">${u?.model}</span> <span class="dim">${u?.provider}</span> ${tokensInWords([u])}</p>`,
+  );
+  return part("Model", lines);
+}
+
+/** @param {Step} step */
+function errorPart({ error, stack }) {
+  if (error === undefined) return nothing;
+  const text = stack?.includes(error) ? stack : [error, stack].filter(Boolean).join("\n\n");
+  return part("Error", html`<pre tabindex="0">${bare(text)}</pre>`);
+}
+
+/** @param {Step} step */
+function resultPart(step) {
+  if (step.answer) return answerPart(step.answer);
+  if (step.result === undefined) return nothing;
+  const fullBytes = step.resultBytes ?? 0;
+  const isCut = fullBytes > new TextEncoder().encode(step.result ?? "").length;
+  const cutNote = isCut ? html`<p class="cut">This is the beginning of ${bytes(fullBytes)}.</p>` : nothing;
+  return part("Result", html`${output(step.result)}${cutNote}`);
+}
 
 /**
  * @param {Step} step
@@ -179,36 +238,16 @@ const waterfall = (spans, scale) =>
  * @param {Told | undefined} told
  */
 function details(step, spans, call, told) {
-  const kept = new TextEncoder().encode(step.result ?? "").length;
-  /**
-   * @param {string} name
-   * @param {unknown} content
-   */
-  const part = (name, content) => html`<dt>${name}</dt><dd>${content}</dd>`;
+  const nameLine = part(
+    "Name",
+    html`<code>${step.name}</code> · <a href="?at=${step.offset + 1}" title="Show the run at the start of this step">event ${number(step.offset)}</a>`,
+  );
   return html`<dl class="details">
-    ${part(
-      spans.length > 1 ? "Attempts" : "Attempt",
-      html`<ol class="tries">${spans.map(
-        ({ attempt, host, from, status }, i) => html`<li data-status=${status}>
-      <span>${i + 1 + (step.attemptsOmitted ?? 0)}.</span> <span>${exactClock(from)}</span> <span>${attempt.endedAt === undefined ? "" : duration(Math.max(0, attempt.endedAt - from))}</span>
-      <b class="state">${statusOf({ ...step, status })}</b> <span class="host" title=${host ?? nothing}>${attempt.epoch > 0 ? epochMark(attempt.epoch) : nothing} ${host}</span>
-      ${attempt.error && attempt.error !== spans[i - 1]?.attempt.error && (i < spans.length - 1 || !step.error) ? html`<span class="why">${bare(attempt.error)}</span>` : nothing}</li>`,
-      )}</ol>`,
-    )}
-    ${
-      step.usage?.length
-        ? part(
-            "Model",
-            step.usage.map(
-              (u) =>
-                html`<p><span class="name">${u?.model}</span> <span class="dim">${u?.provider}</span> ${tokensInWords([u])}</p>`,
-            ),
-          )
-        : nothing
-    }
+    ${attemptsPart(step, spans)}
+    ${modelPart(step)}
     ${toldParts(step, told)}
     ${call?.arguments ? part("Arguments", output(call.arguments)) : nothing}
-    ${step.error === undefined ? nothing : part("Error", html`<pre tabindex="0">${bare(step.stack?.includes(step.error) ? step.stack : [step.error, step.stack].filter(Boolean).join("\n\n"))}</pre>`)}
-    ${step.answer ? answerPart(step.answer) : step.result === undefined ? nothing : part("Result", html`${output(step.result)}${(step.resultBytes ?? 0) > kept ? html`<p class="cut">This is the beginning of ${bytes(step.resultBytes ?? 0)}.</p>` : nothing}`)}
-    ${part("Name", html`<code>${step.name}</code> · <a href="?at=${step.offset + 1}" title="Show the run at the start of this step">event ${number(step.offset)}</a>`)}</dl>`;
+    ${errorPart(step)}
+    ${resultPart(step)}
+    ${nameLine}</dl>`;
 }

@@ -174,7 +174,8 @@ export function namer(calls) {
     if (node) return node;
     const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [];
     const tool = names.get(id);
-    return !tool ? withoutHashes(label).replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
+    if (!tool) return withoutHashes(label).replace(/^%(graph:)?/, "");
+    return kind === "tool" ? tool : `${kind}: ${tool}`;
   };
 }
 
@@ -199,6 +200,19 @@ export async function earlierCalls(runId) {
 
 /**
  * @param {Step} step
+ * @param {Attempt} attempt
+ * @param {boolean} isLast
+ * @returns {Step["status"]}
+ */
+function attemptStatus(step, attempt, isLast) {
+  if (attempt.error !== undefined) return "failed";
+  if (isLast) return step.status;
+  if (isWait(step)) return "waiting";
+  return attempt.endedAt === undefined ? "cutOff" : "finished";
+}
+
+/**
+ * @param {Step} step
  * @param {number} now the time of the shown moment
  * @returns {Span[]}
  */
@@ -206,16 +220,7 @@ export function spansOf(step, now) {
   return step.attempts.map((attempt, i) => {
     const next = step.attempts[i + 1];
     const from = attempt.startedAt;
-    const status =
-      attempt.error !== undefined
-        ? "failed"
-        : !next
-          ? step.status
-          : isWait(step)
-            ? "waiting"
-            : attempt.endedAt === undefined
-              ? "cutOff"
-              : "finished";
+    const status = attemptStatus(step, attempt, !next);
     return { attempt, from, to: Math.max(from, attempt.endedAt ?? next?.startedAt ?? step.endedAt ?? now), status };
   });
 }
@@ -228,14 +233,11 @@ export function spansOf(step, now) {
  * @returns {Cause | undefined}
  */
 export function causeOf({ steps, failure }) {
-  const step = steps.findLast(
-    (s) =>
-      s.error &&
-      (s.status === "failed" || s.status === "interrupted") &&
-      (failure
-        ? `${failure.message}\n${failure.stack}`.includes(s.error)
-        : !steps.some((later) => later.startedAt > (s.endedAt ?? Infinity))),
-  );
+  const step = steps.findLast((s) => {
+    if (!s.error || (s.status !== "failed" && s.status !== "interrupted")) return false;
+    if (failure) return `${failure.message}\n${failure.stack}`.includes(s.error);
+    return !steps.some((later) => later.startedAt > (s.endedAt ?? Infinity));
+  });
   if (!step?.error) return failure;
   if (failure && failure.message !== step.error) return { ...failure, step };
   return {

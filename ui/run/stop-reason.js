@@ -30,23 +30,30 @@ export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, calle
  * The timeout of a run, and what it was deferred for.
  * @param {Run} run as it is now
  */
-export const endingFacts = (run) =>
-  html`${timeout(run)}${
-    run.deferOn
-      ? html`<p data-deferred>Deferred until its caller ends as ${either(run.deferOn)}${run.callerStatus ? html`. The caller has ended as <b>${run.callerStatus}</b>` : nothing}</p>`
-      : nothing
-  }`;
+export const endingFacts = (run) => html`${timeout(run)}${deferral(run)}`;
 
 /** @param {Run} run */
-function timeout({ timeoutMs, timeoutAt, ended, cancelRequested, deferOn }) {
+function deferral({ deferOn, callerStatus }) {
+  if (!deferOn) return nothing;
+  const callerEnd = callerStatus ? html`. The caller has ended as <b>${callerStatus}</b>` : nothing;
+  return html`<p data-deferred>Deferred until its caller ends as ${either(deferOn)}${callerEnd}</p>`;
+}
+
+/**
+ * Says how much of the timeout is left, or when it begins to count.
+ * @param {Run} run
+ */
+function timeLeft({ timeoutAt, ended, cancelRequested, deferOn }) {
+  if (ended || cancelRequested) return "";
+  if (timeoutAt) return `, ${counting(Math.max(0, timeoutAt - Date.now()))} left`;
+  return deferOn ? ", from the end of its caller" : ", from its first host";
+}
+
+/** @param {Run} run */
+function timeout(run) {
+  const { timeoutMs, timeoutAt } = run;
   if (!timeoutMs) return nothing;
-  const left =
-    ended || cancelRequested
-      ? ""
-      : timeoutAt
-        ? `, ${counting(Math.max(0, timeoutAt - Date.now()))} left`
-        : deferOn
-          ? ", from the end of its caller"
-          : ", from its first host";
-  return html`<p data-timeout title=${timeoutAt ? `Until ${dateAndTime(timeoutAt)}` : nothing}>Timeout <b>${roundDuration(timeoutMs)}</b>${left}</p>`;
+  const left = timeLeft(run);
+  const deadline = timeoutAt ? `Until ${dateAndTime(timeoutAt)}` : nothing;
+  return html`<p data-timeout title=${deadline}>Timeout <b>${roundDuration(timeoutMs)}</b>${left}</p>`;
 }

@@ -45,7 +45,8 @@ export function timeline({ outline, tools, steps, earlierCalls, width, offset, l
   if (last.key !== key || last.outline !== outline || last.tools !== tools || last.steps !== steps)
     last = { key, outline, tools, steps, picture: draw(outline, tools, steps, earlierCalls ?? [], until, width) };
   const { scale, height, drawing, words } = /** @type {ReturnType<typeof draw>} */ (last.picture);
-  const head = live ? width - 1 : offset === 0 ? 1 : Math.min(width - 1, Math.max(1, scale.x(outline.timeAt(offset))));
+  let head = width - 1;
+  if (!live) head = offset === 0 ? 1 : Math.min(width - 1, Math.max(1, scale.x(outline.timeAt(offset))));
   const pick = (/** @type {MouseEvent} */ e) => {
     const step = /** @type {Element} */ (e.target).closest("[data-step]")?.getAttribute("data-step");
     if (step) return openStep(step);
@@ -77,26 +78,37 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
   const top = calls.y + stepRows.length * calls.row;
   const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axis;
   const floor = height - axis;
-  const drawing = svg`
-    <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0v6"/></pattern></defs>
-    ${epochs(outline, steps, scale).map(
-      (e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
+  const epochBands = epochs(outline, steps, scale).map(
+    (e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
       <rect x=${e.x} width=${e.width} height=${floor}/><rect class="edge" x=${e.x} width=${e.width} height="2"/>
       <text x=${e.x + 5} y=${names}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`,
-    )}
+  );
+  const messageBars = messages(outline, scale).map((m) => {
+    const tooltip = m.withdrawn ? svg`<title>withdrawn</title>` : nothing;
+    return svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2">${tooltip}</rect>`;
+  });
+  const callBars = rows.map((row, i) =>
+    row.map((b) => {
+      const callLabel = shortened(b.calls > 1 ? count(b.calls, "call") : b.name, b.width);
+      const callTooltip = b.calls > 1 ? count(b.calls, "call") : `${b.name}: ${b.status}, ${duration(b.took)}`;
+      return svg`<g class="call" data-status=${b.status}>
+      <rect x=${b.x} y=${top + i * calls.row} width=${b.width} height=${calls.height} rx="3"/>
+      <text x=${b.x + 5} y=${top + i * calls.row + 12}>${callLabel}</text>
+      <title>${callTooltip}</title></g>`;
+    }),
+  );
+  const tickLabels = ticks(scale).map(
+    (t) => svg`<text class="tick" x=${t.x} y=${height - 4} text-anchor=${t.anchor}>${t.label}</text>`,
+  );
+  const drawing = svg`
+    <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0v6"/></pattern></defs>
+    ${epochBands}
     ${scale.silences.map((s) => silence(s, outline.waitDuring(s), floor))}
     <path class="events" d=${columns(outline, scale)}/>
-    ${messages(outline, scale).map((m) => svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2">${m.withdrawn ? svg`<title>withdrawn</title>` : nothing}</rect>`)}
+    ${messageBars}
     ${drawSteps(stepRows, [...earlierCalls, ...tools], scale, calls)}
-    ${rows.map((row, i) =>
-      row.map(
-        (b) => svg`<g class="call" data-status=${b.status}>
-      <rect x=${b.x} y=${top + i * calls.row} width=${b.width} height=${calls.height} rx="3"/>
-      <text x=${b.x + 5} y=${top + i * calls.row + 12}>${shortened(b.calls > 1 ? count(b.calls, "call") : b.name, b.width)}</text>
-      <title>${b.calls > 1 ? count(b.calls, "call") : `${b.name}: ${b.status}, ${duration(b.took)}`}</title></g>`,
-      ),
-    )}
-    ${ticks(scale).map((t) => svg`<text class="tick" x=${t.x} y=${height - 4} text-anchor=${t.anchor}>${t.label}</text>`)}`;
+    ${callBars}
+    ${tickLabels}`;
   const words = [
     `${count(outline.tail, "event")} in ${duration(scale.to - scale.from)}`,
     count(outline.epochs.length, "epoch"),
@@ -114,9 +126,14 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
  * @param {number} floor
  */
 function silence(s, waitsFor, floor) {
+  const label =
+    s.width > 76
+      ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>`
+      : nothing;
+  const reason = waitsFor ? `Waited for ${awaited(waitsFor)}:` : "No event for";
   return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${names + 4} width=${s.width} height=${floor - names - 4}/>
-    ${s.width > 76 ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>` : nothing}
-    <title>${waitsFor ? `Waited for ${awaited(waitsFor)}:` : "No event for"} ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`;
+    ${label}
+    <title>${reason} ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`;
 }
 
 /**
@@ -155,11 +172,11 @@ function columns(outline, scale) {
   }
   const most = Math.max(...counts);
   const bottom = events.y + events.height;
-  return [...counts]
-    .map((n, c) =>
-      n > 0 ? `M${c * wide + 1.5} ${bottom}v${-Math.max(2, events.height * Math.sqrt(n / most)).toFixed(1)}` : "",
-    )
-    .join("");
+  const strokes = [...counts].map((n, c) => {
+    const height = Math.max(2, events.height * Math.sqrt(n / most)).toFixed(1);
+    return n > 0 ? `M${c * wide + 1.5} ${bottom}v${-height}` : "";
+  });
+  return strokes.join("");
 }
 
 /**
@@ -200,13 +217,11 @@ function arrange(tools, scale, until) {
       const last = row[row.length - 1];
       return last.x + last.width;
     };
-    const near =
-      width < 6
-        ? rows.find((row) => {
-            const last = row[row.length - 1];
-            return last.width < 6 || last.calls > 1 ? x - end(row) < 2 : false;
-          })
-        : undefined;
+    const endsWithShortNeighbour = (/** @type {(typeof rows)[number]} */ row) => {
+      const last = row[row.length - 1];
+      return (last.width < 6 || last.calls > 1) && x - end(row) < 2;
+    };
+    const near = width < 6 ? rows.find(endsWithShortNeighbour) : undefined;
     if (near) {
       const last = near[near.length - 1];
       last.width = Math.max(last.width, x + width - last.x);
@@ -215,8 +230,12 @@ function arrange(tools, scale, until) {
       continue;
     }
     let row = rows.find((row) => end(row) <= x + 0.5);
-    if (!row && rows.length < mostRows) rows.push((row = []));
-    (row ?? rows[rows.length - 1]).push({
+    if (!row) {
+      // When no more rows are allowed, calls overlap in the last one.
+      if (rows.length < mostRows) rows.push([]);
+      row = rows[rows.length - 1];
+    }
+    row.push({
       x,
       width,
       name: t.name,
@@ -228,6 +247,7 @@ function arrange(tools, scale, until) {
   return rows;
 }
 
+/** The possible distances between two labels of the time axis, in ms. */
 const intervals = [0.1, 0.25, 0.5, 1, 2, 5, 10, 30, 60, 300, 900, 3600, 21_600, 86_400, 604_800].map((s) => s * 1000);
 
 /**
@@ -238,7 +258,7 @@ function ticks(scale) {
   const labels = [{ x: 0, label: clock(scale.from), anchor: "start" }];
   const busy = scale.periods.reduce((sum, s) => sum + (s.silent ? 0 : s.to - s.from), 0);
   const step = intervals.find((s) => busy / s <= scale.width / 110) ?? intervals[intervals.length - 1];
-  let end = 66;
+  let end = 66; // where the last label ends, in pixels
   for (const s of scale.periods) {
     if (s.silent) continue;
     for (let n = Math.max(1, Math.ceil((s.from - scale.from) / step)); scale.from + n * step <= s.to; n++) {
@@ -248,7 +268,7 @@ function ticks(scale) {
         duration(n * step)
           .replace(".0", "")
           .replace(" 0 s", "");
-      const half = label.length * 3.4;
+      const half = label.length * 3.4; // half of the label's width in pixels
       if (x - half < end + 12 || x + half > scale.width) continue;
       labels.push({ x, label, anchor: "middle" });
       end = x + half;

@@ -45,7 +45,8 @@ export function contentText(content) {
 }
 
 /**
- * A replacer for JSON.stringify that hides data URLs. The activity message of a generated file has all its bytes in one.
+ * A replacer for JSON.stringify that hides data URLs. The activity message of a generated file has all its bytes in
+ * one.
  * @param {string} name
  * @param {unknown} value
  */
@@ -79,8 +80,11 @@ const labels = {
  * @param {CallStatus} status
  */
 function label(status) {
-  const colour = ["interrupted", "failed", "denied"].includes(status) ? "bad" : status === "asked" ? "" : "warn";
-  return status === "completed" ? nothing : html` <b class=${colour}>${labels[status] ?? status}</b>`;
+  if (status === "completed") return nothing;
+  let colour = "warn";
+  if (["interrupted", "failed", "denied"].includes(status)) colour = "bad";
+  else if (status === "asked") colour = "";
+  return html` <b class=${colour}>${labels[status] ?? status}</b>`;
 }
 
 /**
@@ -99,13 +103,12 @@ export function toolCall(call, known, result, run, now, decided) {
   const ofResult = result && statusOfResult(result);
   const stored = known ? outcome(known) : (decided ?? ofResult ?? "unfinished");
   const status = decided ?? (ofResult === "denied" ? ofResult : stored);
+  const timing = runs
+    ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
+    : html`${ms === undefined ? "" : duration(ms)}${label(status)}`;
   return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${runs}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
-      <span class="took">${
-        runs
-          ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
-          : html`${ms === undefined ? "" : duration(ms)}${label(status)}`
-      }</span>
+      <span class="took">${timing}</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>
     ${args ? output(args) : nothing}
     ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;

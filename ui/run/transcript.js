@@ -45,25 +45,32 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
     const from = written?.startedOffset ?? first?.startedOffset;
     const to = written?.lastOffset ?? first?.startedOffset;
     const time = written ? Math.min(written.lastAt, now) : first?.startedAt;
+    const withdrawnMark =
+      written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing;
+    const timeLink =
+      to === undefined || time === undefined
+        ? nothing
+        : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`;
+    const toolCalls = m.toolCalls?.map((c) =>
+      toolCall(c, known.get(c.id), results.get(c.id), run, now, statuses.get(c.id)),
+    );
     return html`${notes?.before(from)}${above?.(m)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
-      <header><span class="who">${who(m)}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${
-        to === undefined || time === undefined
-          ? nothing
-          : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`
-      }${linkToRun(m, runIds?.get(m.id))}</header>
+      <header><span class="who">${who(m)}</span>${withdrawnMark}${timeLink}${linkToRun(m, runIds?.get(m.id))}</header>
       ${picture(m) ?? body(m)}
-      ${m.toolCalls?.map((c) => toolCall(c, known.get(c.id), results.get(c.id), run, now, statuses.get(c.id)))}</article>`;
+      ${toolCalls}</article>`;
   };
   const drawn = shown.map((m) => ({ id: m.id, drawn: message(m) })); // in this order, for the notes between them
+  const emptyText = wanted ? "No message or tool call contains this." : "Nothing was said yet.";
+  const messageList = repeat(
+    drawn,
+    ({ id }) => id,
+    ({ drawn }) => drawn,
+  );
   return html`
     ${omitted > 0 ? html`<button class="earlier" @click=${more}>${count(omitted, "earlier message")}</button>` : nothing}
-    ${repeat(
-      drawn,
-      ({ id }) => id,
-      ({ drawn }) => drawn,
-    )}
+    ${messageList}
     ${notes?.before(Infinity)}
-    ${shown.length > 0 ? nothing : html`<p class="empty">${wanted ? "No message or tool call contains this." : "Nothing was said yet."}</p>`}`;
+    ${shown.length > 0 ? nothing : html`<p class="empty">${emptyText}</p>`}`;
 }
 
 /** @param {Message} m */
@@ -180,8 +187,9 @@ function waited(wakes) {
  */
 function takeover(epoch, outline) {
   const silence = outline.silenceBefore(epoch);
+  const afterSilence = silence > 1000 ? ` after ${duration(silence)} of silence` : "";
   return html`<p class="takeover" role="note" data-takeover-epoch=${epoch.epoch} data-colour=${epochColour(epoch.epoch)}>
-    <b>${epoch.holder ?? "Another host"}</b> took over at epoch ${epoch.epoch}${silence > 1000 ? ` after ${duration(silence)} of silence` : ""}
+    <b>${epoch.holder ?? "Another host"}</b> took over at epoch ${epoch.epoch}${afterSilence}
     <a href="?at=${epoch.startedOffset}">${clock(epoch.startedAt)}</a></p>`;
 }
 

@@ -28,6 +28,9 @@ const first = 40;
 const further = 200;
 const all = 1_000_000;
 
+const interruptPollMs = 5000;
+const runPollMs = 3000;
+
 /** From this width on, the transcript stands beside the other views and scrolls by itself. */
 const wide = matchMedia("(min-width: 901px)");
 
@@ -62,6 +65,27 @@ async function momentWith(id, offset, wanted) {
     return moment;
   }
 }
+
+/**
+ * Loads the interrupts of a run from its thread.
+ * @param {Run} run
+ * @returns {Promise<Interrupt[]>}
+ */
+async function interruptsOf({ runId, threadId }) {
+  try {
+    const thread = await getExact(`${threadPath(threadId)}?messages=false&limit=1`);
+    return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === runId);
+  } catch (e) {
+    if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
+    throw e;
+  }
+}
+
+/**
+ * Handles the failure of a request that the view can do without.
+ * @param {unknown} error
+ */
+const logOnly = (error) => console.info(error);
 
 /** @param {URLSearchParams} query */
 function offsetOf(query) {
@@ -104,17 +128,15 @@ export class RunView {
     /** The name of the step that is open. */
     this.step = frame.query.get("step");
     this.#toStep = this.step !== null;
+    // A failure is only logged, because a temporary one is retried.
     this.#steps = new Latest(
       paced(() => stepsOf(run)),
       frame.draw,
-      (e) => console.info(e),
-    ); // it asks again
+      logOnly,
+    );
     if (steps) Object.assign(this.#steps, { value: steps, key: this.#stepsVersion });
-    this.#earlierCalls = new Latest(
-      (/** @type {string} */ _) => earlierCalls(this.id),
-      frame.draw,
-      (e) => console.info(e),
-    ); // the steps have ids without it
+    // If this fails, the steps show the ids of their calls instead of the names.
+    this.#earlierCalls = new Latest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
     this.tree = new Tree(frame.draw);
     this.retry = new Retry(frame, run);
     this.cards = new Cards(frame, () => this.interrupts.again());
@@ -131,37 +153,20 @@ export class RunView {
       frame.fail,
     );
     this.record = new Latest((/** @type {number} */ offset) => getText(`${path}?at=${offset}`), frame.draw, frame.fail);
-    this.interrupts = new Latest(
-      async (/** @type {string} */ _) => {
-        try {
-          const thread = await getExact(`${threadPath(run.threadId)}?messages=false&limit=1`);
-          return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === this.id);
-        } catch (e) {
-          if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
-          throw e;
-        }
-      },
-      frame.draw,
-      frame.fail,
-    );
-    setInterval(
-      () =>
-        !document.hidden &&
-        this.interrupts.value?.some((/** @type {Interrupt} */ i) => i.status === "pending") &&
-        this.interrupts.again(),
-      5000,
-    );
+    this.interrupts = new Latest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
+    setInterval(() => {
+      if (document.hidden) return;
+      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.again();
+    }, interruptPollMs);
     this.children = new Latest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
-    this.input = new Latest(
-      (/** @type {boolean} */ _) => inputOf(run),
-      frame.draw,
-      (e) => console.info(e),
-    ); // the first run of a retry can be gone
+    // This can fail for a retry, whose first run may have been deleted.
+    this.input = new Latest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
+    // This fails on an older node, which does not have the route.
     this.familyTokens = new Latest(
       paced(() => tokensWithChildren(this.id)),
       frame.draw,
-      (e) => console.info(e),
-    ); // an older node does not know them
+      logOnly,
+    );
     this.events = new Events(frame, this.id);
     this.scroll = new EndKeeper(
       () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
@@ -234,7 +239,8 @@ export class RunView {
 
   /** The tool calls of the whole run. */
   get tools() {
-    return this.live ? this.#timed(this.live.moment).tools : this.at === null ? this.moment.tools : [];
+    if (this.live) return this.#timed(this.live.moment).tools;
+    return this.at === null ? this.moment.tools : [];
   }
 
   /** @param {Moment} moment */
@@ -273,8 +279,10 @@ export class RunView {
         /* the stream says that it reconnects */
       });
     };
-    const timer = setInterval(poll, 3000);
-    const clock = setInterval(() => document.hidden || this.frame.draw(), 1000); // durations count up
+    const timer = setInterval(poll, runPollMs);
+    const clock = setInterval(() => {
+      if (!document.hidden) this.frame.draw(); // durations count up
+    }, 1000);
     await this.live.follow(poll);
     clearInterval(timer);
     clearInterval(clock);
@@ -339,7 +347,8 @@ export class RunView {
    */
   search(text) {
     const most = text ? all : first;
-    if (this.find ? !text : text) this.#resize(most);
+    const startsOrEndsSearch = Boolean(text) !== Boolean(this.find);
+    if (startsOrEndsSearch) this.#resize(most);
     this.find = text;
     this.frame.draw();
   }
@@ -370,7 +379,9 @@ export class RunView {
     else query.delete("tab");
     if (this.step === null) query.delete("step");
     else query.set("step", this.step);
-    history[link ? "pushState" : "replaceState"](null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
+    const url = location.pathname + (query.size > 0 ? `?${query}` : "");
+    if (link) history.pushState(null, "", url);
+    else history.replaceState(null, "", url);
   }
 
   #readAddress() {

@@ -14,18 +14,16 @@ export function stack(parts, most) {
   const shown = Object.entries(parts).filter(([, n]) => n > 0);
   const words = shown.map(([kind, n]) => `${n} ${kind}`).join(", ") || "none";
   const widths = shown.map(([, n]) => Math.max(thinnest, (100 * n) / most));
-  const fit =
-    100 /
-    Math.max(
-      100,
-      widths.reduce((a, b) => a + b, 0),
-    );
+  // Widening the thin parts can make the bar too long. Then all parts shrink.
+  const totalWidth = widths.reduce((a, b) => a + b, 0);
+  const fit = 100 / Math.max(100, totalWidth);
   let x = 0;
-  return html`<svg class="chart" role="img" aria-label=${words}><title>${words}</title>${shown.map(([kind], i) => {
+  const rectangles = shown.map(([kind], i) => {
     const from = x;
     x += fit * widths[i];
     return svg`<rect data-kind=${kind} x="${from}%" width="${x - from}%" height="100%"/>`;
-  })}</svg>`;
+  });
+  return html`<svg class="chart" role="img" aria-label=${words}><title>${words}</title>${rectangles}</svg>`;
 }
 
 /**
@@ -45,13 +43,9 @@ export class Durations {
   constructor(times) {
     const shortest = times.reduce((a, b) => Math.min(a, b), Infinity);
     const longest = times.reduce((a, b) => Math.max(a, b), 0);
-    const first = Math.min(
-      marks.length - 2,
-      Math.max(
-        0,
-        marks.findLastIndex((m) => m <= shortest),
-      ),
-    );
+    // The scale has at least two marks.
+    const markBelow = marks.findLastIndex((m) => m <= shortest);
+    const first = Math.min(marks.length - 2, Math.max(0, markBelow));
     const last = marks.findIndex((m) => m >= longest);
     this.marks = marks.slice(first, last < 0 ? undefined : Math.max(last, first + 1) + 1);
   }
@@ -63,13 +57,17 @@ export class Durations {
   #x(ms) {
     const from = this.marks[0];
     const to = this.marks[this.marks.length - 1];
+    // The scale spans 88 % of the width, with a margin of 6 % on each side.
     return `${6 + (88 * Math.log(Math.min(to, Math.max(from, ms)) / from)) / Math.log(to / from)}%`;
   }
 
   /** The labels of the scale. */
   axis() {
     const every = this.marks.length > 6 ? 2 : 1;
-    return html`<svg class="chart" aria-hidden="true">${this.marks.filter((_, i) => i % every === 0).map((m) => svg`<text x=${this.#x(m)} y="90%">${roundDuration(m)}</text>`)}</svg>`;
+    const labels = this.marks
+      .filter((_, i) => i % every === 0)
+      .map((m) => svg`<text x=${this.#x(m)} y="90%">${roundDuration(m)}</text>`);
+    return html`<svg class="chart" aria-hidden="true">${labels}</svg>`;
   }
 
   /**

@@ -1,5 +1,5 @@
-// The filters that the lists, a search and the statistics share. The web UI's query has those of the API, and "last" for
-// a period that ends now.
+// The filters that the lists, a search and the statistics share. The web UI's query has those of the API, and "last"
+// for a period that ends now.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../api/permissions.js";
 import { dateAndTime, duration } from "../text/format.js";
@@ -50,6 +50,17 @@ export const ofEvents = {
   until: "until",
 };
 
+/**
+ * The value of a filter, as its chip shows it.
+ * @param {string} name
+ * @param {string} value
+ */
+function formatValue(name, value) {
+  if (name === "since" || name === "until") return dateAndTime(Number(value));
+  return name === "minDurationMs" ? duration(Number(value)) : value;
+}
+
+/** Holds the filters of a view in the URL's query, and draws their controls. */
 export class Filters {
   #adding = false;
 
@@ -70,7 +81,8 @@ export class Filters {
   /** The chosen period, or "" if the query has a time of its own. */
   get last() {
     const last = this.query.get("last") ?? "";
-    return this.query.get("since") ? "" : Object.hasOwn(periods, last) ? last : this.usual;
+    if (this.query.get("since")) return "";
+    return Object.hasOwn(periods, last) ? last : this.usual;
   }
 
   /**
@@ -117,9 +129,8 @@ export class Filters {
 
   /** The button that shows all children. */
   children() {
-    return !this.hidesChildren
-      ? nothing
-      : html`<button class="toggle" aria-pressed=${String(this.#showsChildren)} title="Sub-agents and deferred work. Those that have failed are always listed"
+    if (!this.hidesChildren) return nothing;
+    return html`<button class="toggle" aria-pressed=${String(this.#showsChildren)} title="Sub-agents and deferred work. Those that have failed are always listed"
       @click=${() => this.set({ children: this.#showsChildren ? "failed" : "all" })}>Children</button>`;
   }
 
@@ -154,19 +165,24 @@ export class Filters {
 
   /** The buttons that choose a period. */
   periods() {
-    return html`<div class="choices" role="group" aria-label="Period">${Object.entries(periods).map(
+    const buttons = Object.entries(periods).map(
       ([last, { name }]) => html`<button
       aria-pressed=${String(last === this.last)} @click=${() => this.#choose(last)}>${name}</button>`,
-    )}</div>`;
+    );
+    return html`<div class="choices" role="group" aria-label="Period">${buttons}</div>`;
   }
 
   /** The same choice in less space. */
   periodMenu() {
-    return !this.#works("since")
-      ? nothing
-      : html`<select aria-label="Period" @change=${(/** @type {Event} */ e) => this.#choose(/** @type {HTMLSelectElement} */ (e.target).value)}>
+    if (!this.#works("since")) return nothing;
+    const onChange = (/** @type {Event} */ e) => this.#choose(/** @type {HTMLSelectElement} */ (e.target).value);
+    const options = Object.entries(periods).map(
+      ([last, { name }]) =>
+        html`<option value=${last} .selected=${last === this.last}>${last === "all" ? "Any time" : `Last ${name}`}</option>`,
+    );
+    return html`<select aria-label="Period" @change=${onChange}>
       <option value="" hidden .selected=${this.last === ""}>Period…</option>
-      ${Object.entries(periods).map(([last, { name }]) => html`<option value=${last} .selected=${last === this.last}>${last === "all" ? "Any time" : `Last ${name}`}</option>`)}</select>`;
+      ${options}</select>`;
   }
 
   /**
@@ -174,12 +190,12 @@ export class Filters {
    * @param {() => void} draw
    */
   toggle(draw) {
-    return isUpgraded()
-      ? html`<button aria-expanded=${String(this.#adding)} @click=${() => {
-          this.#adding = !this.#adding;
-          draw();
-        }}>More filters</button>`
-      : nothing;
+    if (!isUpgraded()) return nothing;
+    const toggleForm = () => {
+      this.#adding = !this.#adding;
+      draw();
+    };
+    return html`<button aria-expanded=${String(this.#adding)} @click=${toggleForm}>More filters</button>`;
   }
 
   /** Names the other filters, each with a button that removes it. */
@@ -190,17 +206,18 @@ export class Filters {
       ...named.map(([name]) => name).filter((name) => !this.#works(name)),
       ...(this.last && this.last !== this.usual && !this.#works("since") ? ["last"] : []),
     ];
-    return html`${this.#adding ? this.#form() : nothing}
-      ${ignored.map((name) => html`<p class="note" role="alert">${needsUpgrade(`The filter ${name} is not applied. It`, levels[name])}</p>`)}
-      ${
-        working.length === 0
-          ? nothing
-          : html`<p class="filter">Only ${working.map(
-              ([name, value]) => html`<span class="chip">${this.#label(name)}
-        <b>${name === "since" || name === "until" ? dateAndTime(Number(value)) : name === "minDurationMs" ? duration(Number(value)) : value}</b>
+    const chips = working.map(
+      ([name, value]) => html`<span class="chip">${this.#label(name)}
+        <b>${formatValue(name, value)}</b>
         <button class="quiet" aria-label="Remove the filter: ${this.#label(name)}" @click=${() => this.set({ [name]: "" })}>×</button></span>`,
-            )}</p>`
-      }`;
+    );
+    const warnings = ignored.map(
+      (name) =>
+        html`<p class="note" role="alert">${needsUpgrade(`The filter ${name} is not applied. It`, levels[name])}</p>`,
+    );
+    return html`${this.#adding ? this.#form() : nothing}
+      ${warnings}
+      ${working.length === 0 ? nothing : html`<p class="filter">Only ${chips}</p>`}`;
   }
 
   #form() {
@@ -224,12 +241,20 @@ export class Filters {
         ),
       );
     };
+    const threadField =
+      this.labels.threadPrefix && this.#works("threadPrefix")
+        ? html`<label>Thread id begins with <input name="threadPrefix" spellcheck="false"></label>`
+        : nothing;
+    const durationField =
+      this.labels.minDurationMs && this.#works("minDurationMs")
+        ? html`<label>Duration in seconds, at least <input name="seconds" type="number" min="0" step="any"></label>`
+        : nothing;
     return html`<form class="more-filters" aria-label="More filters" @submit=${submit}>
-      ${this.labels.threadPrefix && this.#works("threadPrefix") ? html`<label>Thread id begins with <input name="threadPrefix" spellcheck="false"></label>` : nothing}
+      ${threadField}
       <label>Agent <input name="agent" spellcheck="false"></label>
       <label>Metadata name <input name="name" spellcheck="false"></label>
       <label>Metadata value <input name="value" spellcheck="false"></label>
-      ${this.labels.minDurationMs && this.#works("minDurationMs") ? html`<label>Duration in seconds, at least <input name="seconds" type="number" min="0" step="any"></label>` : nothing}
+      ${durationField}
       <label>Since <input name="since" type="datetime-local"></label>
       <label>Until <input name="until" type="datetime-local"></label>
       <button class="primary">Apply</button></form>`;

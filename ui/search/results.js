@@ -40,7 +40,8 @@ class Search {
   /** Follows the cursors until there are further hits, no run remains, or somebody stops the search. */
   async continue() {
     const wanted = this.hits.length + step;
-    const { signal } = (this.running = new AbortController());
+    this.running = new AbortController();
+    const { signal } = this.running;
     this.problem = undefined;
     try {
       while (this.more && this.hits.length < wanted) {
@@ -90,23 +91,27 @@ export function open(frame) {
   const filters = new Filters(frame.query, { labels: ofEvents, usual: "all" }, begin);
   const byId = new Latest(linksTo, frame.draw, frame.fail);
   begin();
-  frame.show(
-    `${q} · Search`,
-    () => html`<section class="found" data-searching=${String(Boolean(search.running))}>
-    <div class="bar"><h1>Search</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(`/v1/search?${search.query}`))}</div>
-    ${filters.others()}${byId.want(q)}
-    <p class="dim" role="status">${progress(search)}</p>
-    ${
+  frame.show(`${q} · Search`, () => {
+    const curlButton = copyCurl(() => curl(`/v1/search?${search.query}`));
+    const archiveNote =
       search.archivedRuns > 0
         ? html`<p class="note">${count(search.archivedRuns, "run was", "runs were")} not searched, because the archive does not give the events.
       <a href="/ui/cluster">The state of the archive</a>.</p>`
-        : nothing
-    }
+        : nothing;
+    const stopOrContinue = () => (search.running ? search.running.abort() : search.continue());
+    const moreButton = search.more
+      ? html`<button @click=${stopOrContinue}>${search.running ? "Stop" : "Search older runs"}</button>`
+      : nothing;
+    return html`<section class="found" data-searching=${String(Boolean(search.running))}>
+    <div class="bar"><h1>Search</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${curlButton}</div>
+    ${filters.others()}${byId.want(q)}
+    <p class="dim" role="status">${progress(search)}</p>
+    ${archiveNote}
     ${byRun(search.hits).map((hits) => run(hits, q, words))}
     ${search.hits.length > 0 || search.more ? nothing : html`<p class="empty">No message was found. ${rules}</p>`}
     ${search.problem ? html`<p class="bad" role="alert">The search has stopped: ${search.problem}</p>` : nothing}
-    ${search.more ? html`<button @click=${() => (search.running ? search.running.abort() : search.continue())}>${search.running ? "Stop" : "Search older runs"}</button>` : nothing}</section>`,
-  );
+    ${moreButton}</section>`;
+  });
 }
 
 const rules =
@@ -145,16 +150,17 @@ function byRun(hits) {
 function run(hits, q, words) {
   const { runId, threadId } = hits[0];
   const path = `/ui/runs/${encodeURIComponent(runId)}`;
-  return html`<article class="hits" data-run-id=${runId}>
-    <header><a class="id" href=${path}>${runId}</a>${
-      threadId === runId
-        ? nothing
-        : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>`
-    }</header>
-    ${hits.map(
-      (
-        hit,
-      ) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
+  const threadLink =
+    threadId === runId
+      ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>`;
+  const hitLinks = hits.map(
+    (
+      hit,
+    ) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
       <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(bare(hit.snippet), words)}</span></a>`,
-    )}</article>`;
+  );
+  return html`<article class="hits" data-run-id=${runId}>
+    <header><a class="id" href=${path}>${runId}</a>${threadLink}</header>
+    ${hitLinks}</article>`;
 }

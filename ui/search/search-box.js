@@ -17,15 +17,10 @@ export function searchBox(query) {
 /** Lets the key "/" focus the search box. In the run view, it focuses the box that searches the run. */
 export const listenForSlash = () =>
   addEventListener("keydown", (e) => {
-    if (
-      e.key !== "/" ||
-      e.ctrlKey ||
-      e.metaKey ||
-      /** @type {Element} */ (e.target).matches("input:not([type=range]), textarea, dialog *")
-    )
-      return;
+    if (e.key !== "/" || e.ctrlKey || e.metaKey) return;
+    const target = /** @type {Element} */ (e.target);
+    if (target.matches("input:not([type=range]), textarea, dialog *")) return;
     e.preventDefault();
-    /** @type {HTMLElement | null} */ (
-      document.querySelector(".heads input") ?? document.querySelector("[role=search] input")
-    )?.focus();
+    const box = document.querySelector(".heads input") ?? document.querySelector("[role=search] input");
+    /** @type {HTMLElement | null} */ (box)?.focus();
   });

@@ -48,30 +48,27 @@ export async function open(frame) {
   const filters = new Filters(frame.query, { labels: ofEvents, usual: "24h" }, again);
   const tools = new Tools(frame, filters);
   await load();
-  frame.show(
-    "Tools and tokens",
-    () => html`<section class="stats">
+  frame.show("Tools and tokens", () => {
+    const incompleteNote = stats.complete
+      ? nothing
+      : html`<p class="note">The node had not enough time for all runs. These numbers cover the runs since ${dateAndTime(stats.since)}.
+        <button @click=${again} title="The node comes further when its index has more runs">Count more runs</button></p>`;
+    const archiveNote = stats.archivedRuns
+      ? html`<p class="note">${count(stats.archivedRuns, "run is", "runs are")} not counted, because the archive does not give the events.
+        <a href="/ui/cluster">The state of the archive</a>.</p>`
+      : nothing;
+    const content =
+      sum(Object.values(stats.runs), (n) => n) === 0
+        ? html`<p class="empty">There is no run to count.</p>`
+        : html`${totals(stats)}${statuses(stats)}${tools.draw(stats.tools)}${tokens(stats.usage)}`;
+    return html`<section class="stats">
     <div class="bar"><h1>Tools and tokens</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path))}</div>
     ${filters.others()}
     <div aria-busy=${String(busy)}>
-      ${
-        stats.complete
-          ? nothing
-          : html`<p class="note">The node had not enough time for all runs. These numbers cover the runs since ${dateAndTime(stats.since)}.
-        <button @click=${again} title="The node comes further when its index has more runs">Count more runs</button></p>`
-      }
-      ${
-        stats.archivedRuns
-          ? html`<p class="note">${count(stats.archivedRuns, "run is", "runs are")} not counted, because the archive does not give the events.
-        <a href="/ui/cluster">The state of the archive</a>.</p>`
-          : nothing
-      }
-      ${
-        sum(Object.values(stats.runs), (n) => n) === 0
-          ? html`<p class="empty">There is no run to count.</p>`
-          : html`${totals(stats)}${statuses(stats)}${tools.draw(stats.tools)}${tokens(stats.usage)}`
-      }</div></section>`,
-  );
+      ${incompleteNote}
+      ${archiveNote}
+      ${content}</div></section>`;
+  });
 }
 
 /**
@@ -94,12 +91,22 @@ function totals({ runs, tools, usage }) {
   const failed = sum(tools, (t) => t.failed);
   const used = sumOf(usage);
   const tokens = (/** @type {number} */ n) => html`<span title=${number(n)}>${short(n)}</span>`;
+  const cachedShare =
+    used.inputTokens > 0 ? html` <small>(${percent(used.cachedInputTokens, used.inputTokens)})</small>` : nothing;
+  const failedFigure = figure(
+    "Failed calls",
+    failed > 0 ? html`<span class="bad">${number(failed)}</span> <small>(${percent(failed, calls)})</small>` : "0",
+  );
+  const cachedFigure =
+    used.cachedInputTokens > 0
+      ? figure("Of them cached", html`${tokens(used.cachedInputTokens)}${cachedShare}`)
+      : nothing;
   return html`<dl class="figures">
     ${figure("Runs", number(sum(Object.values(runs), (n) => n)))}
     ${figure("Tool calls", number(calls))}
-    ${figure("Failed calls", failed > 0 ? html`<span class="bad">${number(failed)}</span> <small>(${percent(failed, calls)})</small>` : "0")}
+    ${failedFigure}
     ${figure("Input tokens", tokens(used.inputTokens))}
-    ${used.cachedInputTokens > 0 ? figure("Of them cached", html`${tokens(used.cachedInputTokens)}${used.inputTokens > 0 ? html` <small>(${percent(used.cachedInputTokens, used.inputTokens)})</small>` : nothing}`) : nothing}
+    ${cachedFigure}
     ${figure("Output tokens", tokens(used.outputTokens))}</dl>`;
 }
 
@@ -114,19 +121,25 @@ function statuses(stats) {
   const reasons = Object.entries(stats.waits ?? {})
     .map(([wait, n]) => `${number(n)} for ${awaited(wait)}`)
     .join(", ");
-  const label = (/** @type {string} */ status) =>
-    html`<b>${number(runs[status])}</b> ${status}${status === "queued" ? ` (${reasons})` : status === "waiting" ? " (ended with an interrupt)" : ""}`;
+  const label = (/** @type {string} */ status) => {
+    let remark = "";
+    if (status === "queued") remark = ` (${reasons})`;
+    else if (status === "waiting") remark = " (ended with an interrupt)";
+    return html`<b>${number(runs[status])}</b> ${status}${remark}`;
+  };
   const present = Object.entries(runs)
     .filter(([, n]) => n > 0)
     .sort(([, a], [, b]) => b - a);
-  return html`<div class="caption"><h2>Runs</h2>${legend(
+  const statusLegend = legend(
     present.map(([status]) => status),
     label,
-  )}</div>
-    <div class="whole">${stack(
-      Object.fromEntries(present),
-      sum(present, ([, n]) => n),
-    )}</div>`;
+  );
+  const statusBar = stack(
+    Object.fromEntries(present),
+    sum(present, ([, n]) => n),
+  );
+  return html`<div class="caption"><h2>Runs</h2>${statusLegend}</div>
+    <div class="whole">${statusBar}</div>`;
 }
 
 /** The table of tools, in the order that the user has chosen. */
@@ -151,28 +164,26 @@ class Tools {
     const shown = tools.toSorted((a, b) => value(b) - value(a)).slice(0, this.#most);
     const most = highest(tools, (t) => t.calls);
     const scale = new Durations(tools.flatMap((t) => [t.p50Ms, t.p99Ms]).filter((ms) => typeof ms === "number"));
+    const showAll = () => {
+      this.#most = Infinity;
+      this.frame.draw();
+    };
     return html`<div class="caption"><h2>Tools</h2>${legend(["not failed", "failed", "interrupted"])}</div>
       <table class="bars" aria-label="Tools">
         <thead><tr><th scope="col">Tool</th>${this.#head("Calls")}<td class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
           <td class="drawing wide">${scale.axis()}</td></tr></thead>
         <tbody>${shown.map((t) => this.#row(t, most, scale))}</tbody></table>
-      ${
-        shown.length < tools.length
-          ? html`<button @click=${() => {
-              this.#most = Infinity;
-              this.frame.draw();
-            }}>Show all ${number(tools.length)} tools</button>`
-          : nothing
-      }`;
+      ${shown.length < tools.length ? html`<button @click=${showAll}>Show all ${number(tools.length)} tools</button>` : nothing}`;
   }
 
   /** @param {keyof typeof orders} name */
   #head(name) {
+    const sortByColumn = () => {
+      this.#order = name;
+      this.frame.draw();
+    };
     return html`<th scope="col" class="number" aria-sort=${name === this.#order ? "descending" : nothing}><button
-      @click=${() => {
-        this.#order = name;
-        this.frame.draw();
-      }}>${name}</button></th>`;
+      @click=${sortByColumn}>${name}</button></th>`;
   }
 
   /**
@@ -188,10 +199,17 @@ class Tools {
     const { p50Ms: p50, p99Ms: p99 } = t;
     const timed = typeof p50 === "number" && typeof p99 === "number";
     const calls = this.filters.forLink({ tool: t.name, q: t.name.replaceAll('"', " ") });
+    const nameLink = t.name
+      ? html`<a class="id" href="/ui/search?${calls}" title="Search for its calls">${t.name}</a>`
+      : html`<span class="dim">no name</span>`;
+    const failures =
+      t.failed > 0
+        ? html`<b class="bad">${number(t.failed)}</b> <span class="share">(${percent(t.failed, t.calls)})</span>`
+        : html`<span class="dim">0</span>`;
     return html`<tr data-tool=${t.name}>
-      <td>${t.name ? html`<a class="id" href="/ui/search?${calls}" title="Search for its calls">${t.name}</a>` : html`<span class="dim">no name</span>`}<div class="narrow">${bar}</div></td>
+      <td>${nameLink}<div class="narrow">${bar}</div></td>
       <td class="number">${number(t.calls)}</td><td class="drawing wide">${bar}</td>
-      <td class="number">${t.failed > 0 ? html`<b class="bad">${number(t.failed)}</b> <span class="share">(${percent(t.failed, t.calls)})</span>` : html`<span class="dim">0</span>`}</td>
+      <td class="number">${failures}</td>
       <td class="number">${timed ? duration(p50) : "–"}</td><td class="number">${timed ? duration(p99) : "–"}</td>
       <td class="drawing wide">${timed ? scale.range(p50, p99) : nothing}</td></tr>`;
   }
@@ -204,20 +222,23 @@ function tokens(usage) {
   const both = (/** @type {Usage} */ u) => u.inputTokens + u.outputTokens;
   const most = highest(usage, both);
   const caches = usage.some((u) => u.cachedInputTokens);
-  return html`<div class="caption"><h2>Tokens</h2>${legend([...(caches ? ["cached"] : []), "input", "output"])}</div>
-    <table class="bars" aria-label="Tokens">
-      <thead><tr><th scope="col">Model</th><th scope="col" class="number">Input</th>${caches ? html`<th scope="col" class="number">Of them cached</th>` : nothing}<th scope="col" class="number">Output</th><td class="drawing wide"></td></tr></thead>
-      <tbody>${usage
-        .toSorted((a, b) => both(b) - both(a))
-        .map((u) => {
-          const cached = u.cachedInputTokens ?? 0;
-          const bar = stack(
-            { ...(cached > 0 && { cached }), input: Math.max(0, u.inputTokens - cached), output: u.outputTokens },
-            most,
-          );
-          return html`<tr data-model=${u.model ?? ""}>
-          <td>${u.model ? html`<span class="id">${u.model}</span>` : html`<span class="dim">no name</span>`} <span class="provider">${u.provider}</span><div class="narrow">${bar}</div></td>
+  const cachedHead = caches ? html`<th scope="col" class="number">Of them cached</th>` : nothing;
+  const rows = usage
+    .toSorted((a, b) => both(b) - both(a))
+    .map((u) => {
+      const cached = u.cachedInputTokens ?? 0;
+      const bar = stack(
+        { ...(cached > 0 && { cached }), input: Math.max(0, u.inputTokens - cached), output: u.outputTokens },
+        most,
+      );
+      const modelName = u.model ? html`<span class="id">${u.model}</span>` : html`<span class="dim">no name</span>`;
+      return html`<tr data-model=${u.model ?? ""}>
+          <td>${modelName} <span class="provider">${u.provider}</span><div class="narrow">${bar}</div></td>
           <td class="number">${number(u.inputTokens)}</td>${caches ? html`<td class="number">${number(cached)}</td>` : nothing}
           <td class="number">${number(u.outputTokens)}</td><td class="drawing wide">${bar}</td></tr>`;
-        })}</tbody></table>`;
+    });
+  return html`<div class="caption"><h2>Tokens</h2>${legend([...(caches ? ["cached"] : []), "input", "output"])}</div>
+    <table class="bars" aria-label="Tokens">
+      <thead><tr><th scope="col">Model</th><th scope="col" class="number">Input</th>${cachedHead}<th scope="col" class="number">Output</th><td class="drawing wide"></td></tr></thead>
+      <tbody>${rows}</tbody></table>`;
 }

@@ -30,8 +30,9 @@ export const toThreads = (query) =>
 export async function runsWithMetadata(query) {
   if (metadataIn(query).size === 0) return [];
   const filters = [...query].map(([name, value]) => [name === "prefix" ? "threadPrefix" : name, value]);
-  return (await get(`/v1/runs?${new URLSearchParams([...filters, ["summary", "true"], ["limit", String(most)]])}`))
-    .runs;
+  const runQuery = new URLSearchParams([...filters, ["summary", "true"], ["limit", String(most)]]);
+  const { runs } = await get(`/v1/runs?${runQuery}`);
+  return runs;
 }
 
 /**
@@ -41,13 +42,19 @@ export async function runsWithMetadata(query) {
  */
 export function threadsOf(runs, listed) {
   const seen = new Set(listed.map((t) => t.threadId));
-  const newest = runs.filter((r) => !seen.has(r.threadId) && seen.add(r.threadId));
-  return newest.length === 0
-    ? nothing
-    : html`<p class="dim">These threads have a run with this metadata${runs.length === most ? `, among the newest ${most} such runs` : ""}.</p>
-    <table class="list" aria-label="Threads of the runs"><thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col">Last event</th></tr></thead>
-    <tbody>${newest.map(
-      (r) => html`<tr data-thread-id=${r.threadId}>
+  const newest = [];
+  for (const run of runs) {
+    if (seen.has(run.threadId)) continue;
+    seen.add(run.threadId);
+    newest.push(run);
+  }
+  if (newest.length === 0) return nothing;
+  const limitRemark = runs.length === most ? `, among the newest ${most} such runs` : "";
+  const rows = newest.map(
+    (r) => html`<tr data-thread-id=${r.threadId}>
       ${named(`/ui/threads/${encodeURIComponent(r.threadId)}`, r.threadId, r.summary)}${agentCell(r.agent)}<td>${ago(r.updatedAt)}</td></tr>`,
-    )}</tbody></table>`;
+  );
+  return html`<p class="dim">These threads have a run with this metadata${limitRemark}.</p>
+    <table class="list" aria-label="Threads of the runs"><thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col">Last event</th></tr></thead>
+    <tbody>${rows}</tbody></table>`;
 }

@@ -128,8 +128,10 @@ export const epochColour = (epoch) => (epoch + 4) % 5;
  * @param {number} width
  */
 export function shortened(text, width) {
+  // A character is about 6.7 pixels wide, and 9 pixels are padding.
   const fits = Math.floor((width - 9) / 6.7);
-  return fits >= text.length ? text : fits > 4 ? text.slice(0, fits - 1) + "…" : "";
+  if (fits >= text.length) return text;
+  return fits > 4 ? text.slice(0, fits - 1) + "…" : "";
 }
 
 /**

@@ -86,12 +86,13 @@ export const isCut = (text) => text.length > mostShown;
  * @param {string} text
  * @param {string} [whole] says where the whole text is
  */
-export const plain = (text, whole = "The API returns the whole text.") =>
-  html`<div class="plain">${text.slice(0, mostShown)}</div>${
+export const plain = (text, whole = "The API returns the whole text.") => {
+  const cutNote =
     text.length > mostShown
       ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. ${whole}</p>`
-      : ""
-  }`;
+      : "";
+  return html`<div class="plain">${text.slice(0, mostShown)}</div>${cutNote}`;
+};
 
 /**
  * A text with Markdown. HTML in it stays text.
@@ -110,6 +111,7 @@ const terminal = Object.assign(new AnsiUp(), {
   italicStyle: "ansi-italic",
   underlineStyle: "ansi-underline",
 });
+/** Matches the escape sequences of terminals, and control characters other than tab and line feed. */
 const controls =
   /\x1b(?:\[[0-9;:?<=>]*[ -/]*[@-~]|[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\|$)|[ -/]*[0-~])|[\x00-\x08\x0b-\x1a\x1c-\x1f\x7f]/g;
 
@@ -126,11 +128,12 @@ export const bare = (text) => text.replace(controls, "").replaceAll("\x1b", "");
 export function output(text) {
   const short = text.slice(0, mostShown);
   const json = text.length > mostShown ? undefined : pretty(text);
-  return html`<pre tabindex="0">${json ?? (short.includes("\x1b") ? colours(short) : bare(short))}</pre>${
+  const content = json ?? (short.includes("\x1b") ? colours(short) : bare(short));
+  const cutNote =
     text.length > mostShown
       ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
-      : ""
-  }`;
+      : "";
+  return html`<pre tabindex="0">${content}</pre>${cutNote}`;
 }
 
 /**
@@ -141,22 +144,24 @@ function colours(text) {
   const kept = text.replace(controls, (code) => (code.startsWith("\x1b[") && code.endsWith("m") ? code : ""));
   const markup = terminal.ansi_to_html(kept + "\x1b[0m");
   // ansi_up writes bold and similar as a style, which the policy forbids. Here each one is a class.
-  return clean(
-    markup.replace(
-      /<span(?: style="([^"]*)")?(?: class="([^"]*)")?>/g,
-      (_, style = "", names = "") =>
-        `<span class="${[names, ...style.split(";").filter((/** @type {string} */ s) => s.startsWith("ansi-"))].join(" ").trim()}">`,
-    ),
+  const withClasses = markup.replace(
+    /<span(?: style="([^"]*)")?(?: class="([^"]*)")?>/g,
+    (_, style = "", names = "") => {
+      const styleClasses = style.split(";").filter((/** @type {string} */ s) => s.startsWith("ansi-"));
+      return `<span class="${[names, ...styleClasses].join(" ").trim()}">`;
+    },
   );
+  return clean(withClasses);
 }
 
 /**
  * JSON with the digits that were sent.
  * @param {string} text
  */
-export const json = (text) =>
-  html`<pre class="json" tabindex="0">${indent(text.slice(0, mostShown))}</pre>${
+export const json = (text) => {
+  const cutNote =
     text.length > mostShown
       ? html`<p class="cut">This is the beginning of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
-      : ""
-  }`;
+      : "";
+  return html`<pre class="json" tabindex="0">${indent(text.slice(0, mostShown))}</pre>${cutNote}`;
+};

@@ -69,5 +69,8 @@ export function places(text, words) {
  */
 export function marked(text, words) {
   const found = places(text, words);
-  return html`${found.map(({ from, to }, i) => html`${text.slice(found[i - 1]?.to ?? 0, from)}<mark>${text.slice(from, to)}</mark>`)}${text.slice(found.at(-1)?.to ?? 0)}`;
+  const markedParts = found.map(
+    ({ from, to }, i) => html`${text.slice(found[i - 1]?.to ?? 0, from)}<mark>${text.slice(from, to)}</mark>`,
+  );
+  return html`${markedParts}${text.slice(found.at(-1)?.to ?? 0)}`;
 }
