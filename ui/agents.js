@@ -21,16 +21,16 @@ export async function open(frame) {
         html`<div class="bar"><h1>Agents</h1></div><p class="note" role="alert">${needsUpgrade("This page", jobsLevel)}</p>`,
     );
   /** @type {{paused?: boolean, agents: Agent[]} | Problem} */
-  let listed;
+  let agentList;
   /** @type {SchedulePage | Problem} */
-  let scheduled;
+  let schedulePage;
   let requests = 0;
   const load = async () => {
     const request = ++requests;
-    const answers = await Promise.all([allowed("/v1/agents"), allowed(schedules.path)]);
+    const responses = await Promise.all([getUnlessForbidden("/v1/agents"), getUnlessForbidden(schedules.path)]);
     if (request !== requests) return; // somebody has paused, resumed or filtered meanwhile
-    [listed, scheduled] = answers;
-    if (listed instanceof Problem && scheduled instanceof Problem) throw listed;
+    [agentList, schedulePage] = responses;
+    if (agentList instanceof Problem && schedulePage instanceof Problem) throw agentList;
     frame.live(true);
     frame.draw();
   };
@@ -55,20 +55,20 @@ export async function open(frame) {
   };
   await load();
   frame.show("Agents", () => {
-    const allPaused = !(listed instanceof Problem) && Boolean(listed.paused);
-    const toggleAll = listed instanceof Problem ? nothing : toggle(allPaused);
+    const allPaused = !(agentList instanceof Problem) && Boolean(agentList.paused);
+    const toggleAll = agentList instanceof Problem ? nothing : toggle(allPaused);
     const pauseNote = allPaused
       ? html`<p class="note" role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>`
       : nothing;
     const agentTable =
-      listed instanceof Problem
+      agentList instanceof Problem
         ? html`<p class="dim">The list of agents needs the permission <code>observe</code>.</p>`
-        : table(listed.agents, allPaused, toggle);
+        : table(agentList.agents, allPaused, toggle);
     return html`<section class="agents">
       <div class="bar"><h1>Agents</h1><span class="space"></span>${copyCurl(() => curl("/v1/agents"))}${toggleAll}</div>
       ${pauseNote}
       ${agentTable}
-      ${schedules.draw(scheduled instanceof Problem ? undefined : scheduled, allPaused)}</section>`;
+      ${schedules.draw(schedulePage instanceof Problem ? undefined : schedulePage, allPaused)}</section>`;
   });
   for (;;) {
     await new Promise((next) => setTimeout(next, pollMs));
@@ -85,7 +85,8 @@ const resumeAll =
  * Returns the JSON of a GET request. If access is denied, it returns the problem and does not throw.
  * @param {string} path
  */
-const allowed = (path) => get(path).catch((e) => (e instanceof Problem && e.status === 403 ? e : Promise.reject(e)));
+const getUnlessForbidden = (path) =>
+  get(path).catch((e) => (e instanceof Problem && e.status === 403 ? e : Promise.reject(e)));
 
 /**
  * @param {Agent[]} agents

@@ -3,8 +3,8 @@
 import { render, html, nothing } from "./libraries/lit-html/lit-html.js";
 import { listenForSlash, searchBox } from "./search/search-box.js";
 import { authorization, signIn, signOut } from "./api/credential.js";
-import { learnCaller } from "./api/permissions.js";
-import { isOfArchive, isTemporary, Problem } from "./api/request.js";
+import { loadPermissions } from "./api/permissions.js";
+import { isArchiveError, isTemporary, Problem } from "./api/request.js";
 
 /** @import { Drawn, Frame } from "./types.d.ts" */
 
@@ -15,7 +15,7 @@ const icon = new URL("./icon.svg", import.meta.url).pathname;
 const noticeMs = 6000;
 
 /** @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string}} */
-const page = {};
+const state = {};
 
 /** @type {Frame} */
 const frame = {
@@ -23,62 +23,62 @@ const frame = {
   query: new URLSearchParams(location.search),
   show(title, view, drawn) {
     document.title = `${title} · runlog`;
-    Object.assign(page, { view, drawn, error: undefined });
+    Object.assign(state, { view, drawn, error: undefined });
     frame.draw();
   },
   draw() {
     // A long text that grows is expensive to format. Drawing takes at most about a third of the time.
-    due ??= setTimeout(() => requestAnimationFrame(drawNow), Math.max(0, rest - performance.now()));
+    drawTimer ??= setTimeout(() => requestAnimationFrame(drawNow), Math.max(0, earliestDrawAt - performance.now()));
   },
   live(connected) {
-    if (page.live === connected) return;
-    page.live = connected;
+    if (state.live === connected) return;
+    state.live = connected;
     frame.draw();
   },
   notice(text) {
-    page.notice = text;
+    state.notice = text;
     frame.draw();
     setTimeout(() => {
-      if (page.notice !== text) return;
-      page.notice = undefined;
+      if (state.notice !== text) return;
+      state.notice = undefined;
       frame.draw();
     }, noticeMs);
   },
   fail(error) {
     console.info(error);
-    if (page.view && isTemporary(error)) {
-      frame.notice(isOfArchive(error) ? error.message : "The node does not respond at the moment. Try it again.");
+    if (state.view && isTemporary(error)) {
+      frame.notice(isArchiveError(error) ? error.message : "The node does not respond at the moment. Try it again.");
       return;
     }
-    page.error = error;
-    page.drawn = undefined;
+    state.error = error;
+    state.drawn = undefined;
     frame.live(undefined);
     frame.draw();
   },
 };
 /** @type {ReturnType<typeof setTimeout> | undefined} */
-let due;
-let rest = 0;
+let drawTimer;
+let earliestDrawAt = 0;
 
 function drawNow() {
-  due = undefined;
+  drawTimer = undefined;
   const start = performance.now();
   const focused = /** @type {HTMLElement | null} */ (document.activeElement);
   render(shell(), root);
   // An element loses the focus when its list moves it.
   if (focused !== document.activeElement) focused?.focus({ preventScroll: true });
-  page.drawn?.();
-  rest = start + 3 * (performance.now() - start);
+  state.drawn?.();
+  earliestDrawAt = start + 3 * (performance.now() - start);
 }
 
 function connectionText() {
-  if (page.live === undefined) return "";
-  return page.live ? "live" : "reconnecting…";
+  if (state.live === undefined) return "";
+  return state.live ? "live" : "reconnecting…";
 }
 
 function mainContent() {
-  if (page.error) return failure(page.error);
-  return page.view ? page.view() : html`<h1 class="empty">Loading…</h1>`;
+  if (state.error) return failure(state.error);
+  return state.view ? state.view() : html`<h1 class="empty">Loading…</h1>`;
 }
 
 const shell = () => html`
@@ -95,11 +95,11 @@ const shell = () => html`
       ${link("/docs", "Manual", false)}
     </nav>
     ${searchBox(section === "search" ? frame.query : new URLSearchParams())}
-    <span class="connection" role="status" data-live=${String(page.live ?? "")}>${connectionText()}</span>
+    <span class="connection" role="status" data-live=${String(state.live ?? "")}>${connectionText()}</span>
     ${authorization().authorization ? signOut() : nothing}
   </header>
   <main id="main" tabindex="-1">${mainContent()}</main>
-  ${page.notice ? html`<p class="notice" role="alert">${page.notice}</p>` : nothing}`;
+  ${state.notice ? html`<p class="notice" role="alert">${state.notice}</p>` : nothing}`;
 
 /**
  * @param {string} href
@@ -112,7 +112,7 @@ const link = (href, name, current) => html`<a href=${href} aria-current=${curren
 function failure(error) {
   const status = error instanceof Problem ? error.status : 0;
   if (status === 401) return signIn(/** @type {Problem} */ (error));
-  if (isOfArchive(error)) return archiveFailure(error);
+  if (isArchiveError(error)) return archiveFailure(error);
   const title =
     { 403: "Not allowed", 404: "Not found", 410: "Deleted", 416: "Not found" }[status] ?? "That did not work";
   const needs = status === 403 ? /** @type {Problem} */ (error).body?.needs : undefined;
@@ -157,7 +157,7 @@ const views = {
 listenForSlash();
 frame.draw();
 if (Object.hasOwn(views, section))
-  Promise.all([views[section](), section === "cluster" || learnCaller()])
+  Promise.all([views[section](), section === "cluster" || loadPermissions()])
     .then(([view]) => view.open(frame))
     .catch(frame.fail);
 else frame.fail(new Problem(404, { detail: `There is no page at ${location.pathname}.` }));

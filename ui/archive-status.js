@@ -6,8 +6,8 @@ import { ago, bytes, count, duration, number, roundDuration } from "./text/forma
 /** @import { Archive } from "./types.d.ts" */
 
 /** The archive promises that the backup is at most this many ms behind, and that deleted runs leave it within a day. */
-const mostLag = 5000;
-const mostErasure = 86_400_000;
+const maxLagMs = 5000;
+const maxErasureMs = 86_400_000;
 
 /** What a problem means for an operator. */
 const problems = /** @type {{[code: string]: string}} */ ({
@@ -25,7 +25,9 @@ export function archive(a) {
     return html`<section data-archive="none"><h2>There is no archive</h2><p class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
   const state = a.enabled ? "on" : "off";
   const problemMark = a.problem ? html`, and <span class="bad">has a problem</span>` : nothing;
-  const policy = a.enabled ? kept(a.keepLocalMs) : "Nothing is written or deleted there. Archived runs stay readable.";
+  const policy = a.enabled
+    ? localCopyPolicy(a.keepLocalMs)
+    : "Nothing is written or deleted there. Archived runs stay readable.";
   const problemNote = a.problem
     ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span class="below">${a.problemDetail}</span></p>`
     : nothing;
@@ -34,7 +36,7 @@ export function archive(a) {
       ? html`<p class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>`
       : nothing;
   const erasureNote = a.oldestErasureAt
-    ? html`<p class=${Date.now() - a.oldestErasureAt > mostErasure ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>`
+    ? html`<p class=${Date.now() - a.oldestErasureAt > maxErasureMs ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>`
     : nothing;
   return html`<section data-archive=${state}>
     <h2>The archive is ${state}${problemMark}</h2>
@@ -49,7 +51,7 @@ export function archive(a) {
 /** @param {Archive} a */
 function figures(a) {
   const lag = a.enabled
-    ? html`<span class=${a.backupLagMs > mostLag ? "warn" : ""}>${duration(a.backupLagMs)}</span>`
+    ? html`<span class=${a.backupLagMs > maxLagMs ? "warn" : ""}>${duration(a.backupLagMs)}</span>`
     : "–";
   return html`<dl class="figures">
       ${figure("Archived runs", number(a.archivedRuns))}
@@ -61,7 +63,7 @@ function figures(a) {
 }
 
 /** @param {number} ms */
-function kept(ms) {
+function localCopyPolicy(ms) {
   if (ms < 0) return "Nodes keep their copies for ever.";
   if (ms === 0) return "Nodes drop their copy of a run as soon as it is archived.";
   return `Nodes keep their copy of an ended run for ${roundDuration(ms)}.`;

@@ -1,9 +1,9 @@
 // Scrolls a growing transcript to its end, unless the user has scrolled up.
 
 /** How many pixels above the end still count as the end. */
-const near = 48;
+const endTolerance = 48;
 
-export class EndKeeper {
+export class AutoScroll {
   atEnd = true;
   #top = 0;
   /** @type {number | undefined} */
@@ -22,18 +22,18 @@ export class EndKeeper {
         const el = box();
         const scrolled = e.target === document ? document.scrollingElement : e.target;
         if (!el || scrolled !== el) return;
-        const was = this.atEnd;
-        const low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
-        this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // only scrolling up leaves the end
+        const wasAtEnd = this.atEnd;
+        const isNearEnd = el.scrollHeight - el.scrollTop - el.clientHeight < endTolerance;
+        this.atEnd = isNearEnd || (wasAtEnd && el.scrollTop >= this.#top - 1); // only scrolling up leaves the end
         this.#top = el.scrollTop;
-        if (was !== this.atEnd) changed();
+        if (wasAtEnd !== this.atEnd) changed();
       },
       true,
     );
   }
 
   /** Keeps the visible content still when the next drawing adds content above it. */
-  hold() {
+  keepPosition() {
     const el = this.box();
     if (!el) return;
     this.atEnd = false;
@@ -41,7 +41,7 @@ export class EndKeeper {
   }
 
   /** Stops following the end, so that the current scroll position stays. */
-  stay() {
+  stopFollowing() {
     this.atEnd = false;
     this.changed();
   }

@@ -1,15 +1,15 @@
 // The dialog that cancels or retries all runs of a filter. It counts the runs, lets the user confirm, and shows the
 // progress.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { cancelsQuestions, isUpgraded, mayAnywhere } from "./api/permissions.js";
-import { get, isOfArchive, isTemporary, Problem, runPath, send, withCursor } from "./api/request.js";
+import { canCancelInterrupts, isUpgraded, mayAnywhere } from "./api/permissions.js";
+import { get, isArchiveError, isTemporary, Problem, runPath, send, withCursor } from "./api/request.js";
 import { count, number } from "./text/format.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 
 /**
  * @typedef {Pick<Run, "runId" | "pendingInterrupts" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">}
- *   Listed
+ *   ListedRun
  */
 
 /**
@@ -18,18 +18,20 @@ import { count, number } from "./text/format.js";
  * @property {string} done the word for a run that it has changed
  * @property {string} needless the words for a run that did not need it
  * @property {string} effect
- * @property {boolean} [leavesQuestions] unless the user includes them
+ * @property {boolean} [leavesInterrupts] unless the user includes them
  * @property {string[]} statuses of the runs that it can change
- * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds selects the runs to change, and groups
+ * @property {(runs: ListedRun[], query: URLSearchParams) => ListedRun[][]} rounds selects the runs to change, and
+ *   groups
  *   them into rounds. A round ends before the next begins
- * @property {(runId: string, questions: boolean) => Promise<boolean>} send reports whether it has changed the run. It
+ * @property {(runId: string, withInterrupts: boolean) => Promise<boolean>} send reports whether it has changed the run.
+ *   It
  *   is safe to retry
  */
 
 /** A browser has six connections to a node, and the list needs two. */
-const atOnce = 4;
+const concurrency = 4;
 /** The dialog names this many rejected runs. */
-const mostRefusals = 20;
+const maxListedRejections = 20;
 
 const retryMs = 1000;
 
@@ -39,13 +41,13 @@ const retryMs = 1000;
  * @param {object} body
  */
 async function request(runId, what, body) {
-  const answer = await send(`${runPath(runId)}/${what}`, {
+  const response = await send(`${runPath(runId)}/${what}`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(body),
   });
-  await answer.text();
-  return answer.status;
+  await response.text();
+  return response.status;
 }
 
 /** @type {Action[]} */
@@ -55,7 +57,7 @@ const actions = [
     done: "cancelled",
     needless: "had ended",
     statuses: ["running"],
-    leavesQuestions: true,
+    leavesInterrupts: true,
     effect:
       "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
     rounds(runs) {
@@ -63,15 +65,15 @@ const actions = [
       // call of its caller. So runs that wait are cancelled first, and children after their callers.
       const chosen = runs.filter((r) => !r.deferOn);
       const ids = new Set(chosen.map((r) => r.runId));
-      const roundOf = (/** @type {Listed} */ run) => {
+      const roundOf = (/** @type {ListedRun} */ run) => {
         if (ids.has(run.callerRunId ?? "")) return 3;
         if (!run.wait) return 2;
         return run.wait.for === "thread" ? 0 : 1;
       };
       return [0, 1, 2, 3].map((round) => chosen.filter((r) => roundOf(r) === round));
     },
-    send: (runId, questions) =>
-      request(runId, "cancel", { reason: "cancelled on the web page", questions: questions || undefined }).then(
+    send: (runId, withInterrupts) =>
+      request(runId, "cancel", { reason: "cancelled on the web page", questions: withInterrupts || undefined }).then(
         () => true,
         (e) => {
           if (e instanceof Problem && ["run_ended", "run_deleted", "run_not_found"].includes(e.code ?? ""))
@@ -126,16 +128,16 @@ class Batch {
    * How many interrupts of the filter the action leaves open, if that is known.
    * @type {number | undefined}
    */
-  questions = 0;
-  withQuestions = false;
-  /** @type {Listed[]} */
+  openInterrupts = 0;
+  withInterrupts = false;
+  /** @type {ListedRun[]} */
   #runs = [];
   /**
    * The interrupted runs that have raised those interrupts.
-   * @type {Listed[]}
+   * @type {ListedRun[]}
    */
-  #askers = [];
-  /** @type {Listed[][]} */
+  #interruptedRuns = [];
+  /** @type {ListedRun[][]} */
   #rounds = [];
 
   /**
@@ -157,22 +159,22 @@ class Batch {
         this.changed();
       }
     }
-    await this.#countQuestions();
+    await this.#countInterrupts();
     this.phase = "asking";
-    this.includeQuestions(false);
+    this.includeInterrupts(false);
   }
 
   /** @param {boolean} included */
-  includeQuestions(included) {
-    this.withQuestions = included;
-    this.#rounds = this.action.rounds(included ? [...this.#askers, ...this.#runs] : this.#runs, this.query);
+  includeInterrupts(included) {
+    this.withInterrupts = included;
+    this.#rounds = this.action.rounds(included ? [...this.#interruptedRuns, ...this.#runs] : this.#runs, this.query);
     this.total = this.#rounds.flat().length;
     this.changed();
   }
 
   /**
    * @param {string} status
-   * @returns {AsyncGenerator<Listed[]>}
+   * @returns {AsyncGenerator<ListedRun[]>}
    */
   async *#pages(status) {
     const query = new URLSearchParams({
@@ -200,18 +202,22 @@ class Batch {
   }
 
   /** Counts open interrupts. Children of the selected runs do not count, because cancelling a caller closes theirs. */
-  async #countQuestions() {
-    if (!this.action.leavesQuestions || this.query.has("wait")) return;
-    const askers = [];
+  async #countInterrupts() {
+    if (!this.action.leavesInterrupts || this.query.has("wait")) return;
+    const interruptedRuns = [];
     const selected = new Set(this.#runs.map((r) => r.runId));
     try {
       for await (const page of this.#pages("waiting"))
-        askers.push(...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")));
-      this.questions = this.stopped ? undefined : askers.reduce((sum, r) => sum + (r.pendingInterrupts ?? 0), 0);
+        interruptedRuns.push(
+          ...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")),
+        );
+      this.openInterrupts = this.stopped
+        ? undefined
+        : interruptedRuns.reduce((sum, r) => sum + (r.pendingInterrupts ?? 0), 0);
     } catch {
-      this.questions = undefined; // the user can still cancel the open runs
+      this.openInterrupts = undefined; // the user can still cancel the open runs
     }
-    this.#askers = askers;
+    this.#interruptedRuns = interruptedRuns;
   }
 
   async work() {
@@ -222,12 +228,12 @@ class Batch {
       // The workers share one iterator, so each run is changed once.
       const left = round.values();
       await Promise.all(
-        Array.from({ length: atOnce }, async () => {
+        Array.from({ length: concurrency }, async () => {
           for (const { runId } of left) await this.#change(runId);
         }),
       );
     }
-    await this.#countQuestions();
+    await this.#countInterrupts();
     this.phase = "over";
     this.changed();
   }
@@ -239,12 +245,12 @@ class Batch {
   async #change(runId) {
     while (!this.stopped) {
       try {
-        const hasChanged = await this.action.send(runId, this.withQuestions);
+        const hasChanged = await this.action.send(runId, this.withInterrupts);
         if (hasChanged) this.done++;
         else this.needless++;
         this.stalled = false;
       } catch (e) {
-        this.stalled = isTemporary(e) && !isOfArchive(e) && /** @type {Problem} */ (e).code !== "queue_full";
+        this.stalled = isTemporary(e) && !isArchiveError(e) && /** @type {Problem} */ (e).code !== "queue_full";
         if (!this.stalled) this.refused.push({ runId, why: /** @type {Problem} */ (e).message });
       }
       this.changed();
@@ -254,7 +260,7 @@ class Batch {
   }
 }
 
-export class Bulk {
+export class BulkActions {
   /** @type {Batch | undefined} */
   #batch;
 
@@ -335,46 +341,46 @@ function dialogContent(batch, leave) {
       ? html`<button class="primary" @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>`
       : nothing;
   return html`
-      ${batch.phase === "counting" || batch.phase === "asking" ? question(batch) : progress(batch)}
+      ${batch.phase === "counting" || batch.phase === "asking" ? confirmation(batch) : progress(batch)}
       <p class="buttons"><button autofocus @click=${leave}>${batch.phase === "working" ? "Stop" : "Close"}</button>
         ${startButton}</p>`;
 }
 
 /** @param {Batch} batch */
-function confirmationTitle({ phase, action, total, questions }) {
+function confirmationTitle({ phase, action, total, openInterrupts }) {
   if (phase === "counting") return `Counting… ${count(total, "run")} so far`;
   if (total > 0) return `${action.verb} ${count(total, "run")}?`;
-  return questions ? "No run of this filter is open" : `No run of this filter can be ${action.done}`;
+  return openInterrupts ? "No run of this filter is open" : `No run of this filter can be ${action.done}`;
 }
 
 /** @param {Batch} batch */
-function question(batch) {
+function confirmation(batch) {
   const { phase, action } = batch;
   const title = confirmationTitle(batch);
-  const choice = phase === "asking" && action.leavesQuestions ? questionsChoice(batch) : nothing;
+  const choice = phase === "asking" && action.leavesInterrupts ? interruptsChoice(batch) : nothing;
   return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}`;
 }
 
 /** @param {Batch} batch */
-function questionsChoice(batch) {
+function interruptsChoice(batch) {
   const include = (/** @type {Event} */ e) =>
-    batch.includeQuestions(/** @type {HTMLInputElement} */ (e.target).checked);
-  const checkbox = cancelsQuestions()
+    batch.includeInterrupts(/** @type {HTMLInputElement} */ (e.target).checked);
+  const checkbox = canCancelInterrupts()
     ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>`
     : nothing;
   return html`${checkbox}
-    ${batch.withQuestions ? nothing : openQuestions(batch.questions)}`;
+    ${batch.withInterrupts ? nothing : openInterruptsWarning(batch.openInterrupts)}`;
 }
 
 /** @param {number | undefined} n */
-function openQuestions(n) {
+function openInterruptsWarning(n) {
   const fact =
     n === undefined ? "Interrupts can still be open" : `${count(n, "interrupt")} ${n === 1 ? "stays" : "stay"} open`;
   return n === 0 ? nothing : html`<p class="warn" role="status">${fact}. A later approval continues the work.</p>`;
 }
 
 /** @param {Batch} batch */
-function progress({ phase, action, total, done, needless, refused, stalled, questions }) {
+function progress({ phase, action, total, done, needless, refused, stalled, openInterrupts }) {
   const decided = done + needless + refused.length;
   const parts = [
     `${number(done)} ${action.done}`,
@@ -384,7 +390,7 @@ function progress({ phase, action, total, done, needless, refused, stalled, ques
   const ending = decided < total ? "Stopped" : "Done";
   const title = phase === "working" ? "Keep this page open" : ending;
   const rejections = refused
-    .slice(0, mostRefusals)
+    .slice(0, maxListedRejections)
     .map(
       ({ runId, why }) =>
         html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`,
@@ -396,7 +402,7 @@ function progress({ phase, action, total, done, needless, refused, stalled, ques
   return html`<h2 id="bulk-title" aria-live="polite">${title}</h2>
     <progress aria-label="Progress" max=${total} value=${decided}></progress>
     <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
-    ${phase === "over" ? openQuestions(questions) : nothing}
+    ${phase === "over" ? openInterruptsWarning(openInterrupts) : nothing}
     ${stallWarning}
     ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${rejections}</ul>`}`;
 }

@@ -17,7 +17,7 @@ import { count, number, roundDuration } from "./text/format.js";
 const pollMs = 2000;
 
 /** A follower is behind if it has not applied this many committed entries. */
-const behind = 1000;
+const lagWarningEntries = 1000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
@@ -52,7 +52,7 @@ export async function open(frame) {
       <tbody>${cluster.nodes.map(node)}</tbody></table>
     ${readiness ? readinessSection(readiness) : nothing}
     ${archived ? archive(archived) : nothing}
-    ${retention ? html`<p class="dim">${kept(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`,
+    ${retention ? html`<p class="dim">${retentionText(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`,
   );
   setInterval(() => {
     if (!document.hidden) load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
@@ -77,19 +77,21 @@ function roleLabel(role) {
 
 /** @param {Node} n */
 function node(n) {
-  const lost = n.role === "unreachable";
-  const lag = lost ? "–" : html`<span class=${n.lag > behind ? "warn" : ""}>${count(n.lag, "entry", "entries")}</span>`;
+  const isUnreachable = n.role === "unreachable";
+  const lag = isUnreachable
+    ? "–"
+    : html`<span class=${n.lag > lagWarningEntries ? "warn" : ""}>${count(n.lag, "entry", "entries")}</span>`;
   return html`<tr data-node=${n.id} data-role=${n.role}>
     <td><a class="id" href="${location.protocol}//${n.http}/ui/cluster">${n.id}</a><span class="below">${n.http}</span></td>
     <td>${roleLabel(n.role)}${n.voter ? "" : ", no vote"}${n.holdsLevel ? ", holds the level" : ""}</td>
     <td class="number">${lag}</td>
-    <td class="number wide">${lost ? "–" : number(n.appliedIndex)}</td>
+    <td class="number wide">${isUnreachable ? "–" : number(n.appliedIndex)}</td>
     <td class="wide"><code class="dim">${n.stateHash ?? ""}</code></td>
     <td class="wide dim">${n.version ?? ""}</td></tr>`;
 }
 
 /** @param {Retention} r */
-function kept({ maxAgeMs, maxRuns }) {
+function retentionText({ maxAgeMs, maxRuns }) {
   if (maxAgeMs === null && maxRuns === null) return "Ended runs are kept for ever.";
   const age = maxAgeMs === null ? "" : ` for ${roundDuration(maxAgeMs)}`;
   const runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;

@@ -3,7 +3,7 @@ import { html } from "./libraries/lit-html/lit-html.js";
 import { turnsOf } from "./thread-branch.js";
 
 /** @import { Branch } from "./thread-branch.js" */
-/** @import { Causes } from "./failure-causes.js" */
+/** @import { FailureCauses } from "./failure-causes.js" */
 /** @import { Run } from "./types.d.ts" */
 
 export class FailedTurns {
@@ -17,15 +17,15 @@ export class FailedTurns {
    */
   constructor(branch, runs) {
     this.#turns = turnsOf(branch);
-    const shown = runs.filter((r) => this.#turns.has(r.runId));
-    const retried = new Set(shown.map((r) => r.retryOf));
-    this.runs = shown.filter((r) => (r.status === "failed" || r.status === "lost") && !retried.has(r.runId));
+    const visibleRuns = runs.filter((r) => this.#turns.has(r.runId));
+    const retried = new Set(visibleRuns.map((r) => r.retryOf));
+    this.runs = visibleRuns.filter((r) => (r.status === "failed" || r.status === "lost") && !retried.has(r.runId));
   }
 
   /**
    * The lines to show above a message.
    * @param {string} messageId "" is the end of the branch
-   * @param {Causes} causes
+   * @param {FailureCauses} causes
    */
   above(messageId, causes) {
     return this.runs

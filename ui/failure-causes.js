@@ -1,14 +1,14 @@
 // Loads the error of each failed run in a list, with extra requests. The API's lists have no errors, because a list
 // never waits for the archive. Also, the error of a run has the same message for every exception of an agent. The
 // exception itself is only in the run's steps.
-import { get, isOfArchive, isTemporary, runPath } from "./api/request.js";
+import { get, isArchiveError, isTemporary, runPath } from "./api/request.js";
 import { causeOf, headline, stepsOf } from "./run/steps.js";
-import { bare } from "./text/markup.js";
+import { stripControls } from "./text/markup.js";
 
 /** @import { Run } from "./types.d.ts" */
 
 /** The errors are read for this many runs of a list. */
-const most = 100;
+const maxRuns = 100;
 
 /**
  * @param {Run} listed
@@ -19,16 +19,16 @@ async function readCause(listed) {
     const { error } = /** @type {Run} */ (await get(runPath(listed.runId)));
     const cause = error?.code === "agent_failed" ? causeOf(await stepsOf(listed)) : undefined;
     const text = (cause && headline(cause)) || error?.message || error?.code || "";
-    return bare(text.slice(0, 400));
+    return stripControls(text.slice(0, 400));
   } catch (e) {
-    if (isTemporary(e) && !isOfArchive(e)) throw e;
+    if (isTemporary(e) && !isArchiveError(e)) throw e;
     return "";
   }
 }
 
-export class Causes {
+export class FailureCauses {
   /** @type {Map<string, string>} by the id of the run. It is "" if the error cannot be read */
-  #known = new Map();
+  #causes = new Map();
   /** @type {Run[]} */
   #wanted = [];
   #busy = false;
@@ -43,7 +43,7 @@ export class Causes {
    * @param {Run} run
    */
   of({ runId }) {
-    return this.#known.get(runId) ?? "";
+    return this.#causes.get(runId) ?? "";
   }
 
   /**
@@ -51,15 +51,15 @@ export class Causes {
    * @param {Run[]} runs
    */
   async read(runs) {
-    this.#wanted = runs.filter((r) => r.status === "failed" || r.status === "lost").slice(0, most);
+    this.#wanted = runs.filter((r) => r.status === "failed" || r.status === "lost").slice(0, maxRuns);
     if (this.#busy) return;
     this.#busy = true;
     try {
       for (;;) {
         // Another call can replace the wanted runs during the await.
-        const run = this.#wanted.find((r) => !this.#known.has(r.runId));
+        const run = this.#wanted.find((r) => !this.#causes.has(r.runId));
         if (!run) break;
-        this.#known.set(run.runId, await readCause(run));
+        this.#causes.set(run.runId, await readCause(run));
         this.changed();
       }
     } catch {

@@ -1,6 +1,6 @@
 // Table cells that the lists of runs and of threads share: title, agent, tool calls and tokens.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { bare } from "./text/markup.js";
+import { stripControls } from "./text/markup.js";
 import { briefId, number, short } from "./text/format.js";
 import { tokensInWords } from "./token-counts.js";
 
@@ -13,8 +13,8 @@ import { tokensInWords } from "./token-counts.js";
  * @param {{title?: string} | undefined} summary
  * @param {Drawn} [beside] follows the id
  */
-export function named(href, id, summary, beside = nothing) {
-  const title = bare(summary?.title ?? "").trim();
+export function titleCell(href, id, summary, beside = nothing) {
+  const title = stripControls(summary?.title ?? "").trim();
   const titleLink = title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing;
   return html`<td class="named">${titleLink}<a class="id" href=${href} title=${id}>${briefId(id)}</a>${beside}</td>`;
 }

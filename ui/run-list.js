@@ -1,16 +1,16 @@
 // The list of runs. Its query has the filters of GET /v1/runs.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
-import { Bulk } from "./bulk-actions.js";
-import { Causes } from "./failure-causes.js";
+import { BulkActions } from "./bulk-actions.js";
+import { FailureCauses } from "./failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { Filters, ofThread } from "./search/filters.js";
 import { toThreads } from "./search/threads-by-metadata.js";
-import { followChanges, soon } from "./api/change-feed.js";
+import { followChanges, throttled } from "./api/change-feed.js";
 import { get, withCursor } from "./api/request.js";
 import { relatives } from "./run/related-runs.js";
 import { lasted } from "./run/imported-times.js";
-import { agentCell, named, summaryCells, summaryHeads } from "./list-summary.js";
+import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-summary.js";
 import { ago, briefId, duration, number, roughly } from "./text/format.js";
 import { status, waitDetail, waits } from "./waiting-runs.js";
 
@@ -30,10 +30,10 @@ const route = {
   usual: "all",
 };
 const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
-const most = 100;
+const pageSize = 100;
 
 /** An open run without an event for this long, in ms, is called silent. */
-const silent = 10_000;
+const silentAfterMs = 10_000;
 
 /** How long the row of a changed run is highlighted. */
 const highlightMs = 2000;
@@ -46,30 +46,32 @@ export async function open(frame) {
   let runs;
   /** @type {string | undefined} the request for the next page */
   let next;
-  let choices = 0;
+  let filterVersion = 0;
   const changed = new Set();
-  const causes = new Causes(frame.draw);
-  const bulk = new Bulk(frame);
+  const causes = new FailureCauses(frame.draw);
+  const bulk = new BulkActions(frame);
 
   const path = () =>
-    `/v1/runs?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", String(most)]])}`;
+    `/v1/runs?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", String(pageSize)]])}`;
   /**
    * Returns a page, or nothing if somebody has changed the filters meanwhile.
-   * @param {string} asked
+   * @param {string} requestPath
    * @returns {Promise<{runs: Run[], next?: string} | undefined>}
    */
-  const read = async (asked) => {
-    const choice = choices;
-    const page = await get(asked);
-    return choice === choices ? { runs: page.runs, next: withCursor(asked, page.nextCursor) } : undefined;
+  const read = async (requestPath) => {
+    const versionAtStart = filterVersion;
+    const page = await get(requestPath);
+    return versionAtStart === filterVersion
+      ? { runs: page.runs, next: withCursor(requestPath, page.nextCursor) }
+      : undefined;
   };
   const load = async () => {
     const page = await read(path());
     if (!page) return;
     // Older runs that the user has loaded stay.
-    const known = new Set(page.runs.map((r) => r.runId));
+    const loadedIds = new Set(page.runs.map((r) => r.runId));
     const oldest = page.runs.at(-1)?.startedAt ?? Infinity;
-    const older = page.next && runs ? runs.filter((r) => !known.has(r.runId) && r.startedAt <= oldest) : [];
+    const older = page.next && runs ? runs.filter((r) => !loadedIds.has(r.runId) && r.startedAt <= oldest) : [];
     if (older.length === 0) next = page.next;
     runs = [...page.runs, ...older];
     causes.read(runs);
@@ -78,14 +80,14 @@ export async function open(frame) {
   const older = async () => {
     const page = await read(next ?? "");
     if (!page) return;
-    const known = new Set(runs?.map((r) => r.runId));
-    runs = [...(runs ?? []), ...page.runs.filter((r) => !known.has(r.runId))];
+    const loadedIds = new Set(runs?.map((r) => r.runId));
+    runs = [...(runs ?? []), ...page.runs.filter((r) => !loadedIds.has(r.runId))];
     next = page.next;
     causes.read(runs);
     frame.draw();
   };
   const filters = new Filters(query, route, () => {
-    choices++;
+    filterVersion++;
     runs = undefined;
     next = undefined;
     frame.draw();
@@ -145,7 +147,7 @@ export async function open(frame) {
     () => bulk.drawn(),
   );
 
-  const reload = soon(load, frame.fail);
+  const reload = throttled(load, frame.fail);
   await followChanges(frame, ({ change, runId }) => {
     // A reload keeps the older pages, so a deleted run must be removed here.
     if (change === "deleted" || change === "purged") runs = runs?.filter((r) => r.runId !== runId);
@@ -170,23 +172,23 @@ export async function open(frame) {
  * @param {string} error
  */
 function row(r, changed, error) {
-  const quiet = Date.now() - r.updatedAt;
+  const silenceMs = Date.now() - r.updatedAt;
   const ms = lasted(r, Date.now());
   const detail = waitDetail(r);
   const threadLink =
     r.threadId === r.runId
       ? nothing
       : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" title=${r.threadId}>thread ${briefId(r.threadId)}</a>`;
-  const isSilent = !r.ended && !r.wait && quiet >= silent;
+  const isSilent = !r.ended && !r.wait && silenceMs >= silentAfterMs;
   const hostTitle = r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing;
   const detailLine = detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing;
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
-    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${relatives(r)}${threadLink}`)}
+    ${titleCell(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${relatives(r)}${threadLink}`)}
     ${agentCell(r.agent)}
     <td class=${error ? "error" : nothing} title=${hostTitle}>${status(r)}${detailLine}
       ${error ? html`<div title=${error}>${error}</div>` : nothing}</td>
     ${summaryCells(r.summary)}
     <td class="number wider">${number(r.tail)}</td>
     <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
-    <td>${isSilent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
+    <td>${isSilent ? html`<span class="warn">silent for ${roughly(silenceMs)}</span>` : ago(r.updatedAt)}</td></tr>`;
 }

@@ -19,11 +19,11 @@ const hadTurn = ({ skipped, wait }) => !skipped && wait?.for !== "thread";
 /**
  * Reads the newest messages up to a run.
  * @param {string | undefined} head
- * @param {number} most
+ * @param {number} maxMessages
  * @returns {Promise<Branch>}
  */
-export const readBranch = async (head, most) =>
-  head ? getExact(`${runPath(head)}/transcript?scope=branch&messages=${most}`) : { messages: [], runIds: [] };
+export const readBranch = async (head, maxMessages) =>
+  head ? getExact(`${runPath(head)}/transcript?scope=branch&messages=${maxMessages}`) : { messages: [], runIds: [] };
 
 /** @param {Message} m */
 export const isSummary = (m) => m.activityType === "runlog.summary";
@@ -50,12 +50,14 @@ export async function startOfView({ messages, runIds }) {
  * @returns {Map<string, {before: string, next: string}>}
  */
 export function turnsOf({ messages, messagesOmitted, messageRunIds = [], runIds }) {
-  const places = new Map(runIds.map((id, i) => [id, i]));
-  const placeOf = (/** @type {number} */ message) => places.get(messageRunIds[message]) ?? -1;
-  const firstFrom = (/** @type {number} */ place) =>
-    messages.find((m, i) => m.role !== "tool" && placeOf(i) >= place)?.id ?? "";
-  const shown = [...places].filter(([, place]) => !messagesOmitted || place >= placeOf(0));
-  return new Map(shown.map(([runId, place]) => [runId, { before: firstFrom(place), next: firstFrom(place + 1) }]));
+  const positions = new Map(runIds.map((id, i) => [id, i]));
+  const positionOf = (/** @type {number} */ message) => positions.get(messageRunIds[message]) ?? -1;
+  const firstFrom = (/** @type {number} */ position) =>
+    messages.find((m, i) => m.role !== "tool" && positionOf(i) >= position)?.id ?? "";
+  const visibleRuns = [...positions].filter(([, position]) => !messagesOmitted || position >= positionOf(0));
+  return new Map(
+    visibleRuns.map(([runId, position]) => [runId, { before: firstFrom(position), next: firstFrom(position + 1) }]),
+  );
 }
 
 export class Versions {

@@ -5,9 +5,9 @@ import { copyCurl, curl } from "./copy-button.js";
 import { Filters } from "./search/filters.js";
 import { runsWithMetadata, threadsOf } from "./search/threads-by-metadata.js";
 import { titleIn } from "./metadata.js";
-import { followChanges, soon } from "./api/change-feed.js";
+import { followChanges, throttled } from "./api/change-feed.js";
 import { get, withCursor } from "./api/request.js";
-import { agentCell, named, summaryCells, summaryHeads } from "./list-summary.js";
+import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-summary.js";
 import { ago, number } from "./text/format.js";
 
 /** @import { Frame, Metadata, Run, Summary } from "./types.d.ts" */
@@ -19,7 +19,7 @@ import { ago, number } from "./text/format.js";
 
 /** @param {Row} t */
 const threadRow = (t) => {
-  const nameCell = named(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, {
+  const nameCell = titleCell(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, {
     title: titleIn(t.metadata) || t.summary?.title,
   });
   return html`<tr data-thread-id=${t.threadId}>
@@ -39,26 +39,26 @@ export async function open(frame) {
   let next;
   /** @type {Run[]} */
   let runs = [];
-  let choices = 0;
+  let filterVersion = 0;
   const path = () =>
     `/v1/threads?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
   /**
-   * @param {string} asked
+   * @param {string} requestPath
    * @param {Row[]} before
    */
-  const read = async (asked, before) => {
-    const choice = choices;
-    const [page, labelled] = await Promise.all([get(asked), runsWithMetadata(filters.forRequest())]);
-    if (choice !== choices) return; // somebody has changed the filters
+  const read = async (requestPath, before) => {
+    const versionAtStart = filterVersion;
+    const [page, labelled] = await Promise.all([get(requestPath), runsWithMetadata(filters.forRequest())]);
+    if (versionAtStart !== filterVersion) return; // somebody has changed the filters
     runs = labelled;
     threads = [...before, ...page.threads];
-    next = withCursor(asked, page.nextCursor);
+    next = withCursor(requestPath, page.nextCursor);
     frame.draw();
   };
   const load = () => read(path(), []);
   const older = () => read(next ?? "", threads ?? []);
   const filters = new Filters(query, { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" }, () => {
-    choices++;
+    filterVersion++;
     threads = undefined;
     next = undefined;
     frame.draw();
@@ -90,6 +90,6 @@ export async function open(frame) {
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}
     ${threads ? threadsOf(runs, threads) : nothing}`;
   });
-  await followChanges(frame, soon(load, frame.fail));
+  await followChanges(frame, throttled(load, frame.fail));
   await load();
 }

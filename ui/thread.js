@@ -1,36 +1,36 @@
 // The thread view: one branch of the conversation, with the thread's runs and interrupts.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { inTurnOrder, isSummary, readBranch, startOfView, Versions } from "./thread-branch.js";
-import { Causes } from "./failure-causes.js";
+import { FailureCauses } from "./failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { downloadMarkdown } from "./markdown-download.js";
 import { FailedTurns } from "./failed-turns.js";
 import { metadataChips } from "./metadata.js";
 import { whoIs } from "./api/permissions.js";
-import { soon } from "./api/change-feed.js";
-import { Latest } from "./api/latest-request.js";
+import { throttled } from "./api/change-feed.js";
+import { LatestRequest } from "./api/latest-request.js";
 import { get, getExact, threadPath } from "./api/request.js";
 import { follow } from "./api/stream.js";
-import { answered, isAnswered } from "./interrupts/resolved.js";
-import { AskedCalls } from "./interrupts/tool-calls.js";
+import { decidedList, isDecided } from "./interrupts/resolved.js";
+import { InterruptCalls } from "./interrupts/tool-calls.js";
 import { statusesInThread } from "./interrupts/call-status.js";
-import { Cards, questionsOf } from "./interrupts/cards.js";
+import { InterruptCards, interruptEntries } from "./interrupts/cards.js";
 import { relatives } from "./run/related-runs.js";
 import { transcript } from "./run/transcript.js";
-import { EndKeeper } from "./auto-scroll.js";
-import { named } from "./list-summary.js";
+import { AutoScroll } from "./auto-scroll.js";
+import { titleCell } from "./list-summary.js";
 import { ago, count } from "./text/format.js";
 import { Title } from "./thread-title.js";
 import { tokensInWords } from "./token-counts.js";
 import { queue, status } from "./waiting-runs.js";
 
-/** @import { Frame, Message, Question, Run, Summary, Thread } from "./types.d.ts" */
+/** @import { Frame, Message, InterruptEntry, Run, Summary, Thread } from "./types.d.ts" */
 
 const pollMs = 3000;
 
 /** How many messages are loaded at first, and how many each click adds. */
-const first = 60;
-const further = 200;
+const initialMessages = 60;
+const messagesPerClick = 200;
 
 const viewMark = html`<p class="turning" role="note" data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
 
@@ -38,27 +38,27 @@ const viewMark = html`<p class="turning" role="note" data-summarized>The model's
 export async function open(frame) {
   const path = threadPath(frame.id);
   const head = frame.query.get("head");
-  const calls = new AskedCalls(frame.id);
-  const causes = new Causes(frame.draw);
-  let most = first;
+  const calls = new InterruptCalls(frame.id);
+  const causes = new FailureCauses(frame.draw);
+  let maxMessages = initialMessages;
   const read = async () => {
     /** @type {Thread} */
     const thread = await getExact(`${path}?messages=false`);
     thread.interrupts = await calls.addTo(thread);
     return {
       thread,
-      branch: await readBranch(head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId, most),
+      branch: await readBranch(head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId, maxMessages),
     };
   };
   let { thread, branch } = await read();
-  const summaries = new Latest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
-  const viewStart = new Latest((/** @type {string} */ _) => startOfView(branch), frame.draw, frame.fail);
+  const summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
+  const viewStart = new LatestRequest((/** @type {string} */ _) => startOfView(branch), frame.draw, frame.fail);
   const load = async () => {
     ({ thread, branch } = await read());
     frame.draw();
   };
-  const again = soon(load, frame.fail);
-  const cards = new Cards(frame, again);
+  const again = throttled(load, frame.fail);
+  const cards = new InterruptCards(frame, again);
   const title = new Title(frame, load);
   let { cursor } = thread;
   follow(
@@ -75,11 +75,11 @@ export async function open(frame) {
     if (thread.activeRun?.wait || canExpire) again();
   }, pollMs);
 
-  const scroll = new EndKeeper(() => document.querySelector(".transcript"), frame.draw);
+  const scroll = new AutoScroll(() => document.querySelector(".transcript"), frame.draw);
   const more = async () => {
-    most += further;
+    maxMessages += messagesPerClick;
     await load().catch(frame.fail);
-    scroll.hold();
+    scroll.keepPosition();
     frame.draw();
   };
   const scrollToEnd = () => {
@@ -90,19 +90,20 @@ export async function open(frame) {
     frame.id,
     () => {
       const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 });
-      const questions = questionsOf(thread.interrupts, frame.id, branch.messages);
-      const open = questions.filter((q) => !isAnswered(q));
-      const isCurrent = (/** @type {Question} */ q) => q.status === "pending" || q.runId === thread.runs[0]?.runId;
+      const interrupts = interruptEntries(thread.interrupts, frame.id, branch.messages);
+      const open = interrupts.filter((q) => !isDecided(q));
+      const isCurrent = (/** @type {InterruptEntry} */ q) =>
+        q.status === "pending" || q.runId === thread.runs[0]?.runId;
       const pending = (/** @type {Run} */ r) => r.pendingInterrupts ?? open.filter((q) => q.runId === r.runId).length;
       // They are read again when a run begins or ends.
-      const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join());
+      const runSummaries = summaries.want(thread.runs.map((r) => r.runId + r.status).join());
       const { messages, messagesOmitted: omitted = 0, messageRunIds = [], missingRunId } = branch;
-      const versions = new Versions(branch, known?.runs ?? thread.runs);
+      const versions = new Versions(branch, runSummaries?.runs ?? thread.runs);
       const runIds = new Map(messageRunIds.map((runId, i) => [messages[i].id, runId]));
       const firstSeen = viewStart.want(
         messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join(),
       );
-      const failed = new FailedTurns(branch, known?.runs ?? thread.runs);
+      const failed = new FailedTurns(branch, runSummaries?.runs ?? thread.runs);
       causes.read(failed.runs);
       const above = (/** @type {Message} */ m) =>
         html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
@@ -110,10 +111,10 @@ export async function open(frame) {
       const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended);
       const runRow = (/** @type {Run} */ r) => {
         const creator = r.createdBy ? html`<span class="below">created by ${whoIs(r.createdBy)}</span>` : nothing;
-        const nameCell = named(
+        const nameCell = titleCell(
           `/ui/runs/${encodeURIComponent(r.runId)}`,
           r.runId,
-          known?.byRun.get(r.runId),
+          runSummaries?.byRun.get(r.runId),
           html`${relatives(r)}${creator}`,
         );
         return html`<tr data-run-id=${r.runId} data-status=${r.status}>
@@ -143,7 +144,7 @@ export async function open(frame) {
       <div class="bar">${title.draw(thread)}${activeStatus}<span class="space"></span>
         ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
       ${metadataChips(thread.metadata, "/ui/threads", "title")}
-      <div class="now"><p class="dim">${known?.complete ? totals([...known.byRun.values()]) : nothing}
+      <div class="now"><p class="dim">${runSummaries?.complete ? totals([...runSummaries.byRun.values()]) : nothing}
         <a href="/ui/stats?${new URLSearchParams({ threadId: frame.id, last: "all" })}">By tool and model</a></p></div>
       ${cards.draw(open.filter(isCurrent))}
       <div class="columns" data-tab="thread">
@@ -153,7 +154,7 @@ export async function open(frame) {
           ${versions.above("")}${failed.above("", causes)}
           ${branchEnd}
           ${scroll.atEnd ? nothing : html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`}</div>
-        <div class="panel" tabindex="0">${answered(questions.filter(isAnswered))}<table class="list" aria-label="Runs">
+        <div class="panel" tabindex="0">${decidedList(interrupts.filter(isDecided))}<table class="list" aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
           <tbody>${thread.runs.map(runRow)}</tbody></table></div>
       </div></section>`;

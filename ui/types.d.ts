@@ -97,22 +97,22 @@ export interface Caller {
   grants?: { may: string[]; prefix?: string; thread?: string; run?: string }[];
 }
 
-export interface StepsAnswer {
+export interface StepsResponse {
   steps: Step[];
   stepsOmitted?: number;
   failure?: Failure;
-  told?: Record<string, Told>;
+  told?: Record<string, ModelInstructions>;
   returned?: string;
 }
 
 /** What a model got beside the conversation. */
-export interface Told {
+export interface ModelInstructions {
   instructions: string;
   tools: string[];
   settings?: Record<string, unknown>;
 }
 
-export interface ModelAnswer {
+export interface ModelReply {
   text: string;
   calls?: { name: string; arguments: string }[];
 }
@@ -145,7 +145,7 @@ export interface Step {
   usage?: Usage[];
   /** A key of the `told` of its run. */
   told?: string;
-  answer?: ModelAnswer;
+  answer?: ModelReply;
 }
 
 export interface Attempt {
@@ -281,10 +281,10 @@ export interface Call {
 export type NamedCall = Pick<Call, "toolCallId" | "name" | "arguments"> &
   Partial<Pick<Call, "startedOffset" | "resultOffset">>;
 
-export interface OutlineAnswer {
+export interface OutlineResponse {
   epochs: Epoch[];
   activity: { startedOffset: number; startedAt: number; lastAt: number }[];
-  messages: Writing[];
+  messages: MessageTiming[];
 }
 
 /** When an epoch began to write. With waitsFor, its host has released the run at waitOffset to let it wait. */
@@ -299,7 +299,7 @@ export interface Epoch {
 }
 
 /** When a message was written. If it is withdrawn, its last event did that. */
-export interface Writing {
+export interface MessageTiming {
   messageId: string;
   role: string;
   startedOffset: number;
@@ -351,7 +351,7 @@ export interface Interrupt {
 }
 
 /** An interrupt with what a person needs to decide on it. Only the list of all interrupts has `agent` and `askedAt`. */
-export interface Question extends Interrupt {
+export interface InterruptEntry extends Interrupt {
   threadId: string;
   toolCall?: { name: string; arguments?: string };
   agent?: string;

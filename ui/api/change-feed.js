@@ -34,7 +34,7 @@ export async function followChanges(frame, onChange) {
  * @param {() => Promise<void>} load
  * @param {(error: unknown) => void} fail
  */
-export function soon(load, fail) {
+export function throttled(load, fail) {
   let pause = minPauseMs;
   let waiting = false;
   return () => {

@@ -4,14 +4,14 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 
 /** @import { Problem } from "./request.js" */
 
-const name = "runlog.credential";
+const storageKey = "runlog.credential";
 
 /**
  * Returns the headers that authorize a request.
  * @returns {{authorization?: string}}
  */
 export function authorization() {
-  const credential = sessionStorage.getItem(name);
+  const credential = sessionStorage.getItem(storageKey);
   return credential ? { authorization: `Bearer ${credential}` } : {};
 }
 
@@ -25,8 +25,8 @@ const reasons = /** @type {{[reason: string]: string}} */ ({
  * @param {Problem} problem
  */
 export function signIn(problem) {
-  const why = sessionStorage.getItem(name) ? (reasons[problem.body?.reason] ?? problem.message) : undefined;
-  return html`<form class="sign-in" @submit=${keep}>
+  const why = sessionStorage.getItem(storageKey) ? (reasons[problem.body?.reason] ?? problem.message) : undefined;
+  return html`<form class="sign-in" @submit=${storeCredential}>
     <h1>Sign in</h1>
     <p>This cluster has access control. Enter a key, or a ticket that somebody made for you.</p>
     ${why ? html`<p class="bad" role="alert">${why}</p>` : nothing}
@@ -39,16 +39,16 @@ export function signIn(problem) {
 /** The button that removes the stored key or ticket, so that the sign-in form appears again. */
 export function signOut() {
   const removeCredential = () => {
-    sessionStorage.removeItem(name);
+    sessionStorage.removeItem(storageKey);
     location.reload();
   };
   return html`<button class="quiet" @click=${removeCredential}>Sign out</button>`;
 }
 
 /** @param {SubmitEvent} e */
-function keep(e) {
+function storeCredential(e) {
   e.preventDefault();
   const credential = new FormData(/** @type {HTMLFormElement} */ (e.target)).get("credential");
-  sessionStorage.setItem(name, String(credential).trim());
+  sessionStorage.setItem(storageKey, String(credential).trim());
   location.reload();
 }

@@ -10,7 +10,7 @@ const maxPauseMs = 5000;
  * that request are never loaded.
  * @template K, V
  */
-export class Latest {
+export class LatestRequest {
   /** @type {K | undefined} the key for which value was loaded */
   key;
   /** @type {V | undefined} */
@@ -36,17 +36,17 @@ export class Latest {
    */
   want(key) {
     this.#wanted = key;
-    if (!this.#busy && this.key !== key) this.#ask();
+    if (!this.#busy && this.key !== key) this.#loadWanted();
     return this.value;
   }
 
   /** Loads the last wanted key again. */
-  again() {
+  reload() {
     this.key = undefined;
-    if (!this.#busy && this.#wanted !== undefined) this.#ask();
+    if (!this.#busy && this.#wanted !== undefined) this.#loadWanted();
   }
 
-  async #ask() {
+  async #loadWanted() {
     this.#busy = true;
     while (this.key !== this.#wanted) {
       const key = /** @type {K} */ (this.#wanted);
@@ -56,7 +56,7 @@ export class Latest {
         this.changed();
       } catch (e) {
         this.fail(e);
-        if (isTemporary(e)) await new Promise((again) => setTimeout(again, retryMs));
+        if (isTemporary(e)) await new Promise((reload) => setTimeout(reload, retryMs));
         else this.key = key;
       }
     }

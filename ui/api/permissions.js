@@ -26,7 +26,7 @@ let caller = { open: true };
 let keyNames = new Map();
 
 /** Loads the user's permissions and the cluster's level. Call it before the other functions. */
-export async function learnCaller() {
+export async function loadPermissions() {
   caller = await get("/v1/access");
   if (caller.open) return;
   // If the keys cannot be listed, the web UI shows their ids instead of their names.
@@ -43,7 +43,7 @@ export const isUpgraded = () => (caller.level ?? 0) >= upgradedLevel;
 export const hasJobs = () => (caller.level ?? 0) >= jobsLevel;
 
 /** Reports whether all nodes can cancel the interrupts of a run. */
-export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
+export const canCancelInterrupts = () => (caller.level ?? 0) >= changesLevel;
 
 /**
  * Reports whether all nodes have a level.

@@ -2,7 +2,7 @@
 import { authorization } from "./credential.js";
 
 /** The messages that the user sees for errors of the archive, by error code. */
-const ofArchive = new Map([
+const archiveMessages = new Map([
   [
     "archive_unavailable",
     "The events are in the archive, and the node cannot reach it at the moment. Try it again later.",
@@ -21,7 +21,10 @@ export class Problem extends Error {
    */
   constructor(status, body) {
     super(
-      ofArchive.get(body?.code ?? "") ?? body?.detail ?? body?.title ?? `The node responded with status ${status}.`,
+      archiveMessages.get(body?.code ?? "") ??
+        body?.detail ??
+        body?.title ??
+        `The node responded with status ${status}.`,
     );
     this.status = status;
     this.code = body?.code;
@@ -41,7 +44,7 @@ export const isTemporary = (error) =>
  * @param {unknown} error
  * @returns {error is Problem}
  */
-export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(error.code ?? "");
+export const isArchiveError = (error) => error instanceof Problem && archiveMessages.has(error.code ?? "");
 
 /**
  * Sends a request and returns a successful response.
@@ -49,18 +52,18 @@ export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(
  * @param {RequestInit} [init]
  */
 export async function send(path, init = {}) {
-  const answer = await fetch(path, {
+  const response = await fetch(path, {
     ...init,
     headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
   });
-  if (answer.ok) return answer;
+  if (response.ok) return response;
   let body = null;
   try {
-    body = await answer.json();
+    body = await response.json();
   } catch {
     /* a proxy response need not be JSON */
   }
-  throw new Problem(answer.status, body);
+  throw new Problem(response.status, body);
 }
 
 /**

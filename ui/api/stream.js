@@ -12,7 +12,7 @@ import { isTemporary, send } from "./request.js";
  * @param {(connected: boolean) => void} onLive
  */
 export async function follow(path, onEvents, onLive) {
-  for (let wait = shortest; ; wait = Math.min(2 * wait, longest)) {
+  for (let wait = minRetryMs; ; wait = Math.min(2 * wait, maxRetryMs)) {
     await visible();
     const stop = new AbortController();
     const hide = () => {
@@ -20,11 +20,11 @@ export async function follow(path, onEvents, onLive) {
     };
     document.addEventListener("visibilitychange", hide);
     try {
-      const answer = await send(path(), { signal: stop.signal, headers: { accept: "text/event-stream" } });
-      if (answer.status === 204) return; // the end was read before
+      const response = await send(path(), { signal: stop.signal, headers: { accept: "text/event-stream" } });
+      if (response.status === 204) return; // the end was read before
       onLive(true);
-      for await (const events of parts(/** @type {ReadableStream<Uint8Array>} */ (answer.body), stop)) {
-        wait = shortest;
+      for await (const events of eventBatches(/** @type {ReadableStream<Uint8Array>} */ (response.body), stop)) {
+        wait = minRetryMs;
         if (onEvents(events)) return;
       }
     } catch (e) {
@@ -40,9 +40,9 @@ export async function follow(path, onEvents, onLive) {
 }
 
 // Times in ms. The node sends something at least every 15 s, so a stream that is silent for longer is broken.
-const shortest = 250;
-const longest = 5000;
-const silence = 40_000;
+const minRetryMs = 250;
+const maxRetryMs = 5000;
+const idleTimeoutMs = 40_000;
 
 /**
  * Waits until the tab is visible.
@@ -64,13 +64,13 @@ const visible = () =>
  * @param {ReadableStream<Uint8Array>} body
  * @param {AbortController} stop
  */
-async function* parts(body, stop) {
+async function* eventBatches(body, stop) {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   /** @type {string[]} */
   let pending = []; // the beginning of an event. A large event arrives in many pieces, which are joined only once
   for (;;) {
-    const silent = setTimeout(() => stop.abort(), silence);
+    const silent = setTimeout(() => stop.abort(), idleTimeoutMs);
     const { done, value } = await reader.read().finally(() => clearTimeout(silent));
     if (done) return;
     const text = decoder.decode(value, { stream: true });
@@ -78,7 +78,7 @@ async function* parts(body, stop) {
     if (!text.includes("\n")) continue;
     const frames = pending.join("").split("\n\n");
     pending = [frames.pop() ?? ""];
-    const events = frames.flatMap(event);
+    const events = frames.flatMap(parseEvent);
     if (events.length > 0) yield events;
   }
 }
@@ -87,7 +87,7 @@ async function* parts(body, stop) {
  * Reads one event. Comments have no data.
  * @param {string} frame
  */
-function event(frame) {
+function parseEvent(frame) {
   let id = "";
   let data = "";
   for (const line of frame.split("\n")) {

@@ -19,7 +19,7 @@ import { isSameCall, reviewedCalls } from "./langchain-review.js";
  * @returns {Map<string, CallStatus>}
  */
 export function statusesInThread(thread, { messages, messageRunIds = [], runIds }) {
-  const interrupts = thread.interrupts.filter((asked) => runIds.includes(asked.runId));
+  const interrupts = thread.interrupts.filter((entry) => runIds.includes(entry.runId));
   const working = workingRuns(thread);
   const calls = messages.flatMap((m, i) => (m.toolCalls ?? []).map((call) => ({ ...call, runId: messageRunIds[i] })));
   const results = new Map(
@@ -36,7 +36,7 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
     const approval = approvals.get(id);
     const result = results.get(id);
     if (result) return statusWithResult(result, approval, working);
-    const isRunning = working.has(runId) || resumed.some((asked) => asked.runId === (approval?.runId ?? runId));
+    const isRunning = working.has(runId) || resumed.some((entry) => entry.runId === (approval?.runId ?? runId));
     return withoutApproval(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
   }
   return new Map(calls.map((call) => [call.id, statusOf(call)]));
@@ -107,21 +107,21 @@ function withoutApproval(approval) {
 function approvalsOf(calls, interrupts) {
   /** @type {Map<unknown, Approval>} */
   const approvals = new Map();
-  for (const asked of interrupts) {
-    const reviewed = reviewedCalls(asked);
-    const response = Object(asked.response);
-    const left = calls.filter(({ runId }) => runId === asked.runId);
-    const isDenied = asked.status === "cancelled" || isDenial(asked);
-    const guardsCall = asked.interrupt.metadata?.["runlog.expects"] === "approval";
+  for (const entry of interrupts) {
+    const reviewed = reviewedCalls(entry);
+    const response = Object(entry.response);
+    const left = calls.filter(({ runId }) => runId === entry.runId);
+    const isDenied = entry.status === "cancelled" || isDenial(entry);
+    const guardsCall = entry.interrupt.metadata?.["runlog.expects"] === "approval";
     // The interrupt of a subagent names the outer call, which goes on after a denial.
-    approvals.set(asked.interrupt.toolCallId, { ...asked, isDenied: isDenied && reviewed.length === 0, guardsCall });
+    approvals.set(entry.interrupt.toolCallId, { ...entry, isDenied: isDenied && reviewed.length === 0, guardsCall });
     for (const [i, wanted] of [...reviewed.entries()].reverse()) {
-      const named = calls.find((call) => call.id === asked.interrupt.toolCallId && isSameCall(call.function, wanted));
+      const named = calls.find((call) => call.id === entry.interrupt.toolCallId && isSameCall(call.function, wanted));
       const call = named ?? left.findLast((one) => isSameCall(one.function, wanted));
       if (!call) continue;
       if (!named) left.splice(left.indexOf(call), 1);
       approvals.set(call.id, {
-        ...asked,
+        ...entry,
         isDenied: isDenied || (response.decisions?.[i] ?? response)?.type === "reject",
         guardsCall: true,
       });

@@ -3,7 +3,7 @@
 /** @import { Interrupt } from "../types.d.ts" */
 
 /** The values of `approved` after which no tool runs. */
-const refusals = [false, null, 0, "", "false"];
+const denialValues = [false, null, 0, "", "false"];
 
 /**
  * Returns the `approved` field of the payload, or the payload itself if it is a boolean.
@@ -12,5 +12,5 @@ const refusals = [false, null, 0, "", "false"];
 export const approvedIn = ({ response }) =>
   typeof response === "boolean" ? response : /** @type {any} */ (response)?.approved;
 
-/** @param {Interrupt} asked */
-export const isDenial = (asked) => asked.status === "resolved" && refusals.includes(approvedIn(asked));
+/** @param {Interrupt} entry */
+export const isDenial = (entry) => entry.status === "resolved" && denialValues.includes(approvedIn(entry));

@@ -2,7 +2,7 @@
 // approval covers all.
 import { indent, valuesIn } from "../text/json.js";
 
-/** @import { Interrupt, Question } from "../types.d.ts" */
+/** @import { Interrupt, InterruptEntry } from "../types.d.ts" */
 
 /**
  * @typedef {object} ReviewedCall
@@ -13,7 +13,7 @@ import { indent, valuesIn } from "../text/json.js";
  * @property {boolean} allowsDenial
  */
 
-/** @typedef {Partial<ReviewedCall> & {name: string}} ShownCall */
+/** @typedef {Partial<ReviewedCall> & {name: string}} VisibleCall */
 
 /**
  * Returns the calls of such an interrupt. Any other one has none, so its message is shown as text.
@@ -79,11 +79,11 @@ export const isSameCall = (a, b) => a.name === b.name && indent(a.arguments || "
 
 /**
  * The calls that a person must see: the one that the interrupt names, and those in its message.
- * @param {Question} asked
- * @returns {ShownCall[]}
+ * @param {InterruptEntry} entry
+ * @returns {VisibleCall[]}
  */
-export function shownCalls(asked) {
-  const { toolCall } = asked;
-  const reviewed = reviewedCalls(asked);
+export function visibleCalls(entry) {
+  const { toolCall } = entry;
+  const reviewed = reviewedCalls(entry);
   return toolCall && !reviewed.some((call) => isSameCall(call, toolCall)) ? [toolCall, ...reviewed] : reviewed;
 }

@@ -2,12 +2,12 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { isUpgraded, needsUpgrade } from "../api/permissions.js";
-import { followChanges, soon } from "../api/change-feed.js";
+import { followChanges, throttled } from "../api/change-feed.js";
 import { getExact } from "../api/request.js";
-import { answered, isAnswered } from "./resolved.js";
-import { Cards, keyOf } from "./cards.js";
+import { decidedList, isDecided } from "./resolved.js";
+import { InterruptCards, keyOf } from "./cards.js";
 
-/** @import { Frame, Question } from "../types.d.ts" */
+/** @import { Frame, InterruptEntry } from "../types.d.ts" */
 
 /**
  * The statuses of the API, with their words.
@@ -16,13 +16,13 @@ import { Cards, keyOf } from "./cards.js";
 const statuses = { pending: "open", expired: "expired", resolved: "resolved", cancelled: "cancelled" };
 
 /** How many interrupts are loaded at first, and with each click. */
-const step = 50;
+const pageSize = 50;
 
 /**
  * New interrupts can push visible cards out of the first page. A reload then reads this many more interrupts to find
  * those cards. This also limits the growth of the list.
  */
-const further = 500;
+const lookAhead = 500;
 
 const pollMs = 5000;
 
@@ -47,14 +47,14 @@ export async function open(frame) {
   /** @type {Awaited<ReturnType<typeof read>> | undefined} */
   let found;
   /** @type {string | undefined} the run of the user's last decision */
-  let next;
-  let most = step;
+  let resumedRunId;
+  let limit = pageSize;
   let requests = 0;
   const load = async () => {
     const request = ++requests;
-    const answer = await readAgain(path(), most, found?.questions ?? []);
+    const result = await readAgain(path(), limit, found?.entries ?? []);
     if (request !== requests) return; // a newer request is on its way
-    found = answer;
+    found = result;
     frame.draw();
   };
   const again = () => {
@@ -69,23 +69,23 @@ export async function open(frame) {
     else query.delete(name);
     history.replaceState(null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
     found = undefined;
-    most = step;
+    limit = pageSize;
     frame.draw();
     again();
   };
-  const cards = new Cards(frame, again, (runId) => {
-    next = runId;
+  const cards = new InterruptCards(frame, again, (runId) => {
+    resumedRunId = runId;
   });
 
   const loadMore = () => {
-    most = (found?.questions.length ?? 0) + step;
+    limit = (found?.entries.length ?? 0) + pageSize;
     again();
   };
   const list = () => {
     if (!found) return html`<p class="empty">Loading…</p>`;
-    const openCards = cards.draw(found.questions.filter((q) => !isAnswered(q)));
-    return html`${openCards}${answered(found.questions.filter(isAnswered))}
-      ${found.questions.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
+    const openCards = cards.draw(found.entries.filter((entry) => !isDecided(entry)));
+    return html`${openCards}${decidedList(found.entries.filter(isDecided))}
+      ${found.entries.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
       ${found.more ? html`<button @click=${loadMore}>More interrupts</button>` : nothing}`;
   };
 
@@ -96,8 +96,8 @@ export async function open(frame) {
     );
     const onPrefixInput = (/** @type {InputEvent} */ e) =>
       filter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
-    const sentNote = next
-      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>`
+    const sentNote = resumedRunId
+      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(resumedRunId)}">See the run that has it</a>.</p>`
       : nothing;
     return html`<section class="inbox">
     <div class="bar"><h1>Interrupts</h1>
@@ -109,14 +109,14 @@ export async function open(frame) {
     ${sentNote}</section>`;
   });
 
-  const reload = soon(load, frame.fail);
+  const reload = throttled(load, frame.fail);
   await followChanges(frame, ({ change }) => {
     if (/^(created|waiting|ended|deleted|purged)$/.test(change)) reload();
   });
   await load();
   setInterval(() => {
     if (document.hidden) return;
-    if (found?.questions.some((q) => q.status === "pending" && q.interrupt.expiresAt))
+    if (found?.entries.some((entry) => entry.status === "pending" && entry.interrupt.expiresAt))
       reload(); // the change feed does not report that an interrupt has expired
     else frame.draw();
   }, pollMs);
@@ -126,36 +126,36 @@ export async function open(frame) {
  * Reloads the list. Visible cards that still apply stay on top, and other interrupts follow. So no button moves when
  * a new interrupt arrives.
  * @param {string} path
- * @param {number} most
- * @param {Question[]} shown
+ * @param {number} limit
+ * @param {InterruptEntry[]} visible
  */
-async function readAgain(path, most, shown) {
-  const cards = shown.filter((q) => !isAnswered(q)).map(keyOf);
-  const newest = await read(path, most);
-  const keys = new Set([...cards, ...newest.questions.map(keyOf)]);
-  const all = newest.more && keys.size > newest.questions.length ? await read(path, most + further) : newest;
-  const byKey = new Map(all.questions.map((q) => [keyOf(q), q]));
-  const questions = [...keys].flatMap((key) => byKey.get(key) ?? []);
-  return { questions, more: all.more || questions.length < byKey.size };
+async function readAgain(path, limit, visible) {
+  const cards = visible.filter((entry) => !isDecided(entry)).map(keyOf);
+  const newest = await read(path, limit);
+  const keys = new Set([...cards, ...newest.entries.map(keyOf)]);
+  const all = newest.more && keys.size > newest.entries.length ? await read(path, limit + lookAhead) : newest;
+  const byKey = new Map(all.entries.map((entry) => [keyOf(entry), entry]));
+  const entries = [...keys].flatMap((key) => byKey.get(key) ?? []);
+  return { entries, more: all.more || entries.length < byKey.size };
 }
 
 /**
  * Follows the cursors until there are enough interrupts. It returns all interrupts of a run or none, because they are
  * decided together.
  * @param {string} path
- * @param {number} most
+ * @param {number} limit
  */
-async function read(path, most) {
-  /** @type {Question[]} */
-  const questions = [];
+async function read(path, limit) {
+  /** @type {InterruptEntry[]} */
+  const entries = [];
   let cursor = "";
   for (;;) {
     const cursorParameter = cursor && `&cursor=${encodeURIComponent(cursor)}`;
-    const page = await getExact(`${path}&limit=${Math.min(most, further)}${cursorParameter}`);
-    questions.push(...page.interrupts);
+    const page = await getExact(`${path}&limit=${Math.min(limit, lookAhead)}${cursorParameter}`);
+    entries.push(...page.interrupts);
     cursor = page.nextCursor;
-    if (!cursor) return { questions, more: false };
-    const whole = questions.filter((q) => q.runId !== questions.at(-1)?.runId);
-    if (questions.length >= most && whole.length > 0) return { questions: whole, more: true };
+    if (!cursor) return { entries, more: false };
+    const whole = entries.filter((entry) => entry.runId !== entries.at(-1)?.runId);
+    if (entries.length >= limit && whole.length > 0) return { entries: whole, more: true };
   }
 }

@@ -2,14 +2,14 @@
 // enough, because a later call with the same id can replace the call there.
 import { isUpgraded } from "../api/permissions.js";
 import { get } from "../api/request.js";
-import { isAnswered } from "./resolved.js";
+import { isDecided } from "./resolved.js";
 import { keyOf } from "./cards.js";
 
-/** @import { Interrupt, Question, Thread } from "../types.d.ts" */
+/** @import { Interrupt, InterruptEntry, Thread } from "../types.d.ts" */
 
 /** Reads each call once, from the list of all interrupts. */
-export class AskedCalls {
-  /** @type {Map<string, Question["toolCall"]>} */
+export class InterruptCalls {
+  /** @type {Map<string, InterruptEntry["toolCall"]>} */
   #calls = new Map();
 
   /** @param {string} threadId */
@@ -23,15 +23,15 @@ export class AskedCalls {
    */
   async addTo({ interrupts }) {
     if (!isUpgraded()) return interrupts;
-    const sharesCall = (/** @type {Interrupt} */ asked) =>
-      interrupts.some((other) => other !== asked && other.interrupt.toolCallId === asked.interrupt.toolCallId);
+    const sharesCall = (/** @type {Interrupt} */ entry) =>
+      interrupts.some((other) => other !== entry && other.interrupt.toolCallId === entry.interrupt.toolCallId);
     const lacking = interrupts.filter(
-      (asked) =>
-        asked.interrupt.toolCallId && !this.#calls.has(keyOf(asked)) && (!isAnswered(asked) || sharesCall(asked)),
+      (entry) =>
+        entry.interrupt.toolCallId && !this.#calls.has(keyOf(entry)) && (!isDecided(entry) || sharesCall(entry)),
     );
-    for (const status of new Set(lacking.map((asked) => asked.status))) await this.#read(status);
-    return interrupts.map((asked) =>
-      this.#calls.has(keyOf(asked)) ? { ...asked, toolCall: this.#calls.get(keyOf(asked)) } : asked,
+    for (const status of new Set(lacking.map((entry) => entry.status))) await this.#read(status);
+    return interrupts.map((entry) =>
+      this.#calls.has(keyOf(entry)) ? { ...entry, toolCall: this.#calls.get(keyOf(entry)) } : entry,
     );
   }
 
@@ -40,7 +40,7 @@ export class AskedCalls {
     const query = new URLSearchParams({ threadId: this.threadId, status });
     for (;;) {
       const { interrupts, nextCursor } = await get(`/v1/interrupts?${query}`);
-      for (const asked of interrupts) this.#calls.set(keyOf(asked), asked.toolCall);
+      for (const entry of interrupts) this.#calls.set(keyOf(entry), entry.toolCall);
       if (!nextCursor) return;
       query.set("cursor", nextCursor);
     }

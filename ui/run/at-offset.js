@@ -16,22 +16,29 @@ import { get, runPath } from "../api/request.js";
 /**
  * @param {string} id
  * @param {number} offset
- * @param {number} most the number of messages
+ * @param {number} maxMessages the number of messages
  * @returns {Promise<Moment>}
  */
-export async function momentAt(id, offset, most) {
+export async function momentAt(id, offset, maxMessages) {
   const path = runPath(id);
   const at = `at=${offset}`;
   const [run, transcript, history] = await Promise.all([
     get(`${path}?${at}`),
-    get(`${path}/transcript?${at}&messages=${most}`),
+    get(`${path}/transcript?${at}&messages=${maxMessages}`),
     get(`${path}/tools?${at}&brief=true`),
   ]);
   return { offset, run, messages: transcript.messages, omitted: transcript.messagesOmitted, tools: history.toolCalls };
 }
 
 /** Events that change neither messages nor tool calls. The CUSTOM event of an inbox is an exception. */
-const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_FINISHED", "CUSTOM", "RAW"]);
+const typesOutsideTranscript = new Set([
+  "STATE_SNAPSHOT",
+  "STATE_DELTA",
+  "STEP_STARTED",
+  "STEP_FINISHED",
+  "CUSTOM",
+  "RAW",
+]);
 
 /**
  * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the web UI
@@ -40,10 +47,10 @@ const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_F
  * @param {Record} record
  */
 export function addText(moment, { offset, time, event }) {
-  if (!silent.has(event.type) || event.name === "runlog.taken") {
+  if (!typesOutsideTranscript.has(event.type) || event.name === "runlog.taken") {
     const isTextDelta = event.type === "TEXT_MESSAGE_CONTENT" || event.type === "REASONING_MESSAGE_CONTENT";
     if (!isTextDelta || typeof event.delta !== "string") return false;
-    const message = only(moment, String(event.messageId));
+    const message = uniqueOpenMessage(moment, String(event.messageId));
     if (!message) return false;
     message.content = (message.content ?? "") + event.delta;
   }
@@ -59,7 +66,7 @@ export function addText(moment, { offset, time, event }) {
  * @param {Moment} moment
  * @param {string} id
  */
-function only(moment, id) {
+function uniqueOpenMessage(moment, id) {
   if (!moment.run.open?.messages.includes(id)) return undefined;
   const found = moment.messages.filter((m) => m.id === id || m.id?.startsWith(id + "--"));
   if (found.length !== 1 || found[0].id !== id) return undefined;

@@ -2,7 +2,7 @@
 // the DOM, so a run can have a million events. Step records get no rows.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
-import { get, getText, isOfArchive, runPath } from "../api/request.js";
+import { get, getText, isArchiveError, runPath } from "../api/request.js";
 import { json } from "../text/markup.js";
 import { count, epochColour, exactClock, number } from "../text/format.js";
 import { awaited } from "../waiting-runs.js";
@@ -11,11 +11,11 @@ import { isStepRecord, waitIn, withdraws } from "./outline.js";
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 
 /** Heights in pixels, of a row and of the whole list. Browsers do not allow much higher elements. */
-const row = 26;
-const tallest = 15_000_000;
+const rowHeight = 26;
+const maxListHeight = 15_000_000;
 /** How many events one request gets, and how many rows exist. */
-const page = 200;
-const rows = 60;
+const pageSize = 200;
+const renderedRows = 60;
 
 /**
  * Reports whether the keys j and k skip an event. They skip deltas and step records.
@@ -23,20 +23,20 @@ const rows = 60;
  */
 const isMinor = (e) => e !== undefined && (/_(CONTENT|CHUNK|ARGS)$/.test(e.type) || isStepRecord(e));
 
-export class Events {
+export class EventList {
   /** @type {Map<number, Promise<void>>} the pages that are being loaded, by their number */
   #pages = new Map();
   /** @type {Map<number, Record>} */
-  #known = new Map();
+  #records = new Map();
   /** @type {number[]} the offsets of the step records among the known events, in order */
-  #hidden = [];
+  #stepOffsets = [];
   #top = 0;
   #scale = 1;
   #atEnd = true;
   /** @type {number | undefined} the offset that the list was last scrolled to */
-  #shown;
+  #scrolledTo;
   /** Whether the code, and not the user, has set the current scroll position. */
-  #placing = false;
+  #isAutoScrolled = false;
   /** @type {{offset: number, text?: string} | undefined} */
   #picked;
 
@@ -55,9 +55,9 @@ export class Events {
    * @param {number} tail
    */
   #load(offset, tail) {
-    const n = Math.floor(offset / page);
-    const end = Math.min(tail, (n + 1) * page);
-    const loading = this.#pages.get(n) ?? this.#loadRange(n * page, end);
+    const n = Math.floor(offset / pageSize);
+    const end = Math.min(tail, (n + 1) * pageSize);
+    const loading = this.#pages.get(n) ?? this.#loadRange(n * pageSize, end);
     this.#pages.set(n, loading);
     loading.then(
       () => this.#pages.delete(n),
@@ -79,13 +79,13 @@ export class Events {
   async #loadRange(from, end) {
     let next = from;
     while (next < end) {
-      if (this.#known.has(next)) {
+      if (this.#records.has(next)) {
         next++;
         continue;
       }
       // If the events are large, a response has only some of them.
       const { events } = await get(`${runPath(this.id)}/events?from=${next}&limit=${end - next}`);
-      this.#learn(events);
+      this.#store(events);
     }
   }
 
@@ -93,15 +93,15 @@ export class Events {
    * Stores loaded events. Step records among them lose their rows, so it scrolls to keep the visible rows still.
    * @param {Record[]} records
    */
-  #learn(records) {
-    const found = records.filter((r) => isStepRecord(r.event) && !this.#known.has(r.offset)).map((r) => r.offset);
-    for (const record of records) this.#known.set(record.offset, record);
+  #store(records) {
+    const found = records.filter((r) => isStepRecord(r.event) && !this.#records.has(r.offset)).map((r) => r.offset);
+    for (const record of records) this.#records.set(record.offset, record);
     if (found.length === 0) return;
-    const topmost = this.#offsetIn(Math.floor((this.#top * this.#scale) / row));
+    const topmost = this.#offsetIn(Math.floor((this.#top * this.#scale) / rowHeight));
     const above = found.filter((offset) => offset < topmost).length;
-    this.#hidden = [...this.#hidden, ...found].sort((a, b) => a - b);
-    if (this.#placing) this.#shown = undefined;
-    else if (above > 0) this.#scrollTo(this.#top - (above * row) / this.#scale);
+    this.#stepOffsets = [...this.#stepOffsets, ...found].sort((a, b) => a - b);
+    if (this.#isAutoScrolled) this.#scrolledTo = undefined;
+    else if (above > 0) this.#scrollTo(this.#top - (above * rowHeight) / this.#scale);
   }
 
   /**
@@ -109,7 +109,7 @@ export class Events {
    * @param {number} offset
    */
   #rowOf(offset) {
-    return offset - (this.#hidden.findLastIndex((hidden) => hidden < offset) + 1);
+    return offset - (this.#stepOffsets.findLastIndex((hidden) => hidden < offset) + 1);
   }
 
   /**
@@ -117,7 +117,7 @@ export class Events {
    * @param {number} n
    */
   #offsetIn(n) {
-    return n + this.#hidden.findLastIndex((hidden, i) => hidden - i <= n) + 1;
+    return n + this.#stepOffsets.findLastIndex((hidden, i) => hidden - i <= n) + 1;
   }
 
   /**
@@ -128,8 +128,8 @@ export class Events {
    */
   async beyondDeltas(offset, step, tail) {
     for (let next = offset + step; next > 0 && next <= tail; next += step) {
-      if (!this.#known.has(next - 1)) await this.#load(next - 1, tail);
-      if (!isMinor(this.#known.get(next - 1)?.event)) return next;
+      if (!this.#records.has(next - 1)) await this.#load(next - 1, tail);
+      if (!isMinor(this.#records.get(next - 1)?.event)) return next;
     }
     return step > 0 ? tail : 0;
   }
@@ -156,32 +156,33 @@ export class Events {
    */
   panel(offset, tail) {
     const total = this.#rowOf(tail);
-    const height = Math.min(tallest, total * row);
-    const scale = Math.max(1, (total * row) / tallest);
+    const height = Math.min(maxListHeight, total * rowHeight);
+    const scale = Math.max(1, (total * rowHeight) / maxListHeight);
     this.#scale = scale;
     // While the run grows, only a user at the end stays at the end.
-    if (this.#shown !== offset && (offset < tail || this.#atEnd)) {
-      this.#shown = offset;
-      this.#placing = true;
-      this.#scrollTo(((this.#rowOf(offset) - 8) * row) / scale);
+    if (this.#scrolledTo !== offset && (offset < tail || this.#atEnd)) {
+      this.#scrolledTo = offset;
+      this.#isAutoScrolled = true;
+      this.#scrollTo(((this.#rowOf(offset) - 8) * rowHeight) / scale);
     }
-    const first = Math.max(0, Math.min(total - rows, Math.floor((this.#top * scale) / row) - 10));
-    const offsets = Array.from({ length: Math.max(0, Math.min(rows, total - first)) }, (_, i) =>
+    const first = Math.max(0, Math.min(total - renderedRows, Math.floor((this.#top * scale) / rowHeight) - 10));
+    const offsets = Array.from({ length: Math.max(0, Math.min(renderedRows, total - first)) }, (_, i) =>
       this.#offsetIn(first + i),
     );
-    for (const missing of offsets.filter((o) => !this.#known.has(o))) {
-      if (!this.#pages.has(Math.floor(missing / page)))
+    for (const missing of offsets.filter((o) => !this.#records.has(o))) {
+      if (!this.#pages.has(Math.floor(missing / pageSize)))
         // A page that fails to load is requested again, so only errors of the archive are reported.
-        this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e));
+        this.#load(missing, tail).then(this.frame.draw, (e) => isArchiveError(e) && this.frame.fail(e));
     }
     // A very long list is scaled down, and has no fixed position for each row. Its rows follow the scroll position.
-    const start = scale === 1 ? first * row : this.#top + (first - Math.floor((this.#top * scale) / row)) * row;
+    const start =
+      scale === 1 ? first * rowHeight : this.#top + (first - Math.floor((this.#top * scale) / rowHeight)) * rowHeight;
     const here = this.#rowOf(offset) - 1;
     const footer = this.#picked ? this.#pickedEvent(this.#picked) : this.#hint(tail);
     const visibleRows = repeat(
       offsets,
       (o) => o,
-      (o, i) => this.#row(o, first + i, start + i * row, first + i === here),
+      (o, i) => this.#row(o, first + i, start + i * rowHeight, first + i === here),
     );
     return html`<div class="events">
       <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${visibleRows}</div></div>
@@ -190,7 +191,7 @@ export class Events {
 
   /** @param {{offset: number, text?: string}} picked */
   #pickedEvent({ offset, text }) {
-    const record = this.#known.get(offset);
+    const record = this.#records.get(offset);
     const timeAndEpoch = record ? html` · ${exactClock(record.time)} · epoch ${record.epoch}` : nothing;
     return html`<section class="picked" aria-label="Event ${offset}"><p><b>Event ${number(offset)}</b>
         ${timeAndEpoch} · <a href="?at=${offset + 1}">the run at this moment</a></p>
@@ -199,7 +200,7 @@ export class Events {
 
   /** @param {number} tail */
   #hint(tail) {
-    const omission = this.#hidden.length > 0 ? " Step records are left out." : "";
+    const omission = this.#stepOffsets.length > 0 ? " Step records are left out." : "";
     return html`<p class="dim">${count(tail, "event")}. Click one to see it as it was sent.${omission}</p>`;
   }
 
@@ -210,9 +211,9 @@ export class Events {
    * @param {boolean} here
    */
   #row(offset, n, top, here) {
-    const record = this.#known.get(offset);
+    const record = this.#records.get(offset);
     const colour = record ? epochColour(record.epoch) : nothing;
-    const summary = record ? about(record.event) : "";
+    const summary = record ? eventSummary(record.event) : "";
     return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
       <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${colour}></span>
       <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${summary}</span></div>`;
@@ -221,9 +222,10 @@ export class Events {
   /** @param {UIEvent} e */
   #scrolled = (e) => {
     const el = /** @type {Element} */ (e.currentTarget);
-    if (Math.abs(el.scrollTop - Math.min(this.#top, el.scrollHeight - el.clientHeight)) > 1) this.#placing = false;
+    if (Math.abs(el.scrollTop - Math.min(this.#top, el.scrollHeight - el.clientHeight)) > 1)
+      this.#isAutoScrolled = false;
     this.#top = el.scrollTop;
-    this.#atEnd = el.scrollHeight - el.scrollTop - el.clientHeight < 2 * row;
+    this.#atEnd = el.scrollHeight - el.scrollTop - el.clientHeight < 2 * rowHeight;
     this.frame.draw();
   };
 
@@ -241,7 +243,7 @@ export class Events {
  * The most useful field of an event, in one line.
  * @param {Event} e
  */
-function about(e) {
+function eventSummary(e) {
   if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, 160);
   if (waitIn(e)) return `waits for ${awaited(waitIn(e) ?? "")}`.slice(0, 160);
   const patch = Array.isArray(e.delta) ? e.delta.map((op) => `${op?.op} ${op?.path}`).join(", ") : undefined;

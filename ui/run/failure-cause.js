@@ -1,9 +1,9 @@
 // Why a run has failed: the agent's exception with its stack.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyText } from "../copy-button.js";
-import { bare } from "../text/markup.js";
+import { stripControls } from "../text/markup.js";
 import { count } from "../text/format.js";
-import { headline, namer, tries } from "./steps.js";
+import { headline, stepNamer, attemptCount } from "./steps.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
 /** @import { Cause } from "./steps.js" */
@@ -19,7 +19,7 @@ export function cause(found, tools, pick) {
   const fullText = () => (stack?.includes(found.message) ? stack : [title, stack].filter(Boolean).join("\n"));
   const stackWithoutTitle = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
   return html`<section class="cause" aria-label="Cause">
-    <header><h2 tabindex="0">${bare(title)}</h2>
+    <header><h2 tabindex="0">${stripControls(title)}</h2>
       ${step ? stepButton(step, tools, pick) : nothing}
       <span class="space"></span>${copyText("Copy error", fullText)}</header>
     ${stack ? trace(stackWithoutTitle ?? "") : nothing}
@@ -33,8 +33,8 @@ export function cause(found, tools, pick) {
  * @param {(name: string) => void} pick
  */
 function stepButton(step, tools, pick) {
-  const name = namer(tools)(step);
-  const attempts = tries(step) > 1 ? `, after ${count(tries(step), "attempt")}` : "";
+  const name = stepNamer(tools)(step);
+  const attempts = attemptCount(step) > 1 ? `, after ${count(attemptCount(step), "attempt")}` : "";
   return html`<button class="quiet" @click=${() => pick(step.name)}>in step <span class="name">${name}</span>${attempts}</button>`;
 }
 
@@ -43,4 +43,4 @@ function stepButton(step, tools, pick) {
  * @param {string} stack
  */
 const trace = (stack) =>
-  html`<div class="stack" tabindex="0" data-innermost=${stack.startsWith("Traceback") ? "last" : "first"}><pre>${bare(stack).trimEnd()}</pre></div>`;
+  html`<div class="stack" tabindex="0" data-innermost=${stack.startsWith("Traceback") ? "last" : "first"}><pre>${stripControls(stack).trimEnd()}</pre></div>`;

@@ -2,11 +2,11 @@
 // timestamps of its events, if it has any.
 import { get, runPath } from "../api/request.js";
 
-/** @import { Call, OutlineAnswer, Run } from "../types.d.ts" */
+/** @import { Call, OutlineResponse, Run } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 
 /** The web UI reads the timestamps of a run with at most this many events. */
-const most = 50_000;
+const maxEvents = 50_000;
 
 /**
  * Returns what `runlog import` has recorded about a run, or undefined for another run.
@@ -27,7 +27,7 @@ export const lasted = (run, now) => (importOf(run) ? importOf(run)?.durationMs :
  * @param {Run} run
  */
 export async function recordedTimes(run) {
-  if (!run.ended || !importOf(run)?.durationMs || run.tail > most) return undefined;
+  if (!run.ended || !importOf(run)?.durationMs || run.tail > maxEvents) return undefined;
   /** @type {number[]} */
   const times = [];
   while (times.length < run.tail) {
@@ -53,9 +53,9 @@ function milliseconds(n) {
 }
 
 /**
- * @param {OutlineAnswer} outline
+ * @param {OutlineResponse} outline
  * @param {number[]} times
- * @returns {OutlineAnswer}
+ * @returns {OutlineResponse}
  */
 export const recordedOutline = ({ epochs, messages }, times) => ({
   epochs: epochs.map((e) => ({ ...e, startedAt: times[e.startedOffset] })),

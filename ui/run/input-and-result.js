@@ -8,7 +8,7 @@ import { output } from "../text/markup.js";
 /** The fields of an input that other parts of the web UI show. */
 const shownElsewhere = ["threadId", "runId", "parentRunId", "protocolVersion", "messages", "resume"];
 /** What clients of AG-UI send with each message. A job can use these names for its own data. */
-const ofChats = ["tools", "context", "state", "forwardedProps"];
+const chatFields = ["tools", "context", "state", "forwardedProps"];
 
 /**
  * Reads the input of a run as JSON, without the fields of a chat. It is "" if nothing remains.
@@ -20,9 +20,9 @@ export async function inputOf({ runId, firstRunId }) {
   const isChat = input.messages?.length > 0 || input.resume?.length > 0;
   const isLeftOut = (/** @type {string} */ name) =>
     shownElsewhere.includes(name) ||
-    (ofChats.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name]))));
-  const own = Object.entries(input).filter(([name]) => !isLeftOut(name));
-  return own.length > 0 ? JSON.stringify(Object.fromEntries(own)) : "";
+    (chatFields.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name]))));
+  const jobFields = Object.entries(input).filter(([name]) => !isLeftOut(name));
+  return jobFields.length > 0 ? JSON.stringify(Object.fromEntries(jobFields)) : "";
 }
 
 /**
@@ -41,13 +41,13 @@ function resultText(result, returned) {
  * @param {string | undefined} returned what only writers may read
  * @param {boolean} ended at the shown moment
  */
-export function job(input, { result }, returned, ended) {
-  const shown = ended ? resultText(result, returned) : undefined;
+export function inputAndResult(input, { result }, returned, ended) {
+  const resultJson = ended ? resultText(result, returned) : undefined;
   /**
    * @param {string} name
    * @param {string | undefined} text
    */
   const part = (name, text) =>
     text && text !== "null" ? html`<section aria-label=${name}><h2>${name}</h2>${output(text)}</section>` : nothing;
-  return html`<div class="job">${part("Input", input)}${part("Result", shown)}</div>`;
+  return html`<div class="job">${part("Input", input)}${part("Result", resultJson)}</div>`;
 }

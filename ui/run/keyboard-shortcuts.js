@@ -12,7 +12,7 @@ export const tabs = /** @type {const} */ ({
 });
 
 /**
- * @typedef {object} Moves
+ * @typedef {object} Navigation
  * @property {() => number} offset the shown moment
  * @property {() => number} tail
  * @property {(offset: number | null) => void} go null: the end
@@ -20,25 +20,25 @@ export const tabs = /** @type {const} */ ({
  * @property {(tab: string) => void} open
  */
 
-/** @param {Moves} moves */
-export function listen(moves) {
+/** @param {Navigation} navigation */
+export function listenForShortcuts(navigation) {
   addEventListener("keydown", (e) => {
     const target = /** @type {Element} */ (e.target);
     if (e.ctrlKey || e.metaKey || e.altKey || document.querySelector("dialog[open]")) return;
     if (target.matches("input:not([type=range]), textarea, select, [contenteditable]")) return;
-    const step = e.shiftKey ? Math.max(1, Math.round(moves.tail() / 20)) : 1;
+    const step = e.shiftKey ? Math.max(1, Math.round(navigation.tail() / 20)) : 1;
     const tab = Object.entries(tabs).find(([, [, key]]) => key === e.key);
     /** @type {{[key: string]: () => void}} */
     const actions = {
-      ArrowLeft: () => moves.go(moves.offset() - step),
-      ArrowRight: () => moves.go(moves.offset() + step),
-      Home: () => moves.go(0),
-      End: () => moves.go(null),
-      j: () => moves.beyondDeltas(1),
-      k: () => moves.beyondDeltas(-1),
+      ArrowLeft: () => navigation.go(navigation.offset() - step),
+      ArrowRight: () => navigation.go(navigation.offset() + step),
+      Home: () => navigation.go(0),
+      End: () => navigation.go(null),
+      j: () => navigation.beyondDeltas(1),
+      k: () => navigation.beyondDeltas(-1),
       "?": showKeys,
     };
-    const action = Object.hasOwn(actions, e.key) ? actions[e.key] : tab && (() => moves.open(tab[0]));
+    const action = Object.hasOwn(actions, e.key) ? actions[e.key] : tab && (() => navigation.open(tab[0]));
     if (!action) return;
     e.preventDefault();
     action();

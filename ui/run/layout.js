@@ -5,9 +5,9 @@ import { downloadMarkdown } from "../markdown-download.js";
 import { metadataChips } from "../metadata.js";
 import { may, whoIs } from "../api/permissions.js";
 import { post, runPath } from "../api/request.js";
-import { answered, isAnswered } from "../interrupts/resolved.js";
+import { decidedList, isDecided } from "../interrupts/resolved.js";
 import { statusesInRun } from "../interrupts/call-status.js";
-import { questionsOf } from "../interrupts/cards.js";
+import { interruptEntries } from "../interrupts/cards.js";
 import { ago, count, epochMark, exactClock, number } from "../text/format.js";
 import { tokensInWords } from "../token-counts.js";
 import { agentLink, jobFacts, status } from "../waiting-runs.js";
@@ -15,10 +15,10 @@ import { cause } from "./failure-cause.js";
 import { endingFacts } from "./stop-reason.js";
 import { childrenTable, relatives } from "./related-runs.js";
 import { importOf } from "./imported-times.js";
-import { job } from "./input-and-result.js";
+import { inputAndResult } from "./input-and-result.js";
 import { keyList, showKeys, tabs } from "./keyboard-shortcuts.js";
 import { jsonPanel, toolsPanel } from "./panels.js";
-import { sentence } from "./status-line.js";
+import { statusSentence } from "./status-line.js";
 import { causeOf, stepsAt } from "./steps.js";
 import { timeline } from "./timeline.js";
 import { transcript } from "./transcript.js";
@@ -31,21 +31,21 @@ import { transcript } from "./transcript.js";
 export function runPage(view) {
   const { frame } = view;
   const live = view.at === null;
-  const { moment, questions } = withQuestions(view);
+  const { moment, interrupts } = momentWithInterrupts(view);
   const { run } = moment;
   const found = run.status === "failed" ? causeOf(view.steps) : undefined;
-  const what = sentence(moment, live, view.outline?.waitAt(moment.offset), found !== undefined);
+  const statusLine = statusSentence(moment, live, view.outline?.waitAt(moment.offset), found !== undefined);
   const steps = live ? view.steps.steps : stepsAt(view.steps.steps, moment.offset, run.updatedAt);
-  const names = Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0);
-  const usual = names[1][0];
+  const visibleTabs = Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0);
+  const firstPanel = visibleTabs[1][0];
   const input = view.input.want(view.tail > 0);
   const silent = isSilentJob(view, input);
-  const defaultTab = view.narrow && !silent ? "transcript" : usual;
-  const tab = names.some(([key]) => key === view.tab) ? view.tab : defaultTab;
-  const beside = tab === "transcript" ? usual : tab; // the panel never shows the transcript
+  const defaultTab = view.narrow && !silent ? "transcript" : firstPanel;
+  const tab = visibleTabs.some(([key]) => key === view.tab) ? view.tab : defaultTab;
+  const panelTab = tab === "transcript" ? firstPanel : tab; // the panel never shows the transcript
   const counts = /** @type {{[tab: string]: number}} */ ({ steps: steps.length, tools: moment.tools.length });
   const now = live && !run.ended ? Date.now() : run.updatedAt;
-  const tabButtons = names.map(([key, [name]]) => {
+  const tabButtons = visibleTabs.map(([key, [name]]) => {
     const badge = key in counts ? html` <small>${number(counts[key])}</small>` : nothing;
     return html`<button role="tab" id="tab-${key}" data-tab=${key} aria-selected=${String(key === tab)}
       aria-controls="panel" tabindex=${key === tab ? 0 : -1} @click=${() => view.open(key)} @keydown=${nextTab}>${name}${badge}</button>`;
@@ -66,19 +66,19 @@ export function runPage(view) {
       ${agentLink(run)}${relatives(run)}
       <span class="space"></span>
       ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
-      ${copyCurl(() => curl(shownPath(view, tab)))}
+      ${copyCurl(() => curl(apiPath(view, tab)))}
       ${view.retry.draw(view.run)}
       ${view.run.ended || run.ended || !may("create", view.run) ? nothing : cancelButton(view)}
     </div>
     ${found ? cause(found, calls(view), (name) => view.openStep(name)) : nothing}
     <div class="now">
-      <p role="status" data-tone=${what.tone}>${what.text}</p>
+      <p role="status" data-tone=${statusLine.tone}>${statusLine.text}</p>
       <p class="dim">${originLine(view, moment)}</p>
     </div>
     ${facts(view, steps)}
-    ${job(input, view.run, view.steps.returned, run.ended)}
-    ${view.cards.draw(questions.filter((q) => !isAnswered(q)))}${answered(questions.filter(isAnswered))}
-    ${time(view)}
+    ${inputAndResult(input, view.run, view.steps.returned, run.ended)}
+    ${view.cards.draw(interrupts.filter((q) => !isDecided(q)))}${decidedList(interrupts.filter(isDecided))}
+    ${timelineAndSlider(view)}
     <div class="heads">
       <h2>Transcript</h2>
       <input type="search" aria-label="Find in this run" placeholder="Find" .value=${view.find} @input=${onFindInput}>
@@ -87,10 +87,10 @@ export function runPage(view) {
     </div>
     <div class="columns" data-tab=${tab}>
       <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
-        ${transcript({ ...moment, statuses: statusesInRun(questions, moment.messages), now, outline: view.outline, find: view.find, more: () => view.earlier() })}
+        ${transcript({ ...moment, statuses: statusesInRun(interrupts, moment.messages), now, outline: view.outline, find: view.find, more: () => view.earlier() })}
         ${view.scroll.atEnd || !live ? nothing : html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`}
       </div>
-      <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${beside}" tabindex="0">${panel(view, beside, moment, steps, now)}</div>
+      <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${panelTab}" tabindex="0">${panel(view, panelTab, moment, steps, now)}</div>
     </div>
     ${keyList()}</section>`;
 }
@@ -134,16 +134,16 @@ function isSilentJob({ steps, outline, live, moment }, input) {
  * The shown moment, and the interrupts of the run as they are now. When none is open, no call is pending.
  * @param {RunView} view
  */
-function withQuestions(view) {
+function momentWithInterrupts(view) {
   const { moment } = view;
-  if (moment.run.status !== "waiting") return { moment, questions: [] };
-  const questions = questionsOf(view.interrupts.want("") ?? [], view.run.threadId, moment.messages);
+  if (moment.run.status !== "waiting") return { moment, interrupts: [] };
+  const interrupts = interruptEntries(view.interrupts.want("") ?? [], view.run.threadId, moment.messages);
   const pendingInterrupts =
-    questions.length > 0 ? questions.filter((q) => q.status === "pending").length : view.run.pendingInterrupts;
+    interrupts.length > 0 ? interrupts.filter((q) => q.status === "pending").length : view.run.pendingInterrupts;
   const tools = moment.tools.map((t) =>
     pendingInterrupts === 0 && t.status === "pending" ? { ...t, status: /** @type {const} */ ("asked") } : t,
   );
-  return { moment: { ...moment, tools, run: { ...moment.run, pendingInterrupts } }, questions };
+  return { moment: { ...moment, tools, run: { ...moment.run, pendingInterrupts } }, interrupts };
 }
 
 /**
@@ -207,7 +207,7 @@ const calls = (view) => [...(view.earlierCalls ?? []), ...view.tools];
  * The timeline and the slider. While somebody drags the slider, its width must stay the same.
  * @param {RunView} view
  */
-function time(view) {
+function timelineAndSlider(view) {
   const { outline, offset, tail, run } = view;
   const live = view.at === null;
   const width = Math.max(280, Math.min(document.documentElement.clientWidth, 1680) - (view.narrow ? 24 : 48));
@@ -258,7 +258,7 @@ function holder({ outline, moment }) {
  * @param {RunView} view
  * @param {string} tab
  */
-function shownPath(view, tab) {
+function apiPath(view, tab) {
   const path = runPath(view.id) + (tab === "run" ? "" : `/${tab}`);
   if (view.at === null || tab === "steps") return path;
   if (tab === "events") return path + `?from=${Math.max(0, view.at - 1)}`;

@@ -9,28 +9,28 @@ import { isStepRecord } from "./outline.js";
 /** @import { Moment } from "./at-offset.js" */
 /** @import { Outline } from "./outline.js" */
 
-export class Live {
+export class LiveState {
   /** How many of the newest messages the web UI has. */
-  most;
+  maxMessages;
   /** How many step records have arrived. */
   stepRecords = 0;
   /** @type {Record[]} events that are not in the moment yet */
-  #waiting = [];
-  #asking = false;
+  #queued = [];
+  #isLoading = false;
 
   /**
    * @param {Frame} frame
    * @param {string} id
    * @param {Moment} moment
    * @param {Outline} outline
-   * @param {number} most
+   * @param {number} maxMessages
    */
-  constructor(frame, id, moment, outline, most) {
+  constructor(frame, id, moment, outline, maxMessages) {
     this.frame = frame;
     this.id = id;
     this.moment = moment;
     this.outline = outline;
-    this.most = most;
+    this.maxMessages = maxMessages;
   }
 
   /**
@@ -44,10 +44,10 @@ export class Live {
         const epochs = this.outline.epochs.length;
         for (const { data } of events) {
           this.outline.add(data);
-          this.#waiting.push(data);
+          this.#queued.push(data);
           if (isStepRecord(data.event)) this.stepRecords++;
         }
-        this.#take();
+        this.#applyQueued();
         if (this.outline.epochs.length > epochs || this.outline.waitAt(this.outline.tail)) moved();
         return /^RUN_(FINISHED|ERROR)$/.test(events[events.length - 1].data.event.type);
       },
@@ -57,30 +57,30 @@ export class Live {
   }
 
   /** Applies the queued events to the moment, until one of them needs a reload from the node. */
-  #take() {
-    if (this.#asking) return;
-    while (this.#waiting.length > 0) {
-      const next = this.#waiting[0];
+  #applyQueued() {
+    if (this.#isLoading) return;
+    while (this.#queued.length > 0) {
+      const next = this.#queued[0];
       if (next.offset >= this.moment.offset && !addText(this.moment, next)) {
         this.refresh();
         break;
       }
-      this.#waiting.shift();
+      this.#queued.shift();
     }
     this.frame.draw();
   }
 
   /** Loads the newest moment from the node. */
   async refresh() {
-    if (this.#asking) return;
-    this.#asking = true;
+    if (this.#isLoading) return;
+    this.#isLoading = true;
     let pause = 100; // more events can come together with the first one
     try {
       let done = false;
       while (!done) {
         await new Promise((next) => setTimeout(next, pause));
         try {
-          this.moment = await momentAt(this.id, this.outline.tail, this.most);
+          this.moment = await momentAt(this.id, this.outline.tail, this.maxMessages);
           done = true;
         } catch (e) {
           if (!isTemporary(e)) throw e;
@@ -90,8 +90,8 @@ export class Live {
     } catch (e) {
       this.frame.fail(e);
     } finally {
-      this.#asking = false;
+      this.#isLoading = false;
     }
-    this.#take();
+    this.#applyQueued();
   }
 }

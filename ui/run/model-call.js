@@ -1,26 +1,26 @@
 // Shows the details of a model step: the instructions, tools and settings that the model got, and its reply.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { bare, output } from "../text/markup.js";
+import { stripControls, output } from "../text/markup.js";
 
-/** @import { ModelAnswer, Step, Told } from "../types.d.ts" */
+/** @import { ModelReply, Step, ModelInstructions } from "../types.d.ts" */
 
 /**
  * @param {Step} step
- * @param {Record<string, Told> | undefined} all of its run
+ * @param {Record<string, ModelInstructions> | undefined} all of its run
  */
-export const toldOf = ({ told }, all) =>
+export const instructionsOf = ({ told }, all) =>
   told !== undefined && all && Object.hasOwn(all, told) ? all[told] : undefined;
 
 /**
  * @param {Step} step
- * @param {Told | undefined} told
+ * @param {ModelInstructions | undefined} told
  */
-export function toldParts(step, told) {
+export function instructionParts(step, told) {
   if (step.told === undefined) return nothing;
   if (!told) return html`<dt>Instructions</dt><dd><p class="cut">The node has left them out of this long run.</p></dd>`;
   const settings = Object.entries(told.settings ?? {});
   const instructions = told.instructions
-    ? html`<pre class="prose" tabindex="0">${bare(told.instructions)}</pre>`
+    ? html`<pre class="prose" tabindex="0">${stripControls(told.instructions)}</pre>`
     : "none";
   const toolNames =
     told.tools.length > 0
@@ -34,9 +34,9 @@ export function toldParts(step, told) {
     ${settings.length > 0 ? html`<dt>Settings</dt><dd data-settings>${settingLines}</dd>` : nothing}`;
 }
 
-/** @param {ModelAnswer} answer */
-export function answerPart({ text, calls = [] }) {
-  const replyText = text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing;
+/** @param {ModelReply} reply */
+export function replyPart({ text, calls = [] }) {
+  const replyText = text ? html`<pre class="prose" tabindex="0">${stripControls(text)}</pre>` : nothing;
   const callLines = calls.map(
     (c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`,
   );
@@ -46,7 +46,7 @@ export function answerPart({ text, calls = [] }) {
 
 /**
  * A reply in one line.
- * @param {ModelAnswer} answer
+ * @param {ModelReply} reply
  */
-export const answerLine = ({ text, calls = [] }) =>
+export const replyLine = ({ text, calls = [] }) =>
   [text, ...calls.map((c) => `→ ${c.name} ${c.arguments}`)].filter(Boolean).join(" ");

@@ -1,10 +1,10 @@
 // The outline of a run is the data behind its timeline: the epochs, the bursts of events, and the time of each message.
 // The node computes it once, and this file extends it with live events.
 
-/** @import { Event, Message, OutlineAnswer, Record, Run, Writing } from "../types.d.ts" */
+/** @import { Event, Message, OutlineResponse, Record, Run, MessageTiming } from "../types.d.ts" */
 
 /** Events that arrive at most this many ms after another one belong to the same burst. */
-const grain = 20;
+const burstMs = 20;
 
 /**
  * Whether an event withdraws its message or tool call.
@@ -37,19 +37,19 @@ const takenIn = (e) =>
     : [];
 
 export class Outline {
-  /** @type {Map<string, Writing[]>} by id. An id can begin another message after its message was withdrawn. */
+  /** @type {Map<string, MessageTiming[]>} by id. An id can begin another message after its message was withdrawn. */
   #byId = new Map();
-  /** @type {Writing[]} in the order in which they began */
+  /** @type {MessageTiming[]} in the order in which they began */
   messages = [];
 
   /**
-   * @param {OutlineAnswer} answer
+   * @param {OutlineResponse} response
    * @param {number} tail the number of events in it
    */
-  constructor(answer, tail) {
-    this.epochs = answer.epochs;
-    this.activity = answer.activity;
-    for (const m of answer.messages) this.#begin(m);
+  constructor(response, tail) {
+    this.epochs = response.epochs;
+    this.activity = response.activity;
+    for (const m of response.messages) this.#begin(m);
     this.tail = tail;
   }
 
@@ -62,7 +62,7 @@ export class Outline {
     this.tail++;
     const last = this.activity.at(-1);
     time = Math.max(time, last?.lastAt ?? 0); // the clocks of two leaders can differ
-    if (last && time - last.startedAt <= grain) last.lastAt = time;
+    if (last && time - last.startedAt <= burstMs) last.lastAt = time;
     else this.activity.push({ startedOffset: offset, startedAt: time, lastAt: time });
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
     if (waitIn(event))
@@ -73,16 +73,16 @@ export class Outline {
     }
     const id = event.messageId;
     if (!id) return;
-    const known = this.#byId.get(id)?.at(-1);
-    if (known && !known.withdrawn)
-      Object.assign(known, { lastOffset: offset, lastAt: time, withdrawn: withdraws(event) });
+    const message = this.#byId.get(id)?.at(-1);
+    if (message && !message.withdrawn)
+      Object.assign(message, { lastOffset: offset, lastAt: time, withdrawn: withdraws(event) });
     else if (/^(TEXT|REASONING)_MESSAGE_(START|CHUNK)$/.test(event.type)) {
       const role = event.type.startsWith("R") ? "reasoning" : (event.role ?? "assistant");
       this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
     }
   }
 
-  /** @param {Writing} m */
+  /** @param {MessageTiming} m */
   #begin(m) {
     this.messages.push(m);
     this.#byId.set(m.messageId, [...(this.#byId.get(m.messageId) ?? []), m]);

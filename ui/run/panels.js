@@ -8,7 +8,7 @@ import { isRunning, outcome, took } from "./tool-call.js";
 /** @import { Moment } from "./at-offset.js" */
 
 /** How many tool calls are shown. */
-const most = 100;
+const maxCalls = 100;
 
 /**
  * @param {Moment} moment
@@ -20,8 +20,8 @@ export function toolsPanel({ tools, run }, find, now) {
   const found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
   if (found.length === 0)
     return html`<p class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
-  const shown = found.slice(-most).reverse();
-  const longest = Math.max(1, ...shown.map((t) => took(t, run, now) ?? 0));
+  const visibleCalls = found.slice(-maxCalls).reverse();
+  const longest = Math.max(1, ...visibleCalls.map((t) => took(t, run, now) ?? 0));
   /** @param {Moment["tools"][number]} call */
   const callRow = (call) => {
     const lastOffsetAfter = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
@@ -32,12 +32,12 @@ export function toolsPanel({ tools, run }, find, now) {
       <td class="number dim">${clock(call.startedAt)}</td></tr>`;
   };
   const limitNote =
-    found.length > most
-      ? html`<p class="dim">These are the newest ${most} of ${count(found.length, "call")}. Use Find to see others.</p>`
+    found.length > maxCalls
+      ? html`<p class="dim">These are the newest ${maxCalls} of ${count(found.length, "call")}. Use Find to see others.</p>`
       : nothing;
   return html`<table class="tools" aria-label="Tool calls">
     <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th scope="col" class="number">Began</th></tr></thead>
-    <tbody>${repeat(shown, (call) => call.toolCallId, callRow)}</tbody></table>
+    <tbody>${repeat(visibleCalls, (call) => call.toolCallId, callRow)}</tbody></table>
     ${limitNote}`;
 }
 

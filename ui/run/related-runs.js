@@ -3,7 +3,7 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, Problem, runPath } from "../api/request.js";
-import { named } from "../list-summary.js";
+import { titleCell } from "../list-summary.js";
 import { ago, briefId, count } from "../text/format.js";
 import { either, status } from "../waiting-runs.js";
 
@@ -12,7 +12,7 @@ import { either, status } from "../waiting-runs.js";
 /** @typedef {{runs: Run[], nextCursor?: string}} Children the first ones */
 
 /** How many children the run view shows. */
-const most = 20;
+const maxChildren = 20;
 
 /**
  * Reads the first children of a run.
@@ -22,7 +22,7 @@ const most = 20;
 export async function childrenOf(id) {
   try {
     return await get(
-      `/v1/runs?${new URLSearchParams({ callerRunId: id, order: "asc", summary: "true", limit: String(most) })}`,
+      `/v1/runs?${new URLSearchParams({ callerRunId: id, order: "asc", summary: "true", limit: String(maxChildren) })}`,
     );
   } catch (e) {
     if (e instanceof Problem && e.status === 403) return { runs: [] }; // this user can see the run, but no lists
@@ -63,7 +63,7 @@ const childRow = (r) => {
     ? html` <small class="dim" title="Runs if its caller ends as ${either(r.deferOn)}">deferred</small>`
     : nothing;
   return html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
-      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}${deferredMark}</td><td>${ago(r.updatedAt)}</td></tr>`;
+      ${titleCell(address(r.runId), r.runId, r.summary)}<td>${status(r)}${deferredMark}</td><td>${ago(r.updatedAt)}</td></tr>`;
 };
 
 /**
@@ -74,9 +74,9 @@ const childRow = (r) => {
  */
 export function childrenTable(id, children, until, live) {
   const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [];
-  const more = children?.nextCursor && runs.length === most;
+  const more = children?.nextCursor && runs.length === maxChildren;
   if (runs.length === 0) return nothing;
-  const heading = more ? `The first ${most} child runs. Show all` : count(runs.length, "child run");
+  const heading = more ? `The first ${maxChildren} child runs. Show all` : count(runs.length, "child run");
   return html`<section class="children" aria-label="Child runs">
     <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${heading}</a></h2>
     <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>

@@ -1,7 +1,7 @@
 // The buttons that continue a failed or lost run, or the link to the run that does so.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { hasLevel, isUpgraded, lifetimesLevel, may } from "../api/permissions.js";
-import { Latest } from "../api/latest-request.js";
+import { LatestRequest } from "../api/latest-request.js";
 import { get, post, Problem, runPath } from "../api/request.js";
 import { withoutHashes } from "./steps.js";
 
@@ -31,7 +31,7 @@ const risks = new Map([
   ["child", () => "The child that has failed this run cannot be retried, so the call may fail again."],
 ]);
 
-export class Retry {
+export class RetryButton {
   #sending = false;
   /** Why the cluster has refused a retry that force would allow. */
   #risk = "";
@@ -44,7 +44,7 @@ export class Retry {
     this.frame = frame;
     this.runId = runId;
     this.threadId = threadId;
-    this.next = new Latest((/** @type {string} */ _) => retryOf(runId, threadId), frame.draw, frame.fail);
+    this.next = new LatestRequest((/** @type {string} */ _) => retryOf(runId, threadId), frame.draw, frame.fail);
   }
 
   /** @param {Run} run as it is now */
@@ -106,14 +106,14 @@ export class Retry {
       if (!(e instanceof Problem)) {
         this.frame.notice("The node does not respond at the moment. Try it again.");
       } else if (e.body?.again) {
-        if (confirm(repetition(e, label))) await this.#send({ ...options, force: true });
+        if (confirm(rerunWarning(e, label))) await this.#send({ ...options, force: true });
       } else {
         this.#risk = riskOf(e);
         this.frame.notice(this.#risk || (reasons.get(e.body?.reason) ?? e.message));
       }
     }
     this.#sending = false;
-    this.next.again();
+    this.next.reload();
   }
 }
 
@@ -131,7 +131,7 @@ function riskOf({ body }) {
  * @param {Problem} refusal
  * @param {(name: string) => string} label
  */
-function repetition(refusal, label) {
+function rerunWarning(refusal, label) {
   /** @type {{names: string[], omitted: number}} */
   const { names, omitted } = refusal.body?.again ?? {};
   return [

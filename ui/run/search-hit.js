@@ -1,5 +1,5 @@
 // When the user opens a run from a search result, this scrolls to the message and highlights the search words.
-import { places, wordsOf } from "../text/search-highlight.js";
+import { matchRanges, wordsOf } from "../text/search-highlight.js";
 
 /** @import { Moment } from "./at-offset.js" */
 
@@ -9,7 +9,7 @@ import { places, wordsOf } from "../text/search-highlight.js";
  * @param {Moment} moment
  * @param {string} id
  */
-export function reach({ messages, omitted }, id) {
+export function messagesNeededFor({ messages, omitted }, id) {
   let i = messages.findIndex((m) => (m.id ?? "") === id);
   const { role, toolCallId } = messages[i] ?? {};
   if (role === "tool") i = messages.findIndex((m) => m.toolCalls?.some((c) => c.id === toolCallId));
@@ -57,7 +57,7 @@ function rangesIn(message, words) {
     if (parent.closest("header, .arguments, .result, .took")) continue;
     // A result is another message.
     if (parent.closest("[data-result-id]") !== message.closest("[data-result-id]")) continue;
-    for (const { from, to } of places(text.nodeValue ?? "", words)) {
+    for (const { from, to } of matchRanges(text.nodeValue ?? "", words)) {
       const range = new Range();
       range.setStart(text, from);
       range.setEnd(text, to);

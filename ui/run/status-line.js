@@ -9,9 +9,9 @@ import { lasted } from "./imported-times.js";
 /** @import { Moment } from "./at-offset.js" */
 
 /** A run that writes nothing for this long, in ms, is called silent. */
-const quiet = 3000;
+const silentAfterMs = 3000;
 /** After a silence of this many ms, the line becomes a warning. */
-const long = 10_000;
+const warnAfterMs = 10_000;
 
 /** @typedef {{text: string, tone: "" | "good" | "warn" | "bad"}} StatusLine */
 
@@ -22,7 +22,7 @@ const long = 10_000;
  * @param {boolean} [explained] the web UI shows the cause of the run's failure
  * @returns {StatusLine}
  */
-export function sentence({ run, tools }, live, waitsFor, explained) {
+export function statusSentence({ run, tools }, live, waitsFor, explained) {
   const now = live ? Date.now() : run.updatedAt;
   const stopped = live ? whyItStopped(run) : undefined;
   if (stopped) return { text: stopped, tone: run.ended ? "" : "warn" };
@@ -107,7 +107,7 @@ function liveActivity(run, running, now, waitsFor) {
   const isExpired = run.lease?.state === "lapsed";
   const lease = leaseRemark(run, waitsFor);
   if (run.wait) {
-    const lacksHost = run.wait.for === "host" && silence > quiet && !waitsFor;
+    const lacksHost = run.wait.for === "host" && silence > silentAfterMs && !waitsFor;
     return { text: whyItWaits(run) + lease, tone: lacksHost ? "warn" : "" };
   }
   if (waitsFor && !isExpired) {
@@ -115,12 +115,12 @@ function liveActivity(run, running, now, waitsFor) {
     const text = hasHost ? `Continues after its wait for ${awaited(waitsFor)}.` : `Waits for ${awaited(waitsFor)}.`;
     return { text, tone: "" };
   }
-  const tone = isExpired || silence > long ? "warn" : "good";
+  const tone = isExpired || silence > warnAfterMs ? "warn" : "good";
   const calls = running.map((call) => `${call.name} has been running${runningTime(call, run, now)}`);
   if (calls.length > 0) return { text: `${list(calls)}.${lease}`, tone };
   if (run.tail === 0) return { text: `No event yet.${lease}`, tone };
   const silenceText = silence < 60_000 ? counting(silence) : roughly(silence);
-  const activity = silence > quiet ? `No event for ${silenceText}.` : "Is writing.";
+  const activity = silence > silentAfterMs ? `No event for ${silenceText}.` : "Is writing.";
   return { text: activity + lease, tone };
 }
 

@@ -1,7 +1,7 @@
 // The steps on the timeline: each step is a bar, and the steps inside it are below it.
 import { nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { count, duration, shortened } from "../text/format.js";
-import { namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
+import { stepNamer, spansOf, statusOf, treeOf, attemptCount } from "./steps.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
 /** @import { Scale } from "./timeline-scale.js" */
@@ -13,10 +13,11 @@ import { namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
  */
 
 /**
- * Steps that would need more rows are only in the view "Steps". Bars that are narrower than `thin` pixels are joined.
+ * Steps that would need more rows are only in the view "Steps". Bars that are narrower than `minBarWidth` pixels are
+ * joined.
  */
-const mostRows = 6;
-const thin = 6;
+const maxRows = 6;
+const minBarWidth = 6;
 
 /**
  * Arranges steps in rows. A step takes the first free row below its parent.
@@ -31,18 +32,18 @@ export function arrangeSteps(steps, scale, until) {
    * @param {Branch} branch
    * @param {number} top
    */
-  const place = ({ step, children }, top) => {
+  const addBar = ({ step, children }, top) => {
     const spans = spansOf(step, until);
     const start = scale.x(spans[0].from);
     const stop = scale.x(spans[spans.length - 1].to);
     const x = Math.min(scale.width - 3, start);
     const end = Math.max(x + 3, stop);
-    for (let n = top; n < mostRows; n++) {
+    for (let n = top; n < maxRows; n++) {
       rows[n] ??= [];
       const row = rows[n];
       const last = row.at(-1);
-      const lastIsShort = last && (last.steps > 1 || last.end - last.x < thin);
-      if (lastIsShort && end - x < thin && x >= last.x && x - last.end < 2) {
+      const lastIsShort = last && (last.steps > 1 || last.end - last.x < minBarWidth);
+      if (lastIsShort && end - x < minBarWidth && x >= last.x && x - last.end < 2) {
         last.end = Math.max(last.end, end);
         last.steps++;
         // A joined bar shows the status of a step that has not finished.
@@ -52,11 +53,11 @@ export function arrangeSteps(steps, scale, until) {
       } else {
         row.push({ x, end, step, spans, steps: 1 });
       }
-      for (const child of children) place(child, n + 1);
+      for (const child of children) addBar(child, n + 1);
       return;
     }
   };
-  for (const root of treeOf(steps)) place(root, 0);
+  for (const root of treeOf(steps)) addBar(root, 0);
   return rows;
 }
 
@@ -64,17 +65,17 @@ export function arrangeSteps(steps, scale, until) {
  * @param {Bar[][]} rows
  * @param {NamedCall[]} tools
  * @param {Scale} scale
- * @param {{y: number, height: number, row: number}} place in pixels
+ * @param {{y: number, height: number, row: number}} layout in pixels
  */
 export function drawSteps(rows, tools, scale, { y, height, row }) {
-  const nameOf = namer(tools);
+  const nameOf = stepNamer(tools);
   return rows.map((bars, n) =>
     bars.map(({ x, end, step, spans, steps }) => {
       const top = y + n * row;
       const name = steps > 1 ? count(steps, "step") : nameOf(step);
-      const repeated = steps === 1 && tries(step) > 1;
+      const repeated = steps === 1 && attemptCount(step) > 1;
       const took = step.endedAt === undefined ? "" : `, ${duration(Math.max(0, step.endedAt - step.startedAt))}`;
-      const attempts = repeated ? `, ${count(tries(step), "attempt")}` : "";
+      const attempts = repeated ? `, ${count(attemptCount(step), "attempt")}` : "";
       const words = steps > 1 ? name : `${name}: ${statusOf(step)}${took}${attempts}`;
       const attemptBars = repeated
         ? spans.map(({ from, to, status }) => {
@@ -82,7 +83,7 @@ export function drawSteps(rows, tools, scale, { y, height, row }) {
             return svg`<rect data-status=${status} x=${left} y=${top} width=${Math.max(3, scale.x(to) - left)} height=${height} rx="3"/>`;
           })
         : nothing;
-      const label = shortened(repeated ? `${name} ×${tries(step)}` : name, end - x);
+      const label = shortened(repeated ? `${name} ×${attemptCount(step)}` : name, end - x);
       return svg`<g class="span" data-step=${step.name} data-status=${step.status}>
       <rect class=${repeated ? "between" : ""} x=${x} y=${top} width=${end - x} height=${height} rx="3"/>
       ${attemptBars}

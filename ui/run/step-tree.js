@@ -1,22 +1,22 @@
 // The view "Steps": the tree of a run's steps. A step opens to its attempts, its result and its error.
 import { html, nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
-import { bare, output } from "../text/markup.js";
+import { stripControls, output } from "../text/markup.js";
 import { bytes, count, counting, dateAndTime, duration, epochMark, exactClock, number, short } from "../text/format.js";
 import { sumOf, tokensInWords } from "../token-counts.js";
-import { answerLine, answerPart, toldOf, toldParts } from "./model-call.js";
+import { replyLine, replyPart, instructionsOf, instructionParts } from "./model-call.js";
 import { Scale } from "./timeline-scale.js";
-import { isOpen, namer, spansOf, statusOf, treeOf, tries, withoutHashes } from "./steps.js";
+import { isOpen, stepNamer, spansOf, statusOf, treeOf, attemptCount, withoutHashes } from "./steps.js";
 
-/** @import { Drawn, NamedCall, Step, Told } from "../types.d.ts" */
+/** @import { Drawn, NamedCall, Step, ModelInstructions } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
 /** @import { Branch, Span } from "./steps.js" */
 
 /**
- * @typedef {object} Shown
+ * @typedef {object} StepTreeProps
  * @property {Step[]} steps
  * @property {number} omitted how many steps the node has left out
- * @property {Record<string, Told> | undefined} told
+ * @property {Record<string, ModelInstructions> | undefined} told
  * @property {NamedCall[]} tools
  * @property {string | undefined} retryOf
  * @property {Outline | undefined} outline
@@ -28,30 +28,30 @@ import { isOpen, namer, spansOf, statusOf, treeOf, tries, withoutHashes } from "
  */
 
 /** How many steps are shown at first, and how many each click adds. Deeper steps are not indented further. */
-const first = 200;
-const deepest = 6;
+const pageSize = 200;
+const maxIndent = 6;
 
-export class Tree {
-  #most = first;
+export class StepTree {
+  #maxRows = pageSize;
 
   /** @param {() => void} draw */
   constructor(draw) {
     this.draw = draw;
   }
 
-  /** @param {Shown} shown */
-  panel(shown) {
-    const { steps, omitted, tools, outline, now, picked } = shown;
-    const nameOf = namer(tools);
-    const wanted = shown.find.toLowerCase();
+  /** @param {StepTreeProps} props */
+  panel(props) {
+    const { steps, omitted, tools, outline, now, picked } = props;
+    const nameOf = stepNamer(tools);
+    const wanted = props.find.toLowerCase();
     const matches = (/** @type {Step} */ s) =>
       [
         nameOf(s),
         s.name,
         statusOf(s),
-        s.answer ? answerLine(s.answer) : s.result,
+        s.answer ? replyLine(s.answer) : s.result,
         s.error,
-        toldOf(s, shown.told)?.instructions,
+        instructionsOf(s, props.told)?.instructions,
         ...models(s),
       ]
         .join("\n")
@@ -67,7 +67,7 @@ export class Tree {
       return html`<p class="empty">${steps.length > 0 ? "No step contains this." : "No step has begun."}</p>`;
     // The newest steps are shown, and earlier ones back to the open step.
     const pickedIndex = all.findIndex((b) => b.step.name === picked);
-    const newestFrom = Math.max(0, all.length - this.#most);
+    const newestFrom = Math.max(0, all.length - this.#maxRows);
     const rows = all.slice(pickedIndex < 0 ? newestFrom : Math.min(pickedIndex, newestFrom));
     const scale = outline?.activity.length ? new Scale(outline.activity, now, 100) : undefined;
     const calls = new Map(tools.map((t) => [t.toolCallId, t]));
@@ -76,7 +76,7 @@ export class Tree {
       return tool ? `${tool.name} (${name})` : withoutHashes(name);
     };
     const showEarlier = () => {
-      this.#most = rows.length + first;
+      this.#maxRows = rows.length + pageSize;
       this.draw();
     };
     /** @param {Branch} branch */
@@ -88,16 +88,16 @@ export class Tree {
       const open = step.name === picked;
       const call = calls.get(step.toolCallId ?? "");
       const bars = scale ? waterfall(spans, scale) : html`<span></span>`;
-      const expanded = open ? details(step, spans, call, toldOf(step, shown.told)) : nothing;
-      const retryButton = hasAnswered(step, call) ? nothing : shown.retry(step, label);
-      return html`<li data-step=${step.name} data-status=${step.status} data-depth=${Math.min(deepest, depth)}>
-          <button class="step" aria-expanded=${String(open)} @click=${() => shown.pick(open ? null : step.name)}>
+      const expanded = open ? details(step, spans, call, instructionsOf(step, props.told)) : nothing;
+      const retryButton = hasResultForEarlierCall(step, call) ? nothing : props.retry(step, label);
+      return html`<li data-step=${step.name} data-status=${step.status} data-depth=${Math.min(maxIndent, depth)}>
+          <button class="step" aria-expanded=${String(open)} @click=${() => props.pick(open ? null : step.name)}>
             <span class="what"><span class="name">${nameOf(step)}</span>${marks(step)}</span>
             ${bars}<span class="took">${took(step, now)}</span>${gist(step, call)}</button>
           ${expanded}${retryButton}</li>`;
     };
-    const retryNote = shown.retryOf
-      ? html`<p class="dim before">The steps that had finished before are in <a href="/ui/runs/${encodeURIComponent(shown.retryOf)}?tab=steps">the run that this one retries</a>.</p>`
+    const retryNote = props.retryOf
+      ? html`<p class="dim before">The steps that had finished before are in <a href="/ui/runs/${encodeURIComponent(props.retryOf)}?tab=steps">the run that this one retries</a>.</p>`
       : nothing;
     const earlierButton =
       rows.length < all.length
@@ -120,7 +120,7 @@ const models = (step) => [...new Set(step.usage?.flatMap((u) => (u?.model ? [Str
 const marks = (step) => {
   const statusMark = step.status === "finished" ? nothing : html` <b class="state">${statusOf(step)}</b>`;
   const attemptsMark =
-    tries(step) > 1 ? html` <span class="attempts">${count(tries(step), "attempt")}</span>` : nothing;
+    attemptCount(step) > 1 ? html` <span class="attempts">${count(attemptCount(step), "attempt")}</span>` : nothing;
   return html`${statusMark}${attemptsMark}`;
 };
 
@@ -140,7 +140,7 @@ function took(step, now) {
  * @param {Step} step
  * @param {NamedCall | undefined} call
  */
-function hasAnswered(step, call) {
+function hasResultForEarlierCall(step, call) {
   if (!call || (call.startedOffset ?? 0) > step.offset) return false;
   return step.status === "finished" || call.resultOffset !== undefined;
 }
@@ -157,11 +157,11 @@ function gist(step, call) {
   const usage = [models(step).join(", "), tokens].filter(Boolean).join(" · ");
   const error = step.error ?? (isOpen(step) ? step.attempts.at(-1)?.error : undefined);
   const until = step.status === "waiting" && step.until ? `until ${dateAndTime(step.until)}` : "";
-  const modelLine = [usage, step.answer && answerLine(step.answer)].filter(Boolean).join(" · ");
+  const modelLine = [usage, step.answer && replyLine(step.answer)].filter(Boolean).join(" · ");
   const resultLine = error ? "" : [call?.arguments, step.result && `← ${step.result}`].filter(Boolean).join(" ");
   const plain = modelLine || until || resultLine;
-  const plainLine = plain ? html`<span class="gist">${bare(plain.slice(0, 300))}</span>` : nothing;
-  const errorLine = error ? html`<span class="gist bad">${bare(error.slice(0, 300))}</span>` : nothing;
+  const plainLine = plain ? html`<span class="gist">${stripControls(plain.slice(0, 300))}</span>` : nothing;
+  const errorLine = error ? html`<span class="gist bad">${stripControls(error.slice(0, 300))}</span>` : nothing;
   return html`${plainLine}${errorLine}`;
 }
 
@@ -199,7 +199,7 @@ function attemptsPart(step, spans) {
     return html`<li data-status=${status}>
       <span>${position}.</span> <span>${exactClock(from)}</span> <span>${lasted}</span>
       <b class="state">${statusOf({ ...step, status })}</b> <span class="host" title=${host ?? nothing}>${epoch} ${host}</span>
-      ${attempt.error && isNewError ? html`<span class="why">${bare(attempt.error)}</span>` : nothing}</li>`;
+      ${attempt.error && isNewError ? html`<span class="why">${stripControls(attempt.error)}</span>` : nothing}</li>`;
   });
   return part(spans.length > 1 ? "Attempts" : "Attempt", html`<ol class="tries">${items}</ol>`);
 }
@@ -218,12 +218,12 @@ function modelPart({ usage }) {
 function errorPart({ error, stack }) {
   if (error === undefined) return nothing;
   const text = stack?.includes(error) ? stack : [error, stack].filter(Boolean).join("\n\n");
-  return part("Error", html`<pre tabindex="0">${bare(text)}</pre>`);
+  return part("Error", html`<pre tabindex="0">${stripControls(text)}</pre>`);
 }
 
 /** @param {Step} step */
 function resultPart(step) {
-  if (step.answer) return answerPart(step.answer);
+  if (step.answer) return replyPart(step.answer);
   if (step.result === undefined) return nothing;
   const fullBytes = step.resultBytes ?? 0;
   const isCut = fullBytes > new TextEncoder().encode(step.result ?? "").length;
@@ -235,7 +235,7 @@ function resultPart(step) {
  * @param {Step} step
  * @param {(Span & {host?: string})[]} spans
  * @param {NamedCall | undefined} call
- * @param {Told | undefined} told
+ * @param {ModelInstructions | undefined} told
  */
 function details(step, spans, call, told) {
   const nameLine = part(
@@ -245,7 +245,7 @@ function details(step, spans, call, told) {
   return html`<dl class="details">
     ${attemptsPart(step, spans)}
     ${modelPart(step)}
-    ${toldParts(step, told)}
+    ${instructionParts(step, told)}
     ${call?.arguments ? part("Arguments", output(call.arguments)) : nothing}
     ${errorPart(step)}
     ${resultPart(step)}

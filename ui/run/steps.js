@@ -3,26 +3,26 @@
 import { may } from "../api/permissions.js";
 import { get, getExact, isTemporary, Problem, runPath } from "../api/request.js";
 
-/** @import { Attempt, Failure, Message, NamedCall, Run, Step, StepsAnswer } from "../types.d.ts" */
+/** @import { Attempt, Failure, Message, NamedCall, Run, Step, StepsResponse } from "../types.d.ts" */
 
 /** @typedef {{step: Step, depth: number, children: Branch[]}} Branch a step with the steps inside it */
 
 /** @typedef {Failure & {step?: Step, outer?: string}} Cause */
 
-/** @type {StepsAnswer} */
+/** @type {StepsResponse} */
 export const noSteps = { steps: [] };
 
 /**
  * Reads the steps of a run, if the credential and the node allow it.
  * @param {Run} run
- * @returns {Promise<StepsAnswer>}
+ * @returns {Promise<StepsResponse>}
  */
 export async function stepsOf(run) {
   if (!may("write", run)) return noSteps;
   try {
-    /** @type {StepsAnswer} */
-    const answer = await getExact(`${runPath(run.runId)}/steps`);
-    return { ...answer, steps: joinFailedCalls(answer.steps) };
+    /** @type {StepsResponse} */
+    const response = await getExact(`${runPath(run.runId)}/steps`);
+    return { ...response, steps: joinFailedCalls(response.steps) };
   } catch (e) {
     // A ticket can name a grant that its key does not have, and an older node does not know the route.
     if (!isTemporary(e) || (e instanceof Problem && e.code === "upgrade_pending")) return noSteps;
@@ -39,7 +39,7 @@ const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
  * @param {Step[]} steps
  */
 function joinFailedCalls(steps) {
-  const shown = new Map(steps.map((step) => [step.name, step]));
+  const byStepName = new Map(steps.map((step) => [step.name, step]));
   /**
    * The last model steps that have failed in a row, by their parent.
    * @type {Map<string | undefined, Step[]>}
@@ -50,10 +50,10 @@ function joinFailedCalls(steps) {
     const isMark = gaveUp.test(step.error ?? "");
     failed.set(step.parent, step.status === "failed" && !isMark ? [...requests, step] : []);
     if (!isMark || requests.length === 0) continue;
-    for (const { name } of [...requests.slice(1), step]) shown.delete(name);
-    shown.set(requests[0].name, asAttempts(requests));
+    for (const { name } of [...requests.slice(1), step]) byStepName.delete(name);
+    byStepName.set(requests[0].name, asAttempts(requests));
   }
-  return [...shown.values()];
+  return [...byStepName.values()];
 }
 
 /**
@@ -140,7 +140,7 @@ const isWait = ({ until, attempts }) => until !== undefined && attempts.every((a
  * How often a step was tried.
  * @param {Step} step
  */
-export const tries = (step) => (isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0));
+export const attemptCount = (step) => (isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0));
 
 /** What the packages add to the name of a step, so that the next host finds it again. */
 const hashes = [
@@ -167,7 +167,7 @@ function nodeOf(name) {
  * their own labels with "%".
  * @param {NamedCall[]} calls
  */
-export function namer(calls) {
+export function stepNamer(calls) {
   const names = new Map(calls.map((c) => [c.toolCallId, c.name]));
   return (/** @type {Step} */ { name, label }) => {
     const node = nodeOf(name);
@@ -229,7 +229,7 @@ export function spansOf(step, now) {
  * Why a run has failed: the agent's exception, and the step that it came from. If the agent has only let the error of a
  * step pass, the cause is that error, and `outer` is the agent's stack. Older packages store no exception. Then the
  * cause is the error of the last step.
- * @param {StepsAnswer} answer
+ * @param {StepsResponse} response
  * @returns {Cause | undefined}
  */
 export function causeOf({ steps, failure }) {

@@ -10,15 +10,15 @@ import { Scale } from "./timeline-scale.js";
 /** @import { Outline } from "./outline.js" */
 
 /** Rows, in pixels from the top: the epochs' names, the number of events, the messages, the steps and tool calls. */
-const names = 14;
+const epochLabelY = 14;
 const events = { y: 20, height: 28 };
-const talk = { y: 52, height: 7 };
+const messageRow = { y: 52, height: 7 };
 const calls = { y: 66, height: 16, row: 20 };
-const mostRows = 5;
-const axis = 18;
+const maxRows = 5;
+const axisHeight = 18;
 
 /**
- * @typedef {object} Shown
+ * @typedef {object} TimelineProps
  * @property {Outline} outline
  * @property {Call[]} tools
  * @property {Step[]} steps
@@ -37,7 +37,7 @@ const axis = 18;
  */
 let last = { key: "" };
 
-/** @param {Shown} shown */
+/** @param {TimelineProps} shown */
 export function timeline({ outline, tools, steps, earlierCalls, width, offset, live, open, go, openStep }) {
   if (outline.activity.length === 0) return html`<div class="timeline empty">No event yet.</div>`;
   const until = open ? Math.floor(Date.now() / 1000) * 1000 : outline.to;
@@ -55,7 +55,7 @@ export function timeline({ outline, tools, steps, earlierCalls, width, offset, l
   };
   return html`<svg class="timeline" role="img" aria-label="Timeline: ${words}" width=${width} height=${height} viewBox="0 0 ${width} ${height}"
       data-epochs=${outline.epochs.length} data-silences=${scale.silences.length} @click=${pick}>
-    ${drawing}<path class="playhead" data-live=${String(live)} d="M${head} 0V${height - axis + 2}"/></svg>`;
+    ${drawing}<path class="playhead" data-live=${String(live)} d="M${head} 0V${height - axisHeight + 2}"/></svg>`;
 }
 
 /**
@@ -76,16 +76,16 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
     until,
   );
   const top = calls.y + stepRows.length * calls.row;
-  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axis;
-  const floor = height - axis;
+  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axisHeight;
+  const floor = height - axisHeight;
   const epochBands = epochs(outline, steps, scale).map(
     (e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
       <rect x=${e.x} width=${e.width} height=${floor}/><rect class="edge" x=${e.x} width=${e.width} height="2"/>
-      <text x=${e.x + 5} y=${names}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`,
+      <text x=${e.x + 5} y=${epochLabelY}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`,
   );
   const messageBars = messages(outline, scale).map((m) => {
     const tooltip = m.withdrawn ? svg`<title>withdrawn</title>` : nothing;
-    return svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2">${tooltip}</rect>`;
+    return svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${messageRow.y} width=${m.width} height=${messageRow.height} rx="2">${tooltip}</rect>`;
   });
   const callBars = rows.map((row, i) =>
     row.map((b) => {
@@ -131,7 +131,7 @@ function silence(s, waitsFor, floor) {
       ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>`
       : nothing;
   const reason = waitsFor ? `Waited for ${awaited(waitsFor)}:` : "No event for";
-  return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${names + 4} width=${s.width} height=${floor - names - 4}/>
+  return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${epochLabelY + 4} width=${s.width} height=${floor - epochLabelY - 4}/>
     ${label}
     <title>${reason} ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`;
 }
@@ -232,7 +232,7 @@ function arrange(tools, scale, until) {
     let row = rows.find((row) => end(row) <= x + 0.5);
     if (!row) {
       // When no more rows are allowed, calls overlap in the last one.
-      if (rows.length < mostRows) rows.push([]);
+      if (rows.length < maxRows) rows.push([]);
       row = rows[rows.length - 1];
     }
     row.push({

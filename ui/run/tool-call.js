@@ -1,7 +1,7 @@
 // A tool call: its name, its arguments, how long it took, and its result.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { statusOfResult } from "../interrupts/call-status.js";
-import { bare, output } from "../text/markup.js";
+import { stripControls, output } from "../text/markup.js";
 import { bytes, counting, duration } from "../text/format.js";
 import { importOf } from "./imported-times.js";
 
@@ -60,7 +60,7 @@ const withoutData = (name, value) =>
  * @param {string} text
  */
 function brief(text) {
-  const line = bare(text.slice(0, 400)).replace(/\s+/g, " ").trim();
+  const line = stripControls(text.slice(0, 400)).replace(/\s+/g, " ").trim();
   return line.length > 160 ? line.slice(0, 160) + "…" : line;
 }
 
@@ -89,24 +89,24 @@ function label(status) {
 
 /**
  * @param {{id: string, function: {name: string, arguments: string}}} call as the message has it
- * @param {Call | undefined} known as the history of tool calls has it
+ * @param {Call | undefined} historyEntry as the history of tool calls has it
  * @param {Message | undefined} result
  * @param {Run} run
  * @param {number} now
  * @param {CallStatus} [decided] what the interrupts and the other runs say about the call
  */
-export function toolCall(call, known, result, run, now, decided) {
+export function toolCall(call, historyEntry, result, run, now, decided) {
   const args = call.function.arguments ?? "";
-  const runs = isRunning(known, run);
-  const ms = known && took(known, run, now);
+  const isActive = isRunning(historyEntry, run);
+  const ms = historyEntry && took(historyEntry, run, now);
   const text = result ? contentText(result.content) : "";
   const ofResult = result && statusOfResult(result);
-  const stored = known ? outcome(known) : (decided ?? ofResult ?? "unfinished");
+  const stored = historyEntry ? outcome(historyEntry) : (decided ?? ofResult ?? "unfinished");
   const status = decided ?? (ofResult === "denied" ? ofResult : stored);
-  const timing = runs
+  const timing = isActive
     ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
     : html`${ms === undefined ? "" : duration(ms)}${label(status)}`;
-  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${runs}>
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${isActive}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
       <span class="took">${timing}</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>

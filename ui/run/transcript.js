@@ -8,11 +8,11 @@ import { clock, count, duration, epochColour, exactClock } from "../text/format.
 import { awaited } from "../waiting-runs.js";
 import { contentText, toolCall } from "./tool-call.js";
 
-/** @import { Call, CallStatus, Drawn, Epoch, Message, Run, Writing } from "../types.d.ts" */
+/** @import { Call, CallStatus, Drawn, Epoch, Message, Run, MessageTiming } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
 
 /**
- * @typedef {object} Shown
+ * @typedef {object} TranscriptProps
  * @property {Message[]} messages
  * @property {number} omitted how many older messages there are
  * @property {Call[]} tools
@@ -27,15 +27,15 @@ import { contentText, toolCall } from "./tool-call.js";
  * @property {() => void} more loads older messages
  */
 
-/** @param {Shown} shown */
+/** @param {TranscriptProps} shown */
 export function transcript({ messages, omitted, tools, statuses, run, now, outline, find = "", above, runIds, more }) {
   const results = new Map(messages.filter((m) => m.role === "tool").map((m) => [m.toolCallId, m]));
   const called = new Set(messages.flatMap((m) => m.toolCalls?.map((c) => c.id) ?? []));
   const known = new Map(tools.map((t) => [t.toolCallId, t]));
   // A result is shown inside its call. If the call is among the older messages, so is its result.
-  const own = messages.filter((m) => m.role !== "tool" || (!called.has(m.toolCallId ?? "") && omitted === 0));
+  const standalone = messages.filter((m) => m.role !== "tool" || (!called.has(m.toolCallId ?? "") && omitted === 0));
   const wanted = find.toLowerCase();
-  const shown = wanted ? own.filter((m) => words(m, results).includes(wanted)) : own;
+  const visibleMessages = wanted ? standalone.filter((m) => searchableText(m, results).includes(wanted)) : standalone;
   const notes = outline && !wanted ? new Notes(outline, run.tail, omitted > 0) : undefined;
 
   /** @param {Message} m */
@@ -59,7 +59,8 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
       ${picture(m) ?? body(m)}
       ${toolCalls}</article>`;
   };
-  const drawn = shown.map((m) => ({ id: m.id, drawn: message(m) })); // in this order, for the notes between them
+  // In this order, for the notes between them.
+  const drawn = visibleMessages.map((m) => ({ id: m.id, drawn: message(m) }));
   const emptyText = wanted ? "No message or tool call contains this." : "Nothing was said yet.";
   const messageList = repeat(
     drawn,
@@ -70,14 +71,14 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
     ${omitted > 0 ? html`<button class="earlier" @click=${more}>${count(omitted, "earlier message")}</button>` : nothing}
     ${messageList}
     ${notes?.before(Infinity)}
-    ${shown.length > 0 ? nothing : html`<p class="empty">${emptyText}</p>`}`;
+    ${visibleMessages.length > 0 ? nothing : html`<p class="empty">${emptyText}</p>`}`;
 }
 
 /** @param {Message} m */
 function who(m) {
   if (isSummary(m)) return "summary for the model";
-  const speaker = m.name ?? m.role;
-  return m.subagentRunId ? `${speaker} in subagent ${m.subagentRunId}` : speaker;
+  const author = m.name ?? m.role;
+  return m.subagentRunId ? `${author} in subagent ${m.subagentRunId}` : author;
 }
 
 /**
@@ -105,7 +106,7 @@ function picture({ activityType, content }) {
  * @param {Message} m
  * @param {Map<string | undefined, Message>} results
  */
-const words = (m, results) =>
+const searchableText = (m, results) =>
   [
     m.role,
     contentText(m.content),
@@ -126,9 +127,9 @@ class Notes {
   /**
    * @param {Outline} outline
    * @param {number} offset the shown moment
-   * @param {boolean} begun there are older messages
+   * @param {boolean} hasOlderMessages there are older messages
    */
-  constructor(outline, offset, begun) {
+  constructor(outline, offset, hasOlderMessages) {
     /** @type {Note[]} */
     const starts = outline.epochs
       .slice(1)
@@ -144,7 +145,7 @@ class Notes {
       .map((m) => ({ at: m.startedOffset, draw: () => withdrawal(m) }));
     /** @type {Note[]} */
     this.left = [...starts, ...withdrawals].sort((a, b) => a.at - b.at);
-    this.begun = begun;
+    this.begun = hasOlderMessages;
   }
 
   /**
@@ -195,7 +196,7 @@ function takeover(epoch, outline) {
 
 /**
  * The link leads to the last moment at which the message was there.
- * @param {Writing} m
+ * @param {MessageTiming} m
  */
 function withdrawal(m) {
   return html`<p class="withdrawn" role="note" data-withdrawn-id=${m.messageId}>

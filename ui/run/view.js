@@ -1,32 +1,32 @@
 // The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
 // navigation. layout.js has the markup.
 import { get, getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
-import { Latest, paced } from "../api/latest-request.js";
-import { Cards } from "../interrupts/cards.js";
-import { EndKeeper } from "../auto-scroll.js";
-import { lastMember } from "../text/json.js";
+import { LatestRequest, paced } from "../api/latest-request.js";
+import { InterruptCards } from "../interrupts/cards.js";
+import { AutoScroll } from "../auto-scroll.js";
+import { lastField } from "../text/json.js";
 import { count } from "../text/format.js";
-import { Events } from "./event-list.js";
+import { EventList } from "./event-list.js";
 import { childrenOf, tokensWithChildren } from "./related-runs.js";
-import { reach, reveal } from "./search-hit.js";
+import { messagesNeededFor, reveal } from "./search-hit.js";
 import { recordedMoment, recordedOutline, recordedTimes } from "./imported-times.js";
 import { inputOf } from "./input-and-result.js";
-import { listen } from "./keyboard-shortcuts.js";
-import { Live } from "./live-state.js";
+import { listenForShortcuts } from "./keyboard-shortcuts.js";
+import { LiveState } from "./live-state.js";
 import { momentAt } from "./at-offset.js";
 import { Outline } from "./outline.js";
 import { runPage } from "./layout.js";
-import { Retry } from "./retry-button.js";
+import { RetryButton } from "./retry-button.js";
 import { earlierCalls, noSteps, stepsOf } from "./steps.js";
-import { Tree } from "./step-tree.js";
+import { StepTree } from "./step-tree.js";
 
-/** @import { Frame, Interrupt, Run, StepsAnswer } from "../types.d.ts" */
+/** @import { Frame, Interrupt, Run, StepsResponse } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 
 /** How many messages the web UI has at first, and how many each click adds. */
-const first = 40;
-const further = 200;
-const all = 1_000_000;
+const initialMessages = 40;
+const messagesPerClick = 200;
+const allMessages = 1_000_000;
 
 const interruptPollMs = 5000;
 const runPollMs = 3000;
@@ -56,11 +56,12 @@ export async function open(frame) {
  * @param {string | null} wanted
  */
 async function momentWith(id, offset, wanted) {
-  for (let most = first; ; most = Math.min(all, 8 * most)) {
-    const moment = await momentAt(id, offset, most);
-    const needed = wanted === null ? 0 : reach(moment, wanted);
-    if (needed === undefined && most < all) continue;
-    const surplus = moment.messages.length - (needed ?? 0) - first; // some earlier messages stay, for the context
+  for (let maxMessages = initialMessages; ; maxMessages = Math.min(allMessages, 8 * maxMessages)) {
+    const moment = await momentAt(id, offset, maxMessages);
+    const needed = wanted === null ? 0 : messagesNeededFor(moment, wanted);
+    if (needed === undefined && maxMessages < allMessages) continue;
+    // Some earlier messages stay, for the context.
+    const surplus = moment.messages.length - (needed ?? 0) - initialMessages;
     moment.omitted += moment.messages.splice(0, surplus).length;
     return moment;
   }
@@ -96,7 +97,7 @@ function offsetOf(query) {
 export class RunView {
   /** @type {Outline | undefined} the whole run in time */
   outline;
-  /** @type {Live | undefined} the present moment */
+  /** @type {LiveState | undefined} the present moment */
   live;
   /** @type {number[] | undefined} the time of each event of an imported run */
   times;
@@ -104,7 +105,7 @@ export class RunView {
   #recorded = new WeakMap();
   /** The text to find. */
   find = "";
-  #most;
+  #maxMessages;
   /** The id of the message that the next drawing scrolls to. */
   #hit;
   /** Whether the next drawing scrolls to the open step. */
@@ -117,7 +118,7 @@ export class RunView {
    * @param {Run} run
    * @param {Moment} moment
    * @param {number | null} at the chosen offset; null: the end
-   * @param {StepsAnswer} [steps] absent if they could not be read
+   * @param {StepsResponse} [steps] absent if they could not be read
    */
   constructor(frame, run, moment, at, steps) {
     this.frame = frame;
@@ -129,46 +130,54 @@ export class RunView {
     this.step = frame.query.get("step");
     this.#toStep = this.step !== null;
     // A failure is only logged, because a temporary one is retried.
-    this.#steps = new Latest(
+    this.#steps = new LatestRequest(
       paced(() => stepsOf(run)),
       frame.draw,
       logOnly,
     );
     if (steps) Object.assign(this.#steps, { value: steps, key: this.#stepsVersion });
     // If this fails, the steps show the ids of their calls instead of the names.
-    this.#earlierCalls = new Latest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
-    this.tree = new Tree(frame.draw);
-    this.retry = new Retry(frame, run);
-    this.cards = new Cards(frame, () => this.interrupts.again());
-    this.#most = Math.max(first, moment.messages.length);
+    this.#earlierCalls = new LatestRequest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
+    this.tree = new StepTree(frame.draw);
+    this.retry = new RetryButton(frame, run);
+    this.cards = new InterruptCards(frame, () => this.interrupts.reload());
+    this.#maxMessages = Math.max(initialMessages, moment.messages.length);
     this.#hit = frame.query.get("message");
-    this.past = new Latest((/** @type {string} */ key) => momentAt(this.id, ...split(key)), frame.draw, frame.fail);
-    this.past.value = moment;
-    // The present moment still grows, so it must not be cached as a past moment.
-    if (at !== null) this.past.key = `${moment.offset} ${this.#most}`;
-    const path = runPath(this.id);
-    this.state = new Latest(
-      async (/** @type {number} */ offset) => lastMember(await getText(`${path}/state?at=${offset}`), "state"),
+    this.past = new LatestRequest(
+      (/** @type {string} */ key) => momentAt(this.id, ...split(key)),
       frame.draw,
       frame.fail,
     );
-    this.record = new Latest((/** @type {number} */ offset) => getText(`${path}?at=${offset}`), frame.draw, frame.fail);
-    this.interrupts = new Latest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
+    this.past.value = moment;
+    // The present moment still grows, so it must not be cached as a past moment.
+    if (at !== null) this.past.key = `${moment.offset} ${this.#maxMessages}`;
+    const path = runPath(this.id);
+    this.state = new LatestRequest(
+      async (/** @type {number} */ offset) => lastField(await getText(`${path}/state?at=${offset}`), "state"),
+      frame.draw,
+      frame.fail,
+    );
+    this.record = new LatestRequest(
+      (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
+      frame.draw,
+      frame.fail,
+    );
+    this.interrupts = new LatestRequest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
     setInterval(() => {
       if (document.hidden) return;
-      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.again();
+      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.reload();
     }, interruptPollMs);
-    this.children = new Latest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
+    this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
     // This can fail for a retry, whose first run may have been deleted.
-    this.input = new Latest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
+    this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
     // This fails on an older node, which does not have the route.
-    this.familyTokens = new Latest(
+    this.familyTokens = new LatestRequest(
       paced(() => tokensWithChildren(this.id)),
       frame.draw,
       logOnly,
     );
-    this.events = new Events(frame, this.id);
-    this.scroll = new EndKeeper(
+    this.events = new EventList(frame, this.id);
+    this.scroll = new AutoScroll(
       () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
       frame.draw,
     );
@@ -177,7 +186,7 @@ export class RunView {
     addEventListener("resize", frame.draw);
     addEventListener("popstate", () => this.#readAddress());
     document.addEventListener("click", (e) => this.#clicked(e));
-    listen({
+    listenForShortcuts({
       offset: () => this.offset,
       tail: () => this.tail,
       go: (to) => this.go(to),
@@ -198,7 +207,7 @@ export class RunView {
       this.#toStep = false;
     }
     if (this.#hit === null || !this.live) return; // the timeline and the notes between messages still move the text
-    if (reveal(this.#hit, this.frame.query.get("q") ?? "")) this.scroll.stay();
+    if (reveal(this.#hit, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
     else this.frame.notice("This run no longer shows the message that the link names.");
     this.#hit = null;
   }
@@ -215,7 +224,7 @@ export class RunView {
   /** @returns {Moment} the shown moment */
   get moment() {
     if (this.at === null && this.live) return this.#timed(this.live.moment);
-    return this.#timed(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#most}`)));
+    return this.#timed(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#maxMessages}`)));
   }
 
   /** The steps of the whole run. */
@@ -231,8 +240,8 @@ export class RunView {
 
   /** The calls of the earlier runs, if a step belongs to one of them. */
   get earlierCalls() {
-    const own = new Set(this.tools.map((t) => t.toolCallId));
-    return this.live && this.steps.steps.some((s) => s.toolCallId !== undefined && !own.has(s.toolCallId))
+    const callIds = new Set(this.tools.map((t) => t.toolCallId));
+    return this.live && this.steps.steps.some((s) => s.toolCallId !== undefined && !callIds.has(s.toolCallId))
       ? this.#earlierCalls.want("")
       : undefined;
   }
@@ -265,12 +274,12 @@ export class RunView {
     this.times = times;
     this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
     this.outline.name(this.run);
-    this.live = new Live(
+    this.live = new LiveState(
       this.frame,
       this.id,
-      now ?? (await momentAt(this.id, tail, this.#most)),
+      now ?? (await momentAt(this.id, tail, this.#maxMessages)),
       this.outline,
-      this.#most,
+      this.#maxMessages,
     );
     this.frame.draw();
     if (this.run.ended) return;
@@ -293,13 +302,13 @@ export class RunView {
   async #poll() {
     if (document.hidden) return;
     const run = await getExact(runPath(this.id));
-    const live = /** @type {Live} */ (this.live);
+    const live = /** @type {LiveState} */ (this.live);
     this.run = run;
     const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
     Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
     live.outline.name(run);
-    this.children.again();
-    this.familyTokens.again();
+    this.children.reload();
+    this.familyTokens.reload();
     this.frame.draw();
   }
 
@@ -346,28 +355,28 @@ export class RunView {
    * @param {string} text
    */
   search(text) {
-    const most = text ? all : first;
+    const maxMessages = text ? allMessages : initialMessages;
     const startsOrEndsSearch = Boolean(text) !== Boolean(this.find);
-    if (startsOrEndsSearch) this.#resize(most);
+    if (startsOrEndsSearch) this.#resize(maxMessages);
     this.find = text;
     this.frame.draw();
   }
 
   /** Adds older messages above the present ones. */
   async earlier() {
-    await this.#resize(this.#most + further);
-    this.scroll.hold();
+    await this.#resize(this.#maxMessages + messagesPerClick);
+    this.scroll.keepPosition();
     this.frame.draw();
   }
 
   /**
    * Changes how many of the newest messages the web UI has.
-   * @param {number} most
+   * @param {number} maxMessages
    */
-  async #resize(most) {
-    this.#most = most;
+  async #resize(maxMessages) {
+    this.#maxMessages = maxMessages;
     if (!this.live) return;
-    this.live.most = most;
+    this.live.maxMessages = maxMessages;
     await this.live.refresh();
   }
 

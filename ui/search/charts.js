@@ -8,17 +8,17 @@ const thinnest = 0.6;
 /**
  * A bar of several parts. The style sheet has a colour for each kind.
  * @param {{[kind: string]: number}} parts
- * @param {number} most the sum that fills the whole width
+ * @param {number} fullSum the sum that fills the whole width
  */
-export function stack(parts, most) {
-  const shown = Object.entries(parts).filter(([, n]) => n > 0);
-  const words = shown.map(([kind, n]) => `${n} ${kind}`).join(", ") || "none";
-  const widths = shown.map(([, n]) => Math.max(thinnest, (100 * n) / most));
+export function stack(parts, fullSum) {
+  const nonEmptyParts = Object.entries(parts).filter(([, n]) => n > 0);
+  const words = nonEmptyParts.map(([kind, n]) => `${n} ${kind}`).join(", ") || "none";
+  const widths = nonEmptyParts.map(([, n]) => Math.max(thinnest, (100 * n) / fullSum));
   // Widening the thin parts can make the bar too long. Then all parts shrink.
   const totalWidth = widths.reduce((a, b) => a + b, 0);
   const fit = 100 / Math.max(100, totalWidth);
   let x = 0;
-  const rectangles = shown.map(([kind], i) => {
+  const rectangles = nonEmptyParts.map(([kind], i) => {
     const from = x;
     x += fit * widths[i];
     return svg`<rect data-kind=${kind} x="${from}%" width="${x - from}%" height="100%"/>`;

@@ -1,10 +1,10 @@
 // The search view, which lists the messages that contain some words. The URL's query is that of GET /v1/search.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
-import { Latest } from "../api/latest-request.js";
+import { LatestRequest } from "../api/latest-request.js";
 import { get, isTemporary } from "../api/request.js";
 import { marked, wordsOf } from "../text/search-highlight.js";
-import { bare } from "../text/markup.js";
+import { stripControls } from "../text/markup.js";
 import { count, number } from "../text/format.js";
 import { Filters, ofEvents } from "./filters.js";
 import { linksTo } from "./id-lookup.js";
@@ -12,7 +12,7 @@ import { linksTo } from "./id-lookup.js";
 /** @import { Frame, Hit } from "../types.d.ts" */
 
 /** How many hits are loaded at first, and with each click. */
-const step = 20;
+const pageSize = 20;
 
 /** One search. The node ends each request after about a second, so a search can need many requests. */
 class Search {
@@ -39,7 +39,7 @@ class Search {
 
   /** Follows the cursors until there are further hits, no run remains, or somebody stops the search. */
   async continue() {
-    const wanted = this.hits.length + step;
+    const wanted = this.hits.length + pageSize;
     this.running = new AbortController();
     const { signal } = this.running;
     this.problem = undefined;
@@ -89,7 +89,7 @@ export function open(frame) {
     search.continue();
   };
   const filters = new Filters(frame.query, { labels: ofEvents, usual: "all" }, begin);
-  const byId = new Latest(linksTo, frame.draw, frame.fail);
+  const byId = new LatestRequest(linksTo, frame.draw, frame.fail);
   begin();
   frame.show(`${q} · Search`, () => {
     const curlButton = copyCurl(() => curl(`/v1/search?${search.query}`));
@@ -158,7 +158,7 @@ function run(hits, q, words) {
     (
       hit,
     ) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
-      <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(bare(hit.snippet), words)}</span></a>`,
+      <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(stripControls(hit.snippet), words)}</span></a>`,
   );
   return html`<article class="hits" data-run-id=${runId}>
     <header><a class="id" href=${path}>${runId}</a>${threadLink}</header>

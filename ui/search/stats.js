@@ -12,7 +12,7 @@ import { Filters, ofEvents } from "./filters.js";
 /** @import { Frame, Stats, ToolStats, Usage } from "../types.d.ts" */
 
 /** How many tools are shown at first. */
-const first = 15;
+const initialTools = 15;
 
 /**
  * The columns that can sort the tools, the highest value first.
@@ -38,9 +38,9 @@ export async function open(frame) {
     path = `/v1/stats${query.size > 0 ? `?${query}` : ""}`;
     busy = true;
     frame.draw();
-    const answer = await get(path);
+    const response = await get(path);
     if (request !== requests) return; // somebody has changed the filters
-    stats = answer;
+    stats = response;
     busy = false;
     frame.draw();
   };
@@ -146,7 +146,7 @@ function statuses(stats) {
 class Tools {
   /** @type {keyof typeof orders} */
   #order = "Calls";
-  #most = first;
+  #maxRows = initialTools;
 
   /**
    * @param {Frame} frame
@@ -161,19 +161,19 @@ class Tools {
   draw(tools) {
     if (tools.length === 0) return html`<h2>Tools</h2><p class="dim">No tool was called.</p>`;
     const value = orders[this.#order];
-    const shown = tools.toSorted((a, b) => value(b) - value(a)).slice(0, this.#most);
+    const visibleTools = tools.toSorted((a, b) => value(b) - value(a)).slice(0, this.#maxRows);
     const most = highest(tools, (t) => t.calls);
     const scale = new Durations(tools.flatMap((t) => [t.p50Ms, t.p99Ms]).filter((ms) => typeof ms === "number"));
     const showAll = () => {
-      this.#most = Infinity;
+      this.#maxRows = Infinity;
       this.frame.draw();
     };
     return html`<div class="caption"><h2>Tools</h2>${legend(["not failed", "failed", "interrupted"])}</div>
       <table class="bars" aria-label="Tools">
         <thead><tr><th scope="col">Tool</th>${this.#head("Calls")}<td class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
           <td class="drawing wide">${scale.axis()}</td></tr></thead>
-        <tbody>${shown.map((t) => this.#row(t, most, scale))}</tbody></table>
-      ${shown.length < tools.length ? html`<button @click=${showAll}>Show all ${number(tools.length)} tools</button>` : nothing}`;
+        <tbody>${visibleTools.map((t) => this.#row(t, most, scale))}</tbody></table>
+      ${visibleTools.length < tools.length ? html`<button @click=${showAll}>Show all ${number(tools.length)} tools</button>` : nothing}`;
   }
 
   /** @param {keyof typeof orders} name */

@@ -2,13 +2,13 @@
 // thread, so a filter on the metadata of threads alone would miss them.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { get } from "../api/request.js";
-import { agentCell, named } from "../list-summary.js";
+import { agentCell, titleCell } from "../list-summary.js";
 import { ago } from "../text/format.js";
 
 /** @import { Run } from "../types.d.ts" */
 
 /** How many runs are read. */
-const most = 500;
+const maxRuns = 500;
 
 /** @param {URLSearchParams} query */
 const metadataIn = (query) => new URLSearchParams([...query].filter(([name]) => name.startsWith("metadata.")));
@@ -30,7 +30,7 @@ export const toThreads = (query) =>
 export async function runsWithMetadata(query) {
   if (metadataIn(query).size === 0) return [];
   const filters = [...query].map(([name, value]) => [name === "prefix" ? "threadPrefix" : name, value]);
-  const runQuery = new URLSearchParams([...filters, ["summary", "true"], ["limit", String(most)]]);
+  const runQuery = new URLSearchParams([...filters, ["summary", "true"], ["limit", String(maxRuns)]]);
   const { runs } = await get(`/v1/runs?${runQuery}`);
   return runs;
 }
@@ -49,10 +49,10 @@ export function threadsOf(runs, listed) {
     newest.push(run);
   }
   if (newest.length === 0) return nothing;
-  const limitRemark = runs.length === most ? `, among the newest ${most} such runs` : "";
+  const limitRemark = runs.length === maxRuns ? `, among the newest ${maxRuns} such runs` : "";
   const rows = newest.map(
     (r) => html`<tr data-thread-id=${r.threadId}>
-      ${named(`/ui/threads/${encodeURIComponent(r.threadId)}`, r.threadId, r.summary)}${agentCell(r.agent)}<td>${ago(r.updatedAt)}</td></tr>`,
+      ${titleCell(`/ui/threads/${encodeURIComponent(r.threadId)}`, r.threadId, r.summary)}${agentCell(r.agent)}<td>${ago(r.updatedAt)}</td></tr>`,
   );
   return html`<p class="dim">These threads have a run with this metadata${limitRemark}.</p>
     <table class="list" aria-label="Threads of the runs"><thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col">Last event</th></tr></thead>

@@ -63,7 +63,7 @@ export function valuesIn(json) {
  * @param {string} json
  * @param {string} name
  */
-export function lastMember(json, name) {
+export function lastField(json, name) {
   const from = json.indexOf(`"${name}":`);
   return json.slice(from + name.length + 3, json.lastIndexOf("}"));
 }

@@ -72,14 +72,14 @@ const markdownOf = new Marked({
 });
 
 /** Longer texts are shown without formatting, and beyond the second limit only their beginning. */
-const mostFormatted = 100_000;
-const mostShown = 300_000;
+const maxFormattedLength = 100_000;
+const maxVisibleLength = 300_000;
 
 /**
  * Reports whether only the beginning of a text is shown.
  * @param {string} text
  */
-export const isCut = (text) => text.length > mostShown;
+export const isCut = (text) => text.length > maxVisibleLength;
 
 /**
  * A text as it was written.
@@ -88,10 +88,10 @@ export const isCut = (text) => text.length > mostShown;
  */
 export const plain = (text, whole = "The API returns the whole text.") => {
   const cutNote =
-    text.length > mostShown
-      ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. ${whole}</p>`
+    text.length > maxVisibleLength
+      ? html`<p class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. ${whole}</p>`
       : "";
-  return html`<div class="plain">${text.slice(0, mostShown)}</div>${cutNote}`;
+  return html`<div class="plain">${text.slice(0, maxVisibleLength)}</div>${cutNote}`;
 };
 
 /**
@@ -99,7 +99,7 @@ export const plain = (text, whole = "The API returns the whole text.") => {
  * @param {string} text
  */
 export function markdown(text) {
-  if (text.length > mostFormatted) return plain(text);
+  if (text.length > maxFormattedLength) return plain(text);
   return html`<div class="markdown">${clean(/** @type {string} */ (markdownOf.parse(text)))}</div>`;
 }
 
@@ -119,19 +119,19 @@ const controls =
  * Removes the control codes of terminals.
  * @param {string} text
  */
-export const bare = (text) => text.replace(controls, "").replaceAll("\x1b", "");
+export const stripControls = (text) => text.replace(controls, "").replaceAll("\x1b", "");
 
 /**
  * The output of a tool: JSON with indentation, other text with the colours of a terminal.
  * @param {string} text
  */
 export function output(text) {
-  const short = text.slice(0, mostShown);
-  const json = text.length > mostShown ? undefined : pretty(text);
-  const content = json ?? (short.includes("\x1b") ? colours(short) : bare(short));
+  const short = text.slice(0, maxVisibleLength);
+  const json = text.length > maxVisibleLength ? undefined : pretty(text);
+  const content = json ?? (short.includes("\x1b") ? colours(short) : stripControls(short));
   const cutNote =
-    text.length > mostShown
-      ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
+    text.length > maxVisibleLength
+      ? html`<p class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
       : "";
   return html`<pre tabindex="0">${content}</pre>${cutNote}`;
 }
@@ -160,8 +160,8 @@ function colours(text) {
  */
 export const json = (text) => {
   const cutNote =
-    text.length > mostShown
+    text.length > maxVisibleLength
       ? html`<p class="cut">This is the beginning of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
       : "";
-  return html`<pre class="json" tabindex="0">${indent(text.slice(0, mostShown))}</pre>${cutNote}`;
+  return html`<pre class="json" tabindex="0">${indent(text.slice(0, maxVisibleLength))}</pre>${cutNote}`;
 };

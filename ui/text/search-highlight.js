@@ -35,7 +35,7 @@ export const wordsOf = (q) =>
  * @param {string[]} words from wordsOf
  * @returns {{from: number, to: number}[]}
  */
-export function places(text, words) {
+export function matchRanges(text, words) {
   let folded = "";
   /** @type {number[]} for each character of folded, where its letter begins and ends in text */
   const starts = [];
@@ -54,10 +54,10 @@ export function places(text, words) {
   }
   /** @type {{from: number, to: number}[]} */
   const joined = [];
-  for (const place of found.sort((a, b) => a.from - b.from)) {
+  for (const range of found.sort((a, b) => a.from - b.from)) {
     const last = joined.at(-1);
-    if (last && place.from <= last.to) last.to = Math.max(last.to, place.to);
-    else joined.push(place);
+    if (last && range.from <= last.to) last.to = Math.max(last.to, range.to);
+    else joined.push(range);
   }
   return joined;
 }
@@ -68,7 +68,7 @@ export function places(text, words) {
  * @param {string[]} words from wordsOf
  */
 export function marked(text, words) {
-  const found = places(text, words);
+  const found = matchRanges(text, words);
   const markedParts = found.map(
     ({ from, to }, i) => html`${text.slice(found[i - 1]?.to ?? 0, from)}<mark>${text.slice(from, to)}</mark>`,
   );
