@@ -18,7 +18,8 @@ export async function open(frame) {
     return frame.show(
       "Agents",
       () =>
-        html`<div class="bar"><h1>Agents</h1></div><p class="note" role="alert">${needsUpgrade("This page", jobsLevel)}</p>`,
+        html`<div class="bar"><h1>Agents</h1></div><p class="note"
+          role="alert">${needsUpgrade("This page", jobsLevel)}</p>`,
     );
   /** @type {{paused?: boolean, agents: Agent[]} | Problem} */
   let agentList;
@@ -58,7 +59,8 @@ export async function open(frame) {
     const allPaused = !(agentList instanceof Problem) && Boolean(agentList.paused);
     const toggleAll = agentList instanceof Problem ? nothing : toggle(allPaused);
     const pauseNote = allPaused
-      ? html`<p class="note" role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>`
+      ? html`<p class="note"
+        role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>`
       : nothing;
     const agentTable =
       agentList instanceof Problem
@@ -120,7 +122,9 @@ function table(agents, allPaused, toggle) {
       <td class="action">${toggle(Boolean(a.paused), a.agent)}</td></tr>`;
   };
   return html`<table aria-label="Agents">
-    <thead><tr><th scope="col">Agent</th><th scope="col" class="number">Hosts</th><th scope="col" class="number">Running</th><th scope="col">Waiting</th><th scope="col" class="number wide">Oldest wait</th><td></td></tr></thead>
+    <thead><tr><th scope="col">Agent</th><th scope="col" class="number">Hosts</th><th scope="col"
+      class="number">Running</th><th scope="col">Waiting</th><th scope="col"
+      class="number wide">Oldest wait</th><td></td></tr></thead>
     <tbody>${repeat(agents, (a) => a.agent, agentRow)}</tbody></table>`;
 }
 

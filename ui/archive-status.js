@@ -22,21 +22,25 @@ const problems = /** @type {{[code: string]: string}} */ ({
 export function archive(a) {
   const manual = html`<a href="/docs/howto/backup.md">How to use the archive</a>`;
   if (!a.url)
-    return html`<section data-archive="none"><h2>There is no archive</h2><p class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
+    return html`<section data-archive="none"><h2>There is no archive</h2><p
+      class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
   const state = a.enabled ? "on" : "off";
   const problemMark = a.problem ? html`, and <span class="bad">has a problem</span>` : nothing;
   const policy = a.enabled
     ? localCopyPolicy(a.keepLocalMs)
     : "Nothing is written or deleted there. Archived runs stay readable.";
   const problemNote = a.problem
-    ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span class="below">${a.problemDetail}</span></p>`
+    ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span
+      class="below">${a.problemDetail}</span></p>`
     : nothing;
   const inheritedNote =
     a.inheritedPacks > 0
-      ? html`<p class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>`
+      ? html`<p
+        class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>`
       : nothing;
   const erasureNote = a.oldestErasureAt
-    ? html`<p class=${Date.now() - a.oldestErasureAt > maxErasureMs ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>`
+    ? html`<p
+      class=${Date.now() - a.oldestErasureAt > maxErasureMs ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>`
     : nothing;
   return html`<section data-archive=${state}>
     <h2>The archive is ${state}${problemMark}</h2>
@@ -57,7 +61,15 @@ function figures(a) {
       ${figure("Archived runs", number(a.archivedRuns))}
       ${figure("Runs that wait", number(a.waitingRuns))}
       ${figure("Packs", html`${number(a.packs)} <small>(${bytes(a.bytes)})</small>`)}
-      ${a.damagedPacks > 0 ? figure("Damaged packs", html`<span class="bad">${number(a.damagedPacks)}</span>`) : nothing}
+      ${
+        a.damagedPacks > 0
+          ? figure(
+              "Damaged packs",
+              html`<span
+        class="bad">${number(a.damagedPacks)}</span>`,
+            )
+          : nothing
+      }
       ${figure("Backup is behind by", lag)}
       ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>`;
 }

@@ -282,7 +282,8 @@ export class BulkActions {
       .filter((action) => statusesOf(action, filter()).length > 0)
       .map(
         (action) =>
-          html`<button aria-haspopup="dialog" @click=${() => this.#begin(action, filter())}>${action.verb} all…</button>`,
+          html`<button aria-haspopup="dialog"
+            @click=${() => this.#begin(action, filter())}>${action.verb} all…</button>`,
       );
   }
 
@@ -320,7 +321,8 @@ export class BulkActions {
     const batch = this.#batch;
     const leave = (/** @type {Event} */ e) => this.#leave(e);
     const content = batch ? dialogContent(batch, leave) : nothing;
-    return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing} @cancel=${leave}>${content}</dialog>`;
+    return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing}
+      @cancel=${leave}>${content}</dialog>`;
   }
 
   /** Call it after each drawing. */
@@ -338,7 +340,8 @@ export class BulkActions {
 function dialogContent(batch, leave) {
   const startButton =
     batch.phase === "asking" && batch.total > 0
-      ? html`<button class="primary" @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>`
+      ? html`<button class="primary"
+        @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>`
       : nothing;
   return html`
       ${batch.phase === "counting" || batch.phase === "asking" ? confirmation(batch) : progress(batch)}

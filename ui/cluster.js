@@ -48,7 +48,9 @@ export async function open(frame) {
       ${cluster.leader ? nothing : html`<b class="bad">There is no leader. Writes wait.</b>`}
       <span class="space"></span>${copyCurl(() => curl("/v1/cluster"))}</div>
     <table aria-label="Nodes">
-      <thead><tr><th scope="col">Node</th><th scope="col">Role</th><th scope="col" class="number">Behind</th><th scope="col" class="number wide">Applied entries</th><th scope="col" class="wide">State</th><th scope="col" class="wide">Version</th></tr></thead>
+      <thead><tr><th scope="col">Node</th><th scope="col">Role</th><th scope="col" class="number">Behind</th><th
+        scope="col" class="number wide">Applied entries</th><th scope="col" class="wide">State</th><th scope="col"
+        class="wide">Version</th></tr></thead>
       <tbody>${cluster.nodes.map(node)}</tbody></table>
     ${readiness ? readinessSection(readiness) : nothing}
     ${archived ? archive(archived) : nothing}
@@ -63,7 +65,8 @@ export async function open(frame) {
 function readinessSection({ ready, checks }) {
   const items = checks.map((check) => {
     const failedMark = check.ok ? "" : html` <b class="bad">failed</b>`;
-    return html`<li data-check=${check.name} data-ok=${String(check.ok)}><b>${check.name}</b>${check.detail}${failedMark}</li>`;
+    return html`<li data-check=${check.name}
+      data-ok=${String(check.ok)}><b>${check.name}</b>${check.detail}${failedMark}</li>`;
   });
   return html`<h2>This node is ${ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
     <ul class="checks">${items}</ul>`;
@@ -82,7 +85,8 @@ function node(n) {
     ? "–"
     : html`<span class=${n.lag > lagWarningEntries ? "warn" : ""}>${count(n.lag, "entry", "entries")}</span>`;
   return html`<tr data-node=${n.id} data-role=${n.role}>
-    <td><a class="id" href="${location.protocol}//${n.http}/ui/cluster">${n.id}</a><span class="below">${n.http}</span></td>
+    <td><a class="id" href="${location.protocol}//${n.http}/ui/cluster">${n.id}</a><span
+      class="below">${n.http}</span></td>
     <td>${roleLabel(n.role)}${n.voter ? "" : ", no vote"}${n.holdsLevel ? ", holds the level" : ""}</td>
     <td class="number">${lag}</td>
     <td class="number wide">${isUnreachable ? "–" : number(n.appliedIndex)}</td>

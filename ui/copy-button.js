@@ -21,7 +21,8 @@ export function curl(path, body) {
  */
 export const copyCurl = (command) => {
   const keyHint = authorization().authorization ? ". It reads your key from the variable RUNLOG_KEY" : "";
-  return html`<button type="button" class="quiet" title="Copies a command that prints this as JSON${keyHint}" @click=${(/** @type {MouseEvent} */ e) => copy(e, command())}>Copy curl</button>`;
+  return html`<button type="button" class="quiet" title="Copies a command that prints this as JSON${keyHint}"
+    @click=${(/** @type {MouseEvent} */ e) => copy(e, command())}>Copy curl</button>`;
 };
 
 /**

@@ -33,7 +33,8 @@ export class FailedTurns {
       .reverse()
       .map(
         (run) =>
-          html`<p class="failed-turn" role="note" data-failed-run=${run.runId}><a href="/ui/runs/${encodeURIComponent(run.runId)}">Show the run</a>
+          html`<p class="failed-turn" role="note" data-failed-run=${run.runId}><a
+            href="/ui/runs/${encodeURIComponent(run.runId)}">Show the run</a>
         <b class="bad">This turn ${run.status === "lost" ? "was lost" : "failed"}.</b> ${causes.of(run)}</p>`,
       );
   }

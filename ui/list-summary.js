@@ -22,11 +22,13 @@ export function titleCell(href, id, summary, beside = nothing) {
 /** @param {string | undefined} agent */
 export const agentCell = (agent) =>
   agent
-    ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent })}" aria-label="agent ${agent}" title="All runs of ${agent}">${agent}</a></td>`
+    ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent })}" aria-label="agent ${agent}"
+      title="All runs of ${agent}">${agent}</a></td>`
     : html`<td class="none dim">–</td>`;
 
 /** The heads of the columns that summaryCells fills. */
-export const summaryHeads = html`<th scope="col" class="number wide">Tool calls</th><th scope="col" class="number wide">Tokens in / out</th>`;
+export const summaryHeads = html`<th scope="col" class="number wide">Tool calls</th><th scope="col"
+  class="number wide">Tokens in / out</th>`;
 
 const none = html`<span class="dim">–</span>`;
 

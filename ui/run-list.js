@@ -116,7 +116,9 @@ export async function open(frame) {
       (r) => row(r, changed.has(r.runId), causes.of(r)),
     );
     return html`<table class="list" aria-label="Runs">
-      <thead><tr><th scope="col">Run</th><th scope="col">Agent</th><th scope="col">Status</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
+      <thead><tr><th scope="col">Run</th><th scope="col">Agent</th><th scope="col">Status</th>${summaryHeads}<th
+        scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th
+        scope="col">Last event</th></tr></thead>
       <tbody>${rows}</tbody></table>`;
   };
 
@@ -139,7 +141,8 @@ export async function open(frame) {
         <option value="">Waits for…</option>${waitOptions}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${onPrefixInput}>
-      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<div class="actions">${bulkButtons}${copyCurl(() => curl(path()))}</div></div>
+      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<div
+        class="actions">${bulkButtons}${copyCurl(() => curl(path()))}</div></div>
     ${filters.others()}${toThreads(query)}${bulk.dialog()}
     ${table()}
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`;
@@ -178,7 +181,8 @@ function row(r, changed, error) {
   const threadLink =
     r.threadId === r.runId
       ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" title=${r.threadId}>thread ${briefId(r.threadId)}</a>`;
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}"
+        title=${r.threadId}>thread ${briefId(r.threadId)}</a>`;
   const isSilent = !r.ended && !r.wait && silenceMs >= silentAfterMs;
   const hostTitle = r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing;
   const detailLine = detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing;

@@ -100,7 +100,8 @@ const row = (s, allPaused) => {
     ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>`
     : nothing;
   const expiryWarning = s.expiresAt
-    ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>`
+    ? html`<div
+      class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>`
     : nothing;
   return html`<tr data-schedule-id=${s.scheduleId}>
   <td><span class="id">${s.scheduleId}</span>
@@ -119,7 +120,8 @@ const row = (s, allPaused) => {
 function outlook(s, allPaused) {
   if (s.paused || allPaused) return html`<span class="pill" data-wait="pause">paused</span>`;
   if (!s.blocked) return times(s);
-  return html`<span class="pill" data-wait="run">waits for its last run</span><div class="dim">It skips each time until that run ends.</div>`;
+  return html`<span class="pill" data-wait="run">waits for its last run</span><div
+    class="dim">It skips each time until that run ends.</div>`;
 }
 
 /**
@@ -133,7 +135,8 @@ function times({ next, expiresAt = Infinity }) {
     .map((time) => ({ time, text: new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle }) }));
   if (!first) return nothing;
   const laterTimes = later.map(({ text }) => html`<span class="below">${text}</span>`);
-  return html`${first.text} <span class="dim">${zoneAt(first.time)}, in ${counting(first.time - Date.now())}</span>${laterTimes}`;
+  return html`${first.text} <span
+    class="dim">${zoneAt(first.time)}, in ${counting(first.time - Date.now())}</span>${laterTimes}`;
 }
 
 const zones = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });

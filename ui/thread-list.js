@@ -26,7 +26,10 @@ const threadRow = (t) => {
         ${nameCell}
         ${agentCell(t.agent)}<td class="number wide">${number(t.runs)}</td>
         ${summaryCells(t.summary)}
-        <td class="ids wide">${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
+        <td class="ids wide">${t.activeRuns.map(
+          (id) => html`<a
+          href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `,
+        )}</td>
         <td>${ago(t.lastActivity)}</td></tr>`;
 };
 
@@ -73,7 +76,9 @@ export async function open(frame) {
     if (!threads) return html`<p class="empty">Loading…</p>`;
     if (threads.length === 0) return runs.length > 0 ? nothing : html`<p class="empty">${emptyText()}</p>`;
     return html`<table class="list" aria-label="Threads">
-      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col" class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th scope="col">Last activity</th></tr></thead>
+      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col"
+        class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th
+        scope="col">Last activity</th></tr></thead>
       <tbody>${repeat(threads, (t) => t.threadId, threadRow)}</tbody></table>`;
   };
 
@@ -84,7 +89,8 @@ export async function open(frame) {
     <div class="bar"><h1>Threads</h1>
       <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${onPrefixInput}>
-      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path()))}</div>
+      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span
+        class="space"></span>${copyCurl(() => curl(path()))}</div>
     ${filters.others()}
     ${table()}
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}

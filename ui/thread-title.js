@@ -28,8 +28,10 @@ export class Title {
     if (!isUpgraded() || !may("create", { threadId }) || runs.length === 0) return heading;
     const renameControl = !this.#editing
       ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`
-      : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title" aria-label="Title" value=${title}>
-        <button class="primary">Save</button><button type="button" class="quiet" @click=${() => this.#edit(false)}>Cancel</button></form>`;
+      : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title"
+        aria-label="Title" value=${title}>
+        <button class="primary">Save</button><button type="button" class="quiet"
+          @click=${() => this.#edit(false)}>Cancel</button></form>`;
     return html`${heading}${renameControl}`;
   }
 

@@ -32,7 +32,8 @@ const pollMs = 3000;
 const initialMessages = 60;
 const messagesPerClick = 200;
 
-const viewMark = html`<p class="turning" role="note" data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
+const viewMark = html`<p class="turning" role="note"
+  data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
 
 /** @param {Frame} frame */
 export async function open(frame) {
@@ -124,7 +125,8 @@ export async function open(frame) {
       const activeStatus = thread.activeRun ? status(thread.activeRun) : nothing;
       const missingRunNote =
         missingRunId && omitted === 0
-          ? html`<p class="turning" role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>`
+          ? html`<p class="turning"
+            role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>`
           : nothing;
       const conversation = transcript({
         messages,
@@ -138,7 +140,8 @@ export async function open(frame) {
         more,
       });
       const branchEnd = head
-        ? html`<p class="turning" role="note">This version ends here. <a href=${location.pathname}>Show the newest one</a></p>`
+        ? html`<p class="turning" role="note">This version ends here. <a
+          href=${location.pathname}>Show the newest one</a></p>`
         : queue(thread.queued ?? []);
       return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
       <div class="bar">${title.draw(thread)}${activeStatus}<span class="space"></span>
@@ -154,7 +157,8 @@ export async function open(frame) {
           ${versions.above("")}${failed.above("", causes)}
           ${branchEnd}
           ${scroll.atEnd ? nothing : html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`}</div>
-        <div class="panel" tabindex="0">${decidedList(interrupts.filter(isDecided))}<table class="list" aria-label="Runs">
+        <div class="panel" tabindex="0">${decidedList(interrupts.filter(isDecided))}<table class="list"
+          aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
           <tbody>${thread.runs.map(runRow)}</tbody></table></div>
       </div></section>`;

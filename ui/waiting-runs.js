@@ -44,7 +44,8 @@ export function status({ status, ended, wait, skipped, takenBy, pendingInterrupt
   if (status === "failed" && stoppedBy === "timeout")
     return html`<span class="pill" data-status="failed">timed out</span>`;
   if (status === "waiting" && pendingInterrupts === 0)
-    return html`<span class="pill" data-status="closed" title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
+    return html`<span class="pill" data-status="closed"
+      title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
   if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for a decision</span>`;
   if (ended || !wait) {
     if (takenBy) return pill("taken");
@@ -74,7 +75,8 @@ export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
  */
 export const agentLink = ({ agent }) =>
   agent
-    ? html`<a class="thread agent" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>`
+    ? html`<a class="thread agent" href="/ui/?${new URLSearchParams({ agent })}"
+      title="All runs of this agent">agent ${agent}</a>`
     : nothing;
 
 /**
@@ -134,6 +136,7 @@ export const queue = (queued) =>
     queued,
     (r) => r.runId,
     (r, n) => html`<article class="message" data-queued-run-id=${r.runId}>
-    <header><span class="who">${n + 1}. <a class="id" href="/ui/runs/${encodeURIComponent(r.runId)}">${r.runId}</a></span><span>${ago(r.startedAt)}</span></header>
+    <header><span class="who">${n + 1}. <a class="id"
+      href="/ui/runs/${encodeURIComponent(r.runId)}">${r.runId}</a></span><span>${ago(r.startedAt)}</span></header>
     ${r.messages?.map((m) => plain(contentText(m.content)))}</article>`,
   )}</section>`;

@@ -30,7 +30,8 @@ export function signIn(problem) {
     <h1>Sign in</h1>
     <p>This cluster has access control. Enter a key, or a ticket that somebody made for you.</p>
     ${why ? html`<p class="bad" role="alert">${why}</p>` : nothing}
-    <label>Key or ticket <input type="password" name="credential" autocomplete="off" spellcheck="false" required autofocus></label>
+    <label>Key or ticket <input type="password" name="credential" autocomplete="off" spellcheck="false" required
+      autofocus></label>
     <button class="primary">Sign in</button>
     <p class="dim">It stays in this tab until you close it.</p>
   </form>`;

@@ -191,7 +191,8 @@ export class InterruptCards {
     const pendingCount = this.#pending(ofRun).length;
     const togetherNote =
       pendingCount > 1
-        ? html`<p class="dim together">These ${count(pendingCount, "decision")} are sent together when you have chosen the last one.</p>`
+        ? html`<p
+          class="dim together">These ${count(pendingCount, "decision")} are sent together when you have chosen the last one.</p>`
         : nothing;
     return html`<section class="questions" data-open=${String(pendingCount > 0)}>
       ${origin(ofRun[0])}${repeat(ofRun, keyOf, (entry) => this.#card(entry, ofRun))}
@@ -219,7 +220,8 @@ export class InterruptCards {
     const controls = may("create", { threadId: entry.threadId })
       ? this.#buttons(entry, ofRun)
       : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`;
-    return html`<div class="question" role="group" data-interrupt-id=${entry.interruptId} data-status=${entry.status} aria-label="Interrupt">
+    return html`<div class="question" role="group" data-interrupt-id=${entry.interruptId} data-status=${entry.status}
+      aria-label="Interrupt">
       <p class="asked" dir="auto">${interruptText(entry)}</p>
       <p class="terms">${needsWrite(entry) ? html`<span class="pill">needs write</span>` : nothing}
         ${expiryLabel(entry)}</p>
@@ -239,7 +241,8 @@ export class InterruptCards {
         if (!this.#ignoresClicks || isByKey(e)) this.#choose(entry, decision, ofRun);
       };
       return html`<button type="button" class=${decision === decisions.approve && !several ? "primary" : ""}
-        aria-disabled=${String(this.#sending || this.#ignoresClicks)} aria-pressed=${several ? String(chosen === decision) : nothing}
+        aria-disabled=${String(this.#sending || this.#ignoresClicks)}
+          aria-pressed=${several ? String(chosen === decision) : nothing}
         @click=${onClick}>${name}</button>`;
     };
     const withdraw = button(decisions.withdraw, "Cancel the interrupt");
@@ -248,7 +251,8 @@ export class InterruptCards {
       return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${action}</div>`;
     }
     if (needsWrite(entry) && !may("write", { threadId: entry.threadId }))
-      return html`<div class="bar"><span class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
+      return html`<div class="bar"><span
+        class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
     /** @param {SubmitEvent} e */
     const submitCustomDecision = (e) => {
       e.preventDefault();
@@ -284,8 +288,10 @@ export class InterruptCards {
     return html`<div class="bar">${approveButton}${denyButton}
       ${copyCurl(command)}
       <details><summary>Another decision</summary><form @submit=${submitCustomDecision}>
-        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false" .defaultValue=${example}></textarea>
-        <button aria-disabled=${String(this.#sending)} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
+        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false"
+          .defaultValue=${example}></textarea>
+        <button aria-disabled=${String(this.#sending)}
+          aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
   }
 
   /**
@@ -341,5 +347,6 @@ export function origin({ threadId, runId, agent, askedAt }) {
   if (askedAt === undefined) return nothing;
   return html`<header>
   <a class="id" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>
-  <a class="thread" href="/ui/runs/${encodeURIComponent(runId)}">run ${runId}</a>${agentLink({ agent })}<span class="space"></span>${ago(askedAt)}</header>`;
+  <a class="thread" href="/ui/runs/${encodeURIComponent(runId)}">run ${runId}</a>${agentLink({ agent })}<span
+    class="space"></span>${ago(askedAt)}</header>`;
 }

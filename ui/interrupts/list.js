@@ -32,7 +32,8 @@ export async function open(frame) {
     frame.show(
       "Interrupts",
       () => html`<div class="bar"><h1>Interrupts</h1></div>
-      <p class="note">${needsUpgrade("This list")} Until then, the <a href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`,
+      <p class="note">${needsUpgrade("This list")} Until then, the <a
+        href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`,
     );
     return;
   }
@@ -97,7 +98,8 @@ export async function open(frame) {
     const onPrefixInput = (/** @type {InputEvent} */ e) =>
       filter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
     const sentNote = resumedRunId
-      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(resumedRunId)}">See the run that has it</a>.</p>`
+      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a
+        href="/ui/runs/${encodeURIComponent(resumedRunId)}">See the run that has it</a>.</p>`
       : nothing;
     return html`<section class="inbox">
     <div class="bar"><h1>Interrupts</h1>

@@ -39,7 +39,8 @@ function line(entry) {
   const runLink = byRunId
     ? html` <a class="thread" href="/ui/runs/${encodeURIComponent(byRunId)}">in run ${byRunId}</a>`
     : nothing;
-  return html`<li data-interrupt-id=${entry.interruptId} data-status=${entry.status} data-verdict=${label}>${origin(entry)}
+  return html`<li data-interrupt-id=${entry.interruptId} data-status=${entry.status}
+    data-verdict=${label}>${origin(entry)}
     <p class="asked" dir="auto">${interruptText(entry)}</p>
     ${calls}
     <p><b>${label}</b>${decidedBy}${runLink}</p>

@@ -185,7 +185,8 @@ export class EventList {
       (o, i) => this.#row(o, first + i, start + i * rowHeight, first + i === here),
     );
     return html`<div class="events">
-      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${visibleRows}</div></div>
+      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0"
+        @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${visibleRows}</div></div>
       ${footer}</div>`;
   }
 
@@ -214,7 +215,8 @@ export class EventList {
     const record = this.#records.get(offset);
     const colour = record ? epochColour(record.epoch) : nothing;
     const summary = record ? eventSummary(record.event) : "";
-    return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
+    return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)}
+      .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
       <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${colour}></span>
       <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${summary}</span></div>`;
   }

@@ -35,7 +35,8 @@ export function cause(found, tools, pick) {
 function stepButton(step, tools, pick) {
   const name = stepNamer(tools)(step);
   const attempts = attemptCount(step) > 1 ? `, after ${count(attemptCount(step), "attempt")}` : "";
-  return html`<button class="quiet" @click=${() => pick(step.name)}>in step <span class="name">${name}</span>${attempts}</button>`;
+  return html`<button class="quiet" @click=${() => pick(step.name)}>in step <span
+    class="name">${name}</span>${attempts}</button>`;
 }
 
 /**
@@ -43,4 +44,5 @@ function stepButton(step, tools, pick) {
  * @param {string} stack
  */
 const trace = (stack) =>
-  html`<div class="stack" tabindex="0" data-innermost=${stack.startsWith("Traceback") ? "last" : "first"}><pre>${stripControls(stack).trimEnd()}</pre></div>`;
+  html`<div class="stack" tabindex="0"
+    data-innermost=${stack.startsWith("Traceback") ? "last" : "first"}><pre>${stripControls(stack).trimEnd()}</pre></div>`;

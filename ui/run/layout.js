@@ -48,7 +48,8 @@ export function runPage(view) {
   const tabButtons = visibleTabs.map(([key, [name]]) => {
     const badge = key in counts ? html` <small>${number(counts[key])}</small>` : nothing;
     return html`<button role="tab" id="tab-${key}" data-tab=${key} aria-selected=${String(key === tab)}
-      aria-controls="panel" tabindex=${key === tab ? 0 : -1} @click=${() => view.open(key)} @keydown=${nextTab}>${name}${badge}</button>`;
+      aria-controls="panel" tabindex=${key === tab ? 0 : -1} @click=${() => view.open(key)}
+        @keydown=${nextTab}>${name}${badge}</button>`;
   });
   const scrollToEnd = () => {
     view.scroll.atEnd = true;
@@ -57,9 +58,19 @@ export function runPage(view) {
   const threadLink =
     run.threadId === view.id
       ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`;
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}"
+        title="The thread of this run">${run.threadId}</a>`;
   const onFindInput = (/** @type {InputEvent} */ e) => view.search(/** @type {HTMLInputElement} */ (e.target).value);
-  return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset} ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${silent}>
+  const conversation = transcript({
+    ...moment,
+    statuses: statusesInRun(interrupts, moment.messages),
+    now,
+    outline: view.outline,
+    find: view.find,
+    more: () => view.earlier(),
+  });
+  return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset}
+    ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${silent}>
     <div class="bar">
       <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
       ${threadLink}
@@ -87,10 +98,11 @@ export function runPage(view) {
     </div>
     <div class="columns" data-tab=${tab}>
       <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
-        ${transcript({ ...moment, statuses: statusesInRun(interrupts, moment.messages), now, outline: view.outline, find: view.find, more: () => view.earlier() })}
+        ${conversation}
         ${view.scroll.atEnd || !live ? nothing : html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`}
       </div>
-      <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${panelTab}" tabindex="0">${panel(view, panelTab, moment, steps, now)}</div>
+      <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${panelTab}"
+        tabindex="0">${panel(view, panelTab, moment, steps, now)}</div>
     </div>
     ${keyList()}</section>`;
 }
@@ -160,7 +172,8 @@ function facts(view, steps) {
   const creator = createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing;
   const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
   const totalTokens = all ? html`<p data-with-children>With children: ${all}</p>` : nothing;
-  return html`<div class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
+  return html`<div
+    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
 }
 
 /**
@@ -235,11 +248,13 @@ function timelineAndSlider(view) {
   const onSlide = (/** @type {InputEvent} */ e) => view.go(Number(/** @type {HTMLInputElement} */ (e.target).value));
   const endControl = live
     ? html`<span class="end">${run.ended ? "end" : "now"}</span>`
-    : html`<button class="primary" @click=${() => view.go(null, true)}>Back to ${run.ended ? "the end" : "now"}</button>`;
+    : html`<button class="primary"
+      @click=${() => view.go(null, true)}>Back to ${run.ended ? "the end" : "now"}</button>`;
   return html`<figure class="time">
     ${timed ? chart() : nothing}
     <div class="slider">
-      <input type="range" aria-label="Offset" aria-valuetext="event ${offset} of ${tail}" min="0" max=${tail} .value=${String(offset)} @input=${onSlide}>
+      <input type="range" aria-label="Offset" aria-valuetext="event ${offset} of ${tail}" min="0" max=${tail}
+        .value=${String(offset)} @input=${onSlide}>
       <output>${number(offset).padStart(number(tail).length, "\u00a0")} / ${number(tail)}${clockText()}</output>
       ${endControl}
     </div></figure>`;

@@ -19,24 +19,28 @@ export function toolsPanel({ tools, run }, find, now) {
   const wanted = find.toLowerCase();
   const found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
   if (found.length === 0)
-    return html`<p class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
+    return html`<p
+      class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
   const visibleCalls = found.slice(-maxCalls).reverse();
   const longest = Math.max(1, ...visibleCalls.map((t) => took(t, run, now) ?? 0));
   /** @param {Moment["tools"][number]} call */
   const callRow = (call) => {
     const lastOffsetAfter = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
     return html`<tr data-tool-call-id=${call.toolCallId} data-status=${outcome(call)}>
-      <td><a class="name" href="?at=${lastOffsetAfter}" title="Show the run at this moment">${call.name}</a><span class="below">${call.arguments}</span></td>
+      <td><a class="name" href="?at=${lastOffsetAfter}" title="Show the run at this moment">${call.name}</a><span
+        class="below">${call.arguments}</span></td>
       <td class="status">${outcome(call)}</td>
       <td class="number">${time(took(call, run, now), isRunning(call, run), longest)}</td>
       <td class="number dim">${clock(call.startedAt)}</td></tr>`;
   };
   const limitNote =
     found.length > maxCalls
-      ? html`<p class="dim">These are the newest ${maxCalls} of ${count(found.length, "call")}. Use Find to see others.</p>`
+      ? html`<p
+        class="dim">These are the newest ${maxCalls} of ${count(found.length, "call")}. Use Find to see others.</p>`
       : nothing;
   return html`<table class="tools" aria-label="Tool calls">
-    <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th scope="col" class="number">Began</th></tr></thead>
+    <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th
+      scope="col" class="number">Began</th></tr></thead>
     <tbody>${repeat(visibleCalls, (call) => call.toolCallId, callRow)}</tbody></table>
     ${limitNote}`;
 }

@@ -46,13 +46,16 @@ const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;
  */
 export const relatives = ({ callerRunId, retryOf, takenBy }) => {
   const retryLink = retryOf
-    ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${briefId(retryOf)}</a>`
+    ? html`<a class="thread" href=${address(retryOf)}
+      title="The run that this one continues">retry of ${briefId(retryOf)}</a>`
     : nothing;
   const callerLink = callerRunId
-    ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${briefId(callerRunId)}</a>`
+    ? html`<a class="thread" href=${address(callerRunId)}
+      title="The run that has called this one">called by ${briefId(callerRunId)}</a>`
     : nothing;
   const takerLink = takenBy
-    ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${briefId(takenBy)}</a>`
+    ? html`<a class="thread" href=${address(takenBy)}
+      title="The run that has taken the messages of this one">taken by ${briefId(takenBy)}</a>`
     : nothing;
   return html`${retryLink}${callerLink}${takerLink}`;
 };
@@ -78,7 +81,9 @@ export function childrenTable(id, children, until, live) {
   if (runs.length === 0) return nothing;
   const heading = more ? `The first ${maxChildren} child runs. Show all` : count(runs.length, "child run");
   return html`<section class="children" aria-label="Child runs">
-    <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${heading}</a></h2>
-    <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
+    <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}"
+      title="List all children of this run">${heading}</a></h2>
+    <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th
+      scope="col">Last event</th></tr></thead>
     <tbody>${repeat(runs, (r) => r.runId, childRow)}</tbody></table></section>`;
 }

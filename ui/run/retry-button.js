@@ -55,8 +55,10 @@ export class RetryButton {
       return html`<a class="retried" href="/ui/runs/${encodeURIComponent(next.runId)}">Retried as ${next.runId}</a>`;
     if (next === undefined || !may("create", { threadId: run.threadId })) return nothing;
     return this.#risk && may("write", { threadId: run.threadId })
-      ? html`<button class="danger" ?disabled=${this.#sending} title=${this.#risk} @click=${() => this.#force()}>Retry with force…</button>`
-      : html`<button class="primary" ?disabled=${this.#sending} title="Continues in a new run. Finished steps do not run again" @click=${() => this.#send({})}>Retry</button>`;
+      ? html`<button class="danger" ?disabled=${this.#sending} title=${this.#risk}
+        @click=${() => this.#force()}>Retry with force…</button>`
+      : html`<button class="primary" ?disabled=${this.#sending}
+        title="Continues in a new run. Finished steps do not run again" @click=${() => this.#send({})}>Retry</button>`;
   }
 
   /**
@@ -72,7 +74,8 @@ export class RetryButton {
     if (parent || isInternal || !hasFailed || !hasLevel(lifetimesLevel)) return nothing;
     const thread = { threadId: run.threadId };
     if (!may("create", thread) || !may("write", thread)) return nothing;
-    return html`<button class="from" ?disabled=${this.#sending} title="Runs this step again in a new run, and all that came after it"
+    return html`<button class="from" ?disabled=${this.#sending}
+      title="Runs this step again in a new run, and all that came after it"
       @click=${() => this.#send({ from: name }, label)}>Retry from here</button>`;
   }
 

@@ -80,7 +80,8 @@ export function drawSteps(rows, tools, scale, { y, height, row }) {
       const attemptBars = repeated
         ? spans.map(({ from, to, status }) => {
             const left = Math.min(end - 3, scale.x(from));
-            return svg`<rect data-status=${status} x=${left} y=${top} width=${Math.max(3, scale.x(to) - left)} height=${height} rx="3"/>`;
+            return svg`<rect data-status=${status} x=${left} y=${top} width=${Math.max(3, scale.x(to) - left)}
+              height=${height} rx="3"/>`;
           })
         : nothing;
       const label = shortened(repeated ? `${name} ×${attemptCount(step)}` : name, end - x);

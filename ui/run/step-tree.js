@@ -97,16 +97,23 @@ export class StepTree {
           ${expanded}${retryButton}</li>`;
     };
     const retryNote = props.retryOf
-      ? html`<p class="dim before">The steps that had finished before are in <a href="/ui/runs/${encodeURIComponent(props.retryOf)}?tab=steps">the run that this one retries</a>.</p>`
+      ? html`<p class="dim before">The steps that had finished before are in <a
+        href="/ui/runs/${encodeURIComponent(props.retryOf)}?tab=steps">the run that this one retries</a>.</p>`
       : nothing;
     const earlierButton =
       rows.length < all.length
-        ? html`<button class="earlier" @click=${showEarlier}>${count(all.length - rows.length, "earlier step")}</button>`
+        ? html`<button class="earlier"
+          @click=${showEarlier}>${count(all.length - rows.length, "earlier step")}</button>`
         : nothing;
     return html`${retryNote}
       ${earlierButton}
       <ol class="steps" aria-label="Steps">${repeat(rows, (b) => b.step.name, stepItem)}</ol>
-      ${omitted > 0 ? html`<p class="dim">The node has left out ${count(omitted, "step")} of this long run.</p>` : nothing}`;
+      ${
+        omitted > 0
+          ? html`<p
+        class="dim">The node has left out ${count(omitted, "step")} of this long run.</p>`
+          : nothing
+      }`;
   }
 }
 
@@ -175,7 +182,8 @@ const waterfall = (spans, scale) => {
     const x = Math.min(98, scale.x(from));
     return svg`<rect data-status=${status} x="${x}%" width="${Math.max(2, scale.x(to) - x)}%" height="12" rx="2"/>`;
   });
-  return html`<svg class="waterfall" aria-hidden="true"><rect class="track" y="5" width="100%" height="2"/>${rectangles}</svg>`;
+  return html`<svg class="waterfall" aria-hidden="true"><rect class="track" y="5" width="100%"
+    height="2"/>${rectangles}</svg>`;
 };
 
 /**
@@ -198,7 +206,8 @@ function attemptsPart(step, spans) {
     const isNewError = attempt.error !== spans[i - 1]?.attempt.error && (i < spans.length - 1 || !step.error);
     return html`<li data-status=${status}>
       <span>${position}.</span> <span>${exactClock(from)}</span> <span>${lasted}</span>
-      <b class="state">${statusOf({ ...step, status })}</b> <span class="host" title=${host ?? nothing}>${epoch} ${host}</span>
+      <b class="state">${statusOf({ ...step, status })}</b> <span class="host"
+        title=${host ?? nothing}>${epoch} ${host}</span>
       ${attempt.error && isNewError ? html`<span class="why">${stripControls(attempt.error)}</span>` : nothing}</li>`;
   });
   return part(spans.length > 1 ? "Attempts" : "Attempt", html`<ol class="tries">${items}</ol>`);
@@ -240,7 +249,8 @@ function resultPart(step) {
 function details(step, spans, call, told) {
   const nameLine = part(
     "Name",
-    html`<code>${step.name}</code> · <a href="?at=${step.offset + 1}" title="Show the run at the start of this step">event ${number(step.offset)}</a>`,
+    html`<code>${step.name}</code> · <a href="?at=${step.offset + 1}"
+      title="Show the run at the start of this step">event ${number(step.offset)}</a>`,
   );
   return html`<dl class="details">
     ${attemptsPart(step, spans)}

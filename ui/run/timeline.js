@@ -53,7 +53,8 @@ export function timeline({ outline, tools, steps, earlierCalls, width, offset, l
     const left = /** @type {Element} */ (e.currentTarget).getBoundingClientRect().left;
     go(outline.offsetAt(scale.time(e.clientX - left)));
   };
-  return html`<svg class="timeline" role="img" aria-label="Timeline: ${words}" width=${width} height=${height} viewBox="0 0 ${width} ${height}"
+  return html`<svg class="timeline" role="img" aria-label="Timeline: ${words}" width=${width} height=${height}
+    viewBox="0 0 ${width} ${height}"
       data-epochs=${outline.epochs.length} data-silences=${scale.silences.length} @click=${pick}>
     ${drawing}<path class="playhead" data-live=${String(live)} d="M${head} 0V${height - axisHeight + 2}"/></svg>`;
 }
@@ -81,11 +82,13 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
   const epochBands = epochs(outline, steps, scale).map(
     (e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
       <rect x=${e.x} width=${e.width} height=${floor}/><rect class="edge" x=${e.x} width=${e.width} height="2"/>
-      <text x=${e.x + 5} y=${epochLabelY}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`,
+      <text x=${e.x + 5}
+        y=${epochLabelY}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`,
   );
   const messageBars = messages(outline, scale).map((m) => {
     const tooltip = m.withdrawn ? svg`<title>withdrawn</title>` : nothing;
-    return svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${messageRow.y} width=${m.width} height=${messageRow.height} rx="2">${tooltip}</rect>`;
+    return svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x}
+      y=${messageRow.y} width=${m.width} height=${messageRow.height} rx="2">${tooltip}</rect>`;
   });
   const callBars = rows.map((row, i) =>
     row.map((b) => {
@@ -101,7 +104,8 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
     (t) => svg`<text class="tick" x=${t.x} y=${height - 4} text-anchor=${t.anchor}>${t.label}</text>`,
   );
   const drawing = svg`
-    <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0v6"/></pattern></defs>
+    <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path
+      d="M0 0v6"/></pattern></defs>
     ${epochBands}
     ${scale.silences.map((s) => silence(s, outline.waitDuring(s), floor))}
     <path class="events" d=${columns(outline, scale)}/>
@@ -128,10 +132,12 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
 function silence(s, waitsFor, floor) {
   const label =
     s.width > 76
-      ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>`
+      ? svg`<text x=${s.x + s.width / 2} y="38"
+        text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>`
       : nothing;
   const reason = waitsFor ? `Waited for ${awaited(waitsFor)}:` : "No event for";
-  return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${epochLabelY + 4} width=${s.width} height=${floor - epochLabelY - 4}/>
+  return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${epochLabelY + 4} width=${s.width}
+    height=${floor - epochLabelY - 4}/>
     ${label}
     <title>${reason} ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`;
 }

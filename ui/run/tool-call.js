@@ -106,7 +106,8 @@ export function toolCall(call, historyEntry, result, run, now, decided) {
   const timing = isActive
     ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
     : html`${ms === undefined ? "" : duration(ms)}${label(status)}`;
-  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${isActive}>
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored}
+    ?open=${isActive}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
       <span class="took">${timing}</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>

@@ -50,7 +50,8 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
     const timeLink =
       to === undefined || time === undefined
         ? nothing
-        : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`;
+        : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}"
+          title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`;
     const toolCalls = m.toolCalls?.map((c) =>
       toolCall(c, known.get(c.id), results.get(c.id), run, now, statuses.get(c.id)),
     );
@@ -68,7 +69,12 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
     ({ drawn }) => drawn,
   );
   return html`
-    ${omitted > 0 ? html`<button class="earlier" @click=${more}>${count(omitted, "earlier message")}</button>` : nothing}
+    ${
+      omitted > 0
+        ? html`<button class="earlier"
+      @click=${more}>${count(omitted, "earlier message")}</button>`
+        : nothing
+    }
     ${messageList}
     ${notes?.before(Infinity)}
     ${visibleMessages.length > 0 ? nothing : html`<p class="empty">${emptyText}</p>`}`;
@@ -88,7 +94,8 @@ function who(m) {
 const linkToRun = (m, runId) =>
   !runId
     ? nothing
-    : html`<a class="time" href="/ui/runs/${encodeURIComponent(runId)}" title=${runId} aria-label="The run of this message from ${m.role}">run</a>`;
+    : html`<a class="time" href="/ui/runs/${encodeURIComponent(runId)}" title=${runId}
+      aria-label="The run of this message from ${m.role}">run</a>`;
 
 /**
  * A picture that a model has made. Only its own bytes are shown, so an agent cannot make the browser send a request.
@@ -189,7 +196,8 @@ function waited(wakes) {
 function takeover(epoch, outline) {
   const silence = outline.silenceBefore(epoch);
   const afterSilence = silence > 1000 ? ` after ${duration(silence)} of silence` : "";
-  return html`<p class="takeover" role="note" data-takeover-epoch=${epoch.epoch} data-colour=${epochColour(epoch.epoch)}>
+  return html`<p class="takeover" role="note" data-takeover-epoch=${epoch.epoch}
+    data-colour=${epochColour(epoch.epoch)}>
     <b>${epoch.holder ?? "Another host"}</b> took over at epoch ${epoch.epoch}${afterSilence}
     <a href="?at=${epoch.startedOffset}">${clock(epoch.startedAt)}</a></p>`;
 }
@@ -200,7 +208,8 @@ function takeover(epoch, outline) {
  */
 function withdrawal(m) {
   return html`<p class="withdrawn" role="note" data-withdrawn-id=${m.messageId}>
-    ${m.role === "reasoning" ? "Reasoning" : "A reply"} was withdrawn at ${clock(m.lastAt)} <a href="?at=${m.lastOffset}">Show it</a></p>`;
+    ${m.role === "reasoning" ? "Reasoning" : "A reply"} was withdrawn at ${clock(m.lastAt)} <a
+      href="?at=${m.lastOffset}">Show it</a></p>`;
 }
 
 /**

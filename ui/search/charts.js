@@ -80,6 +80,7 @@ export class Durations {
     return html`<svg class="chart" role="img" aria-label=${words}><title>${words}</title>
       ${this.marks.map((m) => svg`<line class="grid" x1=${this.#x(m)} x2=${this.#x(m)} y1="-10" y2="24"/>`)}
       <line class="range" x1=${this.#x(p50)} x2=${this.#x(p99)} y1="50%" y2="50%"/>
-      <circle data-kind="p99" cx=${this.#x(p99)} cy="50%" r="4"/><circle data-kind="p50" cx=${this.#x(p50)} cy="50%" r="4.5"/></svg>`;
+      <circle data-kind="p99" cx=${this.#x(p99)} cy="50%" r="4"/><circle data-kind="p50" cx=${this.#x(p50)} cy="50%"
+        r="4.5"/></svg>`;
   }
 }

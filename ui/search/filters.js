@@ -130,7 +130,8 @@ export class Filters {
   /** The button that shows all children. */
   children() {
     if (!this.hidesChildren) return nothing;
-    return html`<button class="toggle" aria-pressed=${String(this.#showsChildren)} title="Sub-agents and deferred work. Those that have failed are always listed"
+    return html`<button class="toggle" aria-pressed=${String(this.#showsChildren)}
+      title="Sub-agents and deferred work. Those that have failed are always listed"
       @click=${() => this.set({ children: this.#showsChildren ? "failed" : "all" })}>Children</button>`;
   }
 
@@ -178,7 +179,8 @@ export class Filters {
     const onChange = (/** @type {Event} */ e) => this.#choose(/** @type {HTMLSelectElement} */ (e.target).value);
     const options = Object.entries(periods).map(
       ([last, { name }]) =>
-        html`<option value=${last} .selected=${last === this.last}>${last === "all" ? "Any time" : `Last ${name}`}</option>`,
+        html`<option value=${last}
+          .selected=${last === this.last}>${last === "all" ? "Any time" : `Last ${name}`}</option>`,
     );
     return html`<select aria-label="Period" @change=${onChange}>
       <option value="" hidden .selected=${this.last === ""}>Period…</option>
@@ -209,7 +211,8 @@ export class Filters {
     const chips = working.map(
       ([name, value]) => html`<span class="chip">${this.#label(name)}
         <b>${formatValue(name, value)}</b>
-        <button class="quiet" aria-label="Remove the filter: ${this.#label(name)}" @click=${() => this.set({ [name]: "" })}>×</button></span>`,
+        <button class="quiet" aria-label="Remove the filter: ${this.#label(name)}"
+          @click=${() => this.set({ [name]: "" })}>×</button></span>`,
     );
     const warnings = ignored.map(
       (name) =>

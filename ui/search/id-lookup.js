@@ -28,4 +28,5 @@ export async function linksTo(id) {
  * @param {string} id
  */
 const link = (kind, id) =>
-  html`<a class="hit" href="/ui/${kind}s/${encodeURIComponent(id)}"><span class="who">${kind}</span> <span class="snippet">${id}</span></a>`;
+  html`<a class="hit" href="/ui/${kind}s/${encodeURIComponent(id)}"><span class="who">${kind}</span> <span
+    class="snippet">${id}</span></a>`;

@@ -77,7 +77,8 @@ export function open(frame) {
     frame.show(
       "Search",
       () =>
-        html`<div class="bar"><h1>Search</h1></div><p class="empty">Enter words, or the id of a run or a thread, in the box above. ${rules}</p>`,
+        html`<div class="bar"><h1>Search</h1></div><p
+          class="empty">Enter words, or the id of a run or a thread, in the box above. ${rules}</p>`,
     );
     return;
   }
@@ -95,7 +96,8 @@ export function open(frame) {
     const curlButton = copyCurl(() => curl(`/v1/search?${search.query}`));
     const archiveNote =
       search.archivedRuns > 0
-        ? html`<p class="note">${count(search.archivedRuns, "run was", "runs were")} not searched, because the archive does not give the events.
+        ? html`<p
+          class="note">${count(search.archivedRuns, "run was", "runs were")} not searched, because the archive does not give the events.
       <a href="/ui/cluster">The state of the archive</a>.</p>`
         : nothing;
     const stopOrContinue = () => (search.running ? search.running.abort() : search.continue());
@@ -103,7 +105,8 @@ export function open(frame) {
       ? html`<button @click=${stopOrContinue}>${search.running ? "Stop" : "Search older runs"}</button>`
       : nothing;
     return html`<section class="found" data-searching=${String(Boolean(search.running))}>
-    <div class="bar"><h1>Search</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${curlButton}</div>
+    <div class="bar"><h1>Search</h1>${filters.periods()}${filters.toggle(frame.draw)}<span
+      class="space"></span>${curlButton}</div>
     ${filters.others()}${byId.want(q)}
     <p class="dim" role="status">${progress(search)}</p>
     ${archiveNote}
@@ -153,12 +156,13 @@ function run(hits, q, words) {
   const threadLink =
     threadId === runId
       ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>`;
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}"
+        aria-label="Thread ${threadId}">${threadId}</a>`;
   const hitLinks = hits.map(
-    (
-      hit,
-    ) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
-      <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(stripControls(hit.snippet), words)}</span></a>`,
+    (hit) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role}
+      href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
+      <span class="who">${hit.role}</span> <span class="snippet"
+        dir="auto">${marked(stripControls(hit.snippet), words)}</span></a>`,
   );
   return html`<article class="hits" data-run-id=${runId}>
     <header><a class="id" href=${path}>${runId}</a>${threadLink}</header>

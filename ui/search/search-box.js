@@ -11,7 +11,8 @@ export function searchBox(query) {
     location.assign(`/ui/search?${next}`);
   };
   return html`<form role="search" @submit=${submit}>
-    <input type="search" name="q" aria-label="Search all conversations" placeholder="Search words or an id" enterkeyhint="search" value=${query.get("q") ?? ""}></form>`;
+    <input type="search" name="q" aria-label="Search all conversations" placeholder="Search words or an id"
+      enterkeyhint="search" value=${query.get("q") ?? ""}></form>`;
 }
 
 /** Lets the key "/" focus the search box. In the run view, it focuses the box that searches the run. */

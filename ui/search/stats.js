@@ -51,10 +51,13 @@ export async function open(frame) {
   frame.show("Tools and tokens", () => {
     const incompleteNote = stats.complete
       ? nothing
-      : html`<p class="note">The node had not enough time for all runs. These numbers cover the runs since ${dateAndTime(stats.since)}.
-        <button @click=${again} title="The node comes further when its index has more runs">Count more runs</button></p>`;
+      : html`<p
+        class="note">The node had not enough time for all runs. These numbers cover the runs since ${dateAndTime(stats.since)}.
+        <button @click=${again}
+          title="The node comes further when its index has more runs">Count more runs</button></p>`;
     const archiveNote = stats.archivedRuns
-      ? html`<p class="note">${count(stats.archivedRuns, "run is", "runs are")} not counted, because the archive does not give the events.
+      ? html`<p
+        class="note">${count(stats.archivedRuns, "run is", "runs are")} not counted, because the archive does not give the events.
         <a href="/ui/cluster">The state of the archive</a>.</p>`
       : nothing;
     const content =
@@ -62,7 +65,8 @@ export async function open(frame) {
         ? html`<p class="empty">There is no run to count.</p>`
         : html`${totals(stats)}${statuses(stats)}${tools.draw(stats.tools)}${tokens(stats.usage)}`;
     return html`<section class="stats">
-    <div class="bar"><h1>Tools and tokens</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path))}</div>
+    <div class="bar"><h1>Tools and tokens</h1>${filters.periods()}${filters.toggle(frame.draw)}<span
+      class="space"></span>${copyCurl(() => curl(path))}</div>
     ${filters.others()}
     <div aria-busy=${String(busy)}>
       ${incompleteNote}
@@ -170,10 +174,16 @@ class Tools {
     };
     return html`<div class="caption"><h2>Tools</h2>${legend(["not failed", "failed", "interrupted"])}</div>
       <table class="bars" aria-label="Tools">
-        <thead><tr><th scope="col">Tool</th>${this.#head("Calls")}<td class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
+        <thead><tr><th scope="col">Tool</th>${this.#head("Calls")}<td
+          class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
           <td class="drawing wide">${scale.axis()}</td></tr></thead>
         <tbody>${visibleTools.map((t) => this.#row(t, most, scale))}</tbody></table>
-      ${visibleTools.length < tools.length ? html`<button @click=${showAll}>Show all ${number(tools.length)} tools</button>` : nothing}`;
+      ${
+        visibleTools.length < tools.length
+          ? html`<button
+        @click=${showAll}>Show all ${number(tools.length)} tools</button>`
+          : nothing
+      }`;
   }
 
   /** @param {keyof typeof orders} name */
@@ -218,7 +228,8 @@ class Tools {
 /** @param {Usage[]} usage */
 function tokens(usage) {
   if (usage.length === 0)
-    return html`<h2>Tokens</h2><p class="dim">No run has reported tokens. A host reports them as <code>usage</code> in RUN_FINISHED, in RUN_ERROR, or with a step.</p>`;
+    return html`<h2>Tokens</h2><p
+      class="dim">No run has reported tokens. A host reports them as <code>usage</code> in RUN_FINISHED, in RUN_ERROR, or with a step.</p>`;
   const both = (/** @type {Usage} */ u) => u.inputTokens + u.outputTokens;
   const most = highest(usage, both);
   const caches = usage.some((u) => u.cachedInputTokens);
@@ -234,11 +245,17 @@ function tokens(usage) {
       const modelName = u.model ? html`<span class="id">${u.model}</span>` : html`<span class="dim">no name</span>`;
       return html`<tr data-model=${u.model ?? ""}>
           <td>${modelName} <span class="provider">${u.provider}</span><div class="narrow">${bar}</div></td>
-          <td class="number">${number(u.inputTokens)}</td>${caches ? html`<td class="number">${number(cached)}</td>` : nothing}
+          <td class="number">${number(u.inputTokens)}</td>${
+            caches
+              ? html`<td
+            class="number">${number(cached)}</td>`
+              : nothing
+          }
           <td class="number">${number(u.outputTokens)}</td><td class="drawing wide">${bar}</td></tr>`;
     });
   return html`<div class="caption"><h2>Tokens</h2>${legend([...(caches ? ["cached"] : []), "input", "output"])}</div>
     <table class="bars" aria-label="Tokens">
-      <thead><tr><th scope="col">Model</th><th scope="col" class="number">Input</th>${cachedHead}<th scope="col" class="number">Output</th><td class="drawing wide"></td></tr></thead>
+      <thead><tr><th scope="col">Model</th><th scope="col" class="number">Input</th>${cachedHead}<th scope="col"
+        class="number">Output</th><td class="drawing wide"></td></tr></thead>
       <tbody>${rows}</tbody></table>`;
 }

@@ -55,6 +55,7 @@ export function threadsOf(runs, listed) {
       ${titleCell(`/ui/threads/${encodeURIComponent(r.threadId)}`, r.threadId, r.summary)}${agentCell(r.agent)}<td>${ago(r.updatedAt)}</td></tr>`,
   );
   return html`<p class="dim">These threads have a run with this metadata${limitRemark}.</p>
-    <table class="list" aria-label="Threads of the runs"><thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col">Last event</th></tr></thead>
+    <table class="list" aria-label="Threads of the runs"><thead><tr><th scope="col">Thread</th><th
+      scope="col">Agent</th><th scope="col">Last event</th></tr></thead>
     <tbody>${rows}</tbody></table>`;
 }

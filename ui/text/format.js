@@ -49,7 +49,8 @@ export function roughly(ms) {
 export function ago(time) {
   const past = Date.now() - time;
   const date = new Date(time);
-  return html`<time datetime=${date.toISOString()} title=${date.toLocaleString()}>${past < 1500 ? "now" : `${roughly(past)} ago`}</time>`;
+  return html`<time datetime=${date.toISOString()}
+    title=${date.toLocaleString()}>${past < 1500 ? "now" : `${roughly(past)} ago`}</time>`;
 }
 
 /**

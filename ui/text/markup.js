@@ -89,7 +89,8 @@ export const isCut = (text) => text.length > maxVisibleLength;
 export const plain = (text, whole = "The API returns the whole text.") => {
   const cutNote =
     text.length > maxVisibleLength
-      ? html`<p class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. ${whole}</p>`
+      ? html`<p
+        class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. ${whole}</p>`
       : "";
   return html`<div class="plain">${text.slice(0, maxVisibleLength)}</div>${cutNote}`;
 };
@@ -131,7 +132,8 @@ export function output(text) {
   const content = json ?? (short.includes("\x1b") ? colours(short) : stripControls(short));
   const cutNote =
     text.length > maxVisibleLength
-      ? html`<p class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
+      ? html`<p
+        class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
       : "";
   return html`<pre tabindex="0">${content}</pre>${cutNote}`;
 }
@@ -161,7 +163,8 @@ function colours(text) {
 export const json = (text) => {
   const cutNote =
     text.length > maxVisibleLength
-      ? html`<p class="cut">This is the beginning of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
+      ? html`<p
+        class="cut">This is the beginning of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
       : "";
   return html`<pre class="json" tabindex="0">${indent(text.slice(0, maxVisibleLength))}</pre>${cutNote}`;
 };
