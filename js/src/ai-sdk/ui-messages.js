@@ -252,7 +252,7 @@ class CallOutcomes {
     const entry = this.#interrupts.get(toolCallId);
     const sent = tryParseJson(args) ?? {};
     const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(entry?.interrupt);
-    const isTransformed = JSON.stringify(input) !== JSON.stringify(inputSchemaInput);
+    const isTransformed = entry && JSON.stringify(input) !== JSON.stringify(inputSchemaInput);
     const approval = entry && approvalOf(entry, isTransformed ? inputSchemaInput : undefined);
     const part = {
       ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }),

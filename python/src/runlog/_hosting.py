@@ -385,9 +385,8 @@ class Hosting:
         if self._held_run.claim and reason.code not in ("released", "cancelled"):
             return {}  # the lease expires. After a release, a claim would get the run and the error again at once
         try:
-            await self._leases.release(
-                self._held_run, end=reason.code == "cancelled"
-            )  # the cluster closes what is open
+            # The cluster closes what is open.
+            await self._leases.release(self._held_run, end=reason.code == "cancelled")
         except RunlogError as error:
             if error.code != "run_ended":
                 raise

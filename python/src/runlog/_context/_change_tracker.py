@@ -98,9 +98,8 @@ class ChangeTracker:
             raise Unstorable("a tool that ran at the same time was cut off, and may have made a part of it")
         # Those tools have ended later. Only the steps of one scope in one run return in the order of their records.
         later = [self._restored[name] for name in beside if name in self._restored]
-        later.sort(
-            key=lambda one: -len(one.get("beside", ()))
-        )  # the more tools still ran beside one, the earlier it ended
+        # The more tools still ran beside one, the earlier it ended.
+        later.sort(key=lambda one: -len(one.get("beside", ())))
         for one in (stored, *later):
             apply_changes(self._context, one["changes"])
 

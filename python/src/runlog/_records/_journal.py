@@ -92,9 +92,8 @@ class Journal:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
                 continue
-            self.add_record(
-                record, _RETRIED_RECORD_OFFSET
-            )  # a tool that has begun there is not the tool of a later call
+            # A tool that has begun there is not the tool of a later call.
+            self.add_record(record, _RETRIED_RECORD_OFFSET)
             if stored.get("optional"):
                 record["optional"] = True
                 self.begins.pop(name, None)

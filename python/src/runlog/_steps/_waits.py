@@ -234,9 +234,8 @@ class Waits:
         if (not is_long or held_run.probe.is_test) and not held_run.draining:
             return False
         is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
-        has_reacted = has_reacted and not all(
-            wait.is_unawaited for wait in waits
-        )  # then the agent waits for something else
+        # Then the agent waits for something else.
+        has_reacted = has_reacted and not all(wait.is_unawaited for wait in waits)
         if held_run.claim and has_reacted and not is_inside and not self._gate.holds_back and not has_timeout(held_run):
             await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
             if self._changed.is_set():
