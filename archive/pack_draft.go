@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/index"
-	"github.com/runlog/runlog/internal/nameless"
+	"github.com/runlog/runlog/internal/tempfile"
 )
 
 // draft is a pack that is not uploaded yet, with the rows of its runs. The pack is in a file, because a run can be larger
@@ -28,7 +28,7 @@ type draft struct {
 
 // newDraft returns a draft without runs. The caller closes it.
 func (s *session) newDraft() (*draft, error) {
-	file, err := nameless.File(s.Dir)
+	file, err := tempfile.File(s.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("build a pack: %w", err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/internal/detour"
+	"github.com/runlog/runlog/internal/remotewait"
 )
 
 // Every node reads archived runs from the bucket, one block of a pack at a time. Blocks are checked and cached, and each read
@@ -93,13 +93,13 @@ func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
 	if f == nil {
 		return data, err
 	}
-	if timeout, ok := detour.Patience(ctx); ok {
+	if timeout, ok := remotewait.Patience(ctx); ok {
 		wait = min(wait, timeout-time.Since(f.began)) // not from now, because a request can ask for a block twice
 	}
 	// The fetch has a limit of its own, but a directory on a network can hang in spite of it.
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if err := detour.Begin(waiting); err != nil && waiting.Err() == nil {
+	if err := remotewait.Begin(waiting); err != nil && waiting.Err() == nil {
 		return nil, fmt.Errorf("%w: %v", event.ErrArchiveUnavailable, err)
 	}
 	select {

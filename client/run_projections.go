@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/runlog/runlog/client/internal/edited"
+	"github.com/runlog/runlog/client/internal/jsonmerge"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -59,7 +59,7 @@ func (m *Message) UnmarshalJSON(b []byte) error {
 // fields that the struct lacks, such as metadata. To drop those, set Raw to nil.
 func (m Message) MarshalJSON() ([]byte, error) {
 	type plain Message
-	return edited.Marshal(plain(m), m.Raw, m.received)
+	return jsonmerge.Marshal(plain(m), m.Raw, m.received)
 }
 
 // Text returns the text of the content: a string as it is, or the joined text parts of an array. For other

@@ -1,5 +1,5 @@
 // Package gateway serves runlog's HTTP API. This package has the router ([Gateway]), its configuration, and the HTTP
-// server ([NewServer]). resources.go connects the parts of the API to the node. Each part is a package with its routes,
+// server ([NewServer]). resource_wiring.go connects the parts of the API to the node. Each part is a package with its routes,
 // its handlers and the small interfaces that it needs:
 //
 //   - appends: appends to runs

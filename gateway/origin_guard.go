@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/internal/published"
+	"github.com/runlog/runlog/internal/forwardedport"
 )
 
 // originGuard protects a node that listens on loopback from web pages of other sites. The browser runs on this
@@ -56,7 +56,7 @@ var varyOrigin = []string{"Origin"}
 
 // ServeHTTP implements http.Handler.
 func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if _, isPublished := published.Address(r.Context()); !isPublished && r.Context().Value(onLoopback{}) == nil {
+	if _, isPublished := forwardedport.Address(r.Context()); !isPublished && r.Context().Value(onLoopback{}) == nil {
 		g.next.ServeHTTP(w, r)
 		return
 	}
@@ -94,7 +94,7 @@ func allowPreflight(h http.Header, r *http.Request) {
 // check returns the reason why a request is rejected, or nil.
 func (g *originGuard) check(r *http.Request) *originRefused {
 	host := hostname(r.Host)
-	advertised, isPublished := published.Address(r.Context())
+	advertised, isPublished := forwardedport.Address(r.Context())
 	known := g.knowsHost(host) || isPublished && (strings.EqualFold(host, hostname(advertised)) || isPrivateName(host))
 	if !known {
 		return &originRefused{"Host"}

@@ -2,6 +2,6 @@
 // that a program needs. It repairs damaged data, joins a cluster, delivers webhooks, and suspends the node while the
 // disk is full.
 //
-// The gateway declares what it needs as small interfaces. backend.go and cluster.go implement them with the node's log
+// The gateway declares what it needs as small interfaces. gateway_adapters.go and gateway_cluster_adapter.go implement them with the node's log
 // and its state machine.
 package server

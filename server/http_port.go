@@ -10,7 +10,7 @@ import (
 
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
-	"github.com/runlog/runlog/internal/published"
+	"github.com/runlog/runlog/internal/forwardedport"
 )
 
 // port is an HTTP server with its listener.
@@ -34,7 +34,7 @@ func (c *Config) ports(h http.Handler) (_ []port, err error) {
 	}
 	api := serve(h, c.log, c.Origins...)
 	if c.CheckOrigins {
-		api.BaseContext = func(net.Listener) context.Context { return published.Mark(context.Background(), c.AdvertiseHTTP) }
+		api.BaseContext = func(net.Listener) context.Context { return forwardedport.Mark(context.Background(), c.AdvertiseHTTP) }
 	}
 	ports := []port{{api, gateway.Listener(l)}}
 	if c.MetricsAddr != "" {

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/nameless"
+	"github.com/runlog/runlog/internal/tempfile"
 	"github.com/runlog/runlog/raftlog/applied"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
@@ -41,7 +41,7 @@ var (
 )
 
 func encodeLog(t testing.TB, h logHeader, log Log) []byte {
-	f, err := nameless.File("")
+	f, err := tempfile.File("")
 	must(t, err)
 	defer f.Close()
 	size, err := newLogEncoder().encode(f, h, log)
@@ -154,7 +154,7 @@ func BenchmarkLogObject(b *testing.B) {
 			must(b, err)
 			defer stores.Close()
 			must(b, stores.Log.StoreLogs(logs))
-			f, err := nameless.File(b.TempDir())
+			f, err := tempfile.File(b.TempDir())
 			must(b, err)
 			defer f.Close()
 			e, log := newLogEncoder(), applied.NewLog(stores.Log)

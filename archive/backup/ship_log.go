@@ -10,8 +10,8 @@ import (
 
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/nameless"
 	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/internal/tempfile"
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
@@ -120,7 +120,7 @@ func (s *logShipper) prepare() error {
 	if h.last, h.hash = s.cfg.State.StateHash(); h.last < h.first {
 		return nil
 	}
-	file, err := nameless.File(s.cfg.Dir)
+	file, err := tempfile.File(s.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("build a log object: %w", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
-	"github.com/runlog/runlog/client/internal/edited"
+	"github.com/runlog/runlog/client/internal/jsonmerge"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -34,7 +34,7 @@ func (in *Input) UnmarshalJSON(b []byte) error {
 // MarshalJSON returns Raw with the changes of Messages, so that the input can be part of a step's result.
 func (in Input) MarshalJSON() ([]byte, error) {
 	type plain Input
-	return edited.Marshal(plain(in), in.Raw, in.received)
+	return jsonmerge.Marshal(plain(in), in.Raw, in.received)
 }
 
 // Inbox is a step that takes the runs that are queued behind this one, and returns their inputs, oldest first. Their new

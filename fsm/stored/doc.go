@@ -5,7 +5,7 @@
 //
 // # Where to begin
 //
-// Read keys.go (all kinds of keys), run.go (the head of a run), segment.go (its records), overlay.go and flush_writer.go.
+// Read keys.go (all kinds of keys), run_head.go (the head of a run), segment.go (its records), overlay.go and flush_writer.go.
 // Each kind of value has a file with its type, its encoder and its decoder. docs/internals/storage.md explains the notation
 // of the layouts. Stored numbers stay stable.
 //
@@ -13,24 +13,24 @@
 //
 // The database and the flush:
 //
-//	database   store.go, view.go, keys.go, codec.go, compress.go, meta.go, in_memory_state.go
+//	database   store.go, read_transaction.go, keys.go, codec.go, compress.go, meta.go, in_memory_state.go
 //	flush      overlay*.go, flush_*.go, large_flush.go
 //
 // The replicated values:
 //
 //	runs       run*.go, record_framing.go, producer.go
 //	records    segment*.go, compressed_records.go, change_feed.go
-//	threads    thread.go, interrupt.go
-//	scheduler  dispatch.go, takeover.go, job*.go, agents.go, schedule.go
-//	streams    stream.go, subscription.go
-//	cluster    members.go, access_key.go, lock.go
-//	archive    archive.go, pack*.go
+//	threads    thread_head.go, interrupt.go
+//	scheduler  dispatch_codec.go, takeover_codec.go, job*.go, agent_settings.go, schedule.go
+//	streams    stream_head.go, subscription.go
+//	cluster    cluster_members.go, access_key.go, lock.go
+//	archive    archive_state.go, pack*.go
 //
 // What each node derives from these values:
 //
 //	in memory  open_runs.go, call_tree.go, inbox.go, concurrency_*.go, timeouts.go, schedules.go, stream_expiry.go
 //	names      name_*.go, hash_set.go: which ids exist, and the proof that an id does not
-//	indexes    label_index.go, ended_index.go, thread_ids.go, root_threads.go, archive_queue.go, index_progress.go,
+//	indexes    label_index.go, ended_index.go, thread_id_index.go, root_thread_index.go, archive_queue.go, index_progress.go,
 //	           start_time_lookup.go
 //	caches     checkpoint.go, thread_summary.go
 //
@@ -38,7 +38,7 @@
 //
 //	deletion   tombstones.go, forget.go, deleted_leftovers.go, erasure.go
 //	copies     export*.go, snapshot_import.go, backup*.go
-//	checks     integrity_check*.go, verify.go, digest.go
+//	checks     integrity_check*.go, verify.go, state_digest.go
 //
 // # Words
 //

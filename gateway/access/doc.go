@@ -7,7 +7,7 @@
 //   - fixed_values.go gives a new run the values that a grant fixes
 //   - untrusted_events.go limits the first events of a caller without write
 //   - route_permissions.go has the permission checks. Each route names one of them
-//   - session.go belongs to one request: it ends when the credential ends
+//   - request_session.go belongs to one request: it ends when the credential ends
 //   - wake_token.go ends the token of a wake together with the credential for which it was made
 //   - revocation_freshness.go makes sure that this node knows which keys were revoked
 //

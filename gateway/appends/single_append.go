@@ -7,7 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/gateway/internal/absent"
+	"github.com/runlog/runlog/gateway/internal/createhint"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -35,7 +35,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	defer b.Free()
 	replica.SetToken(c, res.Index)
 	if res.Refusal != nil {
-		return absent.HowToCreate(res.Refusal, absent.CreateRun)
+		return createhint.HowToCreate(res.Refusal, createhint.CreateRun)
 	}
 	b.Out = appendResultFields(append(b.Out, '{'), &res.Appended, api.Leases.RenewedBy(&cmd.Batch, &res.Appended))
 	b.Out = append(b.Out, '}')

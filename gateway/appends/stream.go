@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/internal/absent"
+	"github.com/runlog/runlog/gateway/internal/createhint"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/raftlog"
@@ -376,7 +376,7 @@ func (s *stream) reject(l *line, err error) {
 
 // problem appends the response to a line that failed.
 func (s *stream) problem(dst []byte, l *line, err error) []byte {
-	p := response.ProblemOf(absent.HowToCreate(err, absent.CreateRun))
+	p := response.ProblemOf(createhint.HowToCreate(err, createhint.CreateRun))
 	if p.Code == response.CodeInternal && s.ctx.Err() == nil {
 		s.api.Logger.Error("append of a stream failed", "error", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/raftlog"
@@ -51,7 +51,7 @@ type Node interface {
 
 // Reader is the part of a node's own state that has the beginnings of runs.
 type Reader interface {
-	hostread.Branches
+	hosthistory.Branches
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/projection"
@@ -150,7 +150,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 			input = []byte(given.Raw)
 		}
 		roster := api.State.Runs.Roster()
-		branch, release, err := hostread.Branch(ctx, api.Runs, first, 1, hostread.Kind(roster, &firstHead))
+		branch, release, err := hosthistory.Branch(ctx, api.Runs, first, 1, hosthistory.Kind(roster, &firstHead))
 		if err != nil {
 			return nil, err
 		}

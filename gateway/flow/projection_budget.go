@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/internal/detour"
 	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/internal/remotewait"
 )
 
 // Folds limits the memory of responses that are computed from events, such as transcripts. A request does not know the size
@@ -64,7 +64,7 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 			a.free()
 		}
 	}()
-	b, err := build(memory.WithBudget(detour.With(ctx, a.detour), a.reserve))
+	b, err := build(memory.WithBudget(remotewait.With(ctx, a.detour), a.reserve))
 	if err == nil {
 		err = a.resize(ctx, share{bytes: int64(cap(b))})
 	}

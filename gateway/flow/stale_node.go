@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/internal/detour"
+	"github.com/runlog/runlog/internal/remotewait"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -59,7 +59,7 @@ func (d *dismissal) pollTime(r *http.Request, wanted time.Duration) time.Duratio
 	if r.Method != http.MethodGet {
 		return wanted
 	}
-	if maxWait, ok := detour.Patience(r.Context()); ok {
+	if maxWait, ok := remotewait.Patience(r.Context()); ok {
 		return min(wanted, maxWait)
 	}
 	if _, back := d.away.Load(pollOf(r)); back {
@@ -73,7 +73,7 @@ func pollOf(r *http.Request) [2]string { return [2]string{r.URL.Path, r.UserAgen
 
 // recordPoll records a dismissed poll that has a time limit, so that pollTime recognises it when it returns.
 func (d *dismissal) recordPoll(r *http.Request) {
-	if _, limited := detour.Patience(r.Context()); limited && closed(d.C()) {
+	if _, limited := remotewait.Patience(r.Context()); limited && closed(d.C()) {
 		d.away.Store(pollOf(r), true)
 	}
 }

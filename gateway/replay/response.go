@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/internal/absent"
+	"github.com/runlog/runlog/gateway/internal/createhint"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -139,7 +139,7 @@ func (a *responder) finish(res Result, index uint64) error {
 
 // fail responds with the problem of err: as the whole response, or as the last line if the response has begun.
 func (a *responder) fail(err error) error {
-	err = absent.HowToCreate(err, absent.CreateRun)
+	err = createhint.HowToCreate(err, createhint.CreateRun)
 	a.end()
 	if !a.opened {
 		return err

@@ -7,7 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/gateway/internal/prefer"
-	"github.com/runlog/runlog/internal/detour"
+	"github.com/runlog/runlog/internal/remotewait"
 )
 
 // LimitDetours follows the header "Prefer: wait=N" (RFC 7240), with which a client says that it waits N seconds for the
@@ -17,7 +17,7 @@ func LimitDetours(c *gin.Context) {
 	for value := range prefer.Values(c.Request.Header, "wait") {
 		if seconds, err := strconv.ParseUint(value, 10, 16); err == nil && seconds > 0 {
 			maxWait := time.Duration(seconds)*time.Second - responseMargin
-			c.Request = c.Request.WithContext(detour.WithPatience(c.Request.Context(), maxWait))
+			c.Request = c.Request.WithContext(remotewait.WithPatience(c.Request.Context(), maxWait))
 			return
 		}
 	}

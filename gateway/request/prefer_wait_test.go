@@ -8,7 +8,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/internal/detour"
+	"github.com/runlog/runlog/internal/remotewait"
 )
 
 func TestLimitDetours(t *testing.T) {
@@ -27,7 +27,7 @@ func TestLimitDetours(t *testing.T) {
 		c := &gin.Context{Request: httptest.NewRequest(http.MethodGet, "/", nil)}
 		c.Request.Header.Set("Prefer", header)
 		LimitDetours(c)
-		if got, ok := detour.Patience(c.Request.Context()); got != want || ok != (want != ignored) {
+		if got, ok := remotewait.Patience(c.Request.Context()); got != want || ok != (want != ignored) {
 			t.Errorf("%s: %v, %v", header, got, ok)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -36,7 +36,7 @@ type API struct {
 // Reader is the part of a node's own state that has runs and their projections.
 type Reader interface {
 	RetryPlanner
-	hostread.Branches
+	hosthistory.Branches
 	// Clock estimates the log's clock at this moment.
 	Clock() event.Clock
 	// Run returns the run as it is now.

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/request"
@@ -148,7 +148,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		folded := kind
 		if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (at != nil || part.summary.At != "") {
-			folded = hostread.Kind(api.Reader.Roster(), &run) // hosts read a branch up to an offset
+			folded = hosthistory.Kind(api.Reader.Roster(), &run) // hosts read a branch up to an offset
 		}
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
@@ -210,7 +210,7 @@ func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, 
 		out.Folds = make([]projection.Fold, 1)
 		out.Folds[0], _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
 	case kind == projection.KindTranscript, kind == projection.KindLevel15Transcript:
-		return hostread.Branch(ctx, api.Reader, id, at, kind)
+		return hosthistory.Branch(ctx, api.Reader, id, at, kind)
 	default:
 		out, err = api.Reader.FoldBranch(ctx, id, kind, &at)
 	}

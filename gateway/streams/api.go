@@ -12,7 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
-	"github.com/runlog/runlog/gateway/internal/absent"
+	"github.com/runlog/runlog/gateway/internal/createhint"
 	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -216,7 +216,7 @@ func (api *API) append(c *gin.Context, s stream) error {
 	res, index, err := s.append(c.Request.Context(), r)
 	if err != nil {
 		refusalHeaders(c.Writer.Header(), r, err)
-		return absent.HowToCreate(bodyInput(err), "send PUT to the same path") // b may still be read, so it is not freed
+		return createhint.HowToCreate(bodyInput(err), "send PUT to the same path") // b may still be read, so it is not freed
 	}
 	b.Free()
 	replica.SetToken(c, index)

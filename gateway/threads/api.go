@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
@@ -85,7 +85,7 @@ type Reader interface {
 
 // Records reads the events of a run; see [tail.Reader].
 type Records interface {
-	hostread.Branches
+	hosthistory.Branches
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)

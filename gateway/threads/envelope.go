@@ -8,7 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
@@ -70,7 +70,7 @@ func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.
 	}
 	roster := api.Threads.Roster()
 	packing.OlderRun = !roster.HadLifetimes(run.StartedAt)
-	branch, _, err := api.Runs.Fold(ctx, head, hostread.Kind(roster, &run), at, event.ScopeBranch)
+	branch, _, err := api.Runs.Fold(ctx, head, hosthistory.Kind(roster, &run), at, event.ScopeBranch)
 	return branch, err
 }
 

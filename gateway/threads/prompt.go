@@ -16,7 +16,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/attachment"
-	"github.com/runlog/runlog/gateway/internal/hostread"
+	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/request"
@@ -178,7 +178,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 		case id == q.head:
 			read.packing.OlderRun = !q.roster().HadLifetimes(run.StartedAt)
 			read.packing.Weighed = q.roster().HadConversations(run.StartedAt)
-			read.kind = hostread.Kind(q.roster(), &run)
+			read.kind = hosthistory.Kind(q.roster(), &run)
 		}
 	}
 	if q.resultsAt != nil && (resultsHead != q.head || !hasOnlySteps(ctx, runs, q.head, q.at, *q.resultsAt)) {
@@ -192,7 +192,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 // selectMessages completes read. It holds the thread's shared transcript, for which other readers wait. So it does not search
 // for the model's replies itself.
 func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, replies []export.Answer) error {
-	branch, release, err := hostread.Branch(ctx, runs, q.head, q.at, read.kind)
+	branch, release, err := hosthistory.Branch(ctx, runs, q.head, q.at, read.kind)
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@
 // the next run what has begun, what has finished, and what may run again. Begin with find.go.
 //
 //	interrupts.go     decides which runs count
-//	journal.go        reads the records of one run
+//	record_parsing.go        reads the records of one run
 //	tool_calls.go     finds the calls to which they belong
 //	step.go           merges the records of several runs
-//	record_output.go  reads their content, and builds the result
+//	record_loading.go  reads their content, and builds the result
 //
 // # Retries
 //
@@ -22,9 +22,9 @@
 // with retry.go.
 //
 //	failed_runs.go       reads the records
-//	scope.go             arranges them in a tree
+//	scope_tree.go             arranges them in a tree
 //	failure_cause.go     finds the failures that have ended the agent
-//	handled_failures.go  finds the steps without which the agent has gone on, together with cancels.go
+//	handled_failures.go  finds the steps without which the agent has gone on, together with cancelled_steps.go
 //	retry_undo.go        decides what runs again
 //	retry_from_step.go   goes back to a step, with what timeline.go has recorded
 package earlier

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/internal/published"
+	"github.com/runlog/runlog/internal/forwardedport"
 )
 
 // No page of another site reaches a node on loopback.
@@ -121,7 +121,7 @@ func TestCheckOrigins(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := gateway.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, origin)
-	ctx := published.Mark(t.Context(), "n1.example.com:4437")
+	ctx := forwardedport.Mark(t.Context(), "n1.example.com:4437")
 	for want, requests := range map[int][]struct{ host, origin string }{
 		200: {
 			{"n1:4437", ""}, {"n1.runlog_default:4437", ""}, {"10.1.2.3:4437", ""}, {"n1.example.com:4437", ""},

@@ -1,4 +1,4 @@
-package edited
+package jsonmerge
 
 import (
 	"cmp"

@@ -1,7 +1,7 @@
-// Package detour lets code deep in a call tell its caller that it is about to wait for another server. The caller can
+// Package remotewait lets code deep in a call tell its caller that it is about to wait for another server. The caller can
 // then give up a scarce resource, so that requests that need only this node do not wait too. The caller can also
 // limit the wait.
-package detour
+package remotewait
 
 import (
 	"context"

@@ -1,5 +1,5 @@
-// Package nameless creates temporary files that leave nothing behind.
-package nameless
+// Package tempfile creates temporary files that leave nothing behind.
+package tempfile
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package absent
+package createhint
 
 import (
 	"errors"

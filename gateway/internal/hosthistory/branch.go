@@ -1,4 +1,4 @@
-package hostread
+package hosthistory
 
 import (
 	"context"

@@ -1,3 +1,0 @@
-// Package edited encodes a struct that was decoded from JSON and may have been edited since. The JSON fields that the
-// struct lacks keep their bytes.
-package edited
