@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from runlog.models._request_digests import _TIME, _WORD_WITH_DIGIT, _search_once, hash_forms
+from runlog.models._request_digests import _TIME, _WORD_WITH_DIGIT, _cached_strip, hash_forms
 
 WORDS = ["2027-01-01 12:30:05.5", "1800000000", "abcdefab-abcd-abcd-abcd-abcdefabcdef", *"T7.:-😀é\u0663\ud83d"]
 
@@ -24,8 +24,8 @@ def test_a_long_request_has_the_hashes_of_a_search_of_its_whole_text(ends: str) 
 
 @pytest.mark.parametrize("ends", ["a ", '"\\'])
 def test_a_clock_at_the_beginning_changes_few_blocks(ends: str) -> None:
-    _search_once.cache_clear()
+    _cached_strip.cache_clear()
     hash_forms(f"9:59 {prompt_with(ends)}")
-    blocks = _search_once.cache_info().misses
+    blocks = _cached_strip.cache_info().misses
     hash_forms(f"10:00 {prompt_with(ends)}")
-    assert _search_once.cache_info().hits >= blocks - 2 > 5
+    assert _cached_strip.cache_info().hits >= blocks - 2 > 5

@@ -1,4 +1,9 @@
-"""The wire format of Anthropic's Messages API."""
+"""Reads requests and replies in the format of Anthropic's Messages API.
+
+A streamed reply has a start event, many deltas and a stop event for each content block. For the step record, these
+become one entry `{"index", "content_block", "deltas"}`, in which deltas of the same type are concatenated. All other
+events are stored as they are. `replay` turns the entries into events again.
+"""
 
 import contextlib
 import json
@@ -25,6 +30,7 @@ from ._wire import (
     update,
 )
 
+# The types of deltas that are concatenated, each with the field that has its text.
 _JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
 
 
@@ -111,7 +117,10 @@ class Anthropic(WireFormat):
         return {"content": [*(self._message["content"] or ()), *content_of([*self._blocks.values()])]}
 
     def tokens(self) -> list[JsonObject]:
-        """Returns the usage of each pass. The tokens of compaction and advisors are only in `iterations`."""
+        """Returns the usage of each model pass in the reply.
+
+        Compaction and advisors are extra passes in `iterations`.
+        """
         passes = [self._tokens_of(usage) for usage in objects_in(self._usage.get("iterations")) or [self._usage]]
         passes[-1]["reasoningTokens"] = (self._usage.get("output_tokens_details") or {}).get("thinking_tokens")
         return passes

@@ -1,7 +1,8 @@
-"""Writes the extras of a reply into the log: the calls of built-in tools, sources and files (`_built_in_tools`).
+"""Writes the "extras" of a model's reply to the log: calls of the provider's built-in tools, sources and files.
 
-An append has room for only one large event, and that is the record. So pictures and other large extras follow it, each
-in its own append. The next host stores those that are missing.
+Small extras go into the same append as the step record. An append has room for only one large event, and that is the
+step record. So pictures and other large extras are deferred: each follows in an append of its own. The step record
+lists them, so that the next host can write those that are missing after a crash.
 """
 
 import re
@@ -22,26 +23,30 @@ from ._step_names import earlier_replies
 from ._wire import objects_in
 
 _MAX_CHARACTERS, _MAX_EVENTS = 100_000, 300  # of the extras that share the append of the record
+# The types of Responses items with the result of a built-in tool, such as `shell_call_output`.
 _RESULT_TYPE = re.compile("(?<!function_call)(?<!custom_tool_call)_(output|response)$")
 _BUILT_IN = {"providerTool": True}
 
 
 class ExtraEvents:
-    """The extras of one run.
+    """Writes the extras of one run.
 
-    A `position` has the index of an extra in its reply (`at`), and its `messageId` and `callId` in the conversation.
+    A `position` says where an extra is in its reply, and where it goes in the conversation:
+    - `at`: its index among the reply's extras.
+    - `messageId`: its message. A result whose tool call is in an earlier reply has none.
+    - `callId`: the id of its tool call in the log. Sources and files have none.
     """
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         pairs = [pair for reply in earlier_replies(execution.journal) for pair in reply.get("openCalls", ())]
         self._open_calls = {str(sent_id): id for sent_id, id in pairs}
-        """The ids of the calls without a result, by those of the provider."""
+        """For each built-in tool call without a result, maps the provider's id to the id in the log."""
 
     def emit(self, attempt: Attempt, live_events: LiveEvents, request: ModelRequest, stored: JsonObject) -> None:
         """Adds the extras of a reply to its attempt.
 
-        Those that must follow the record are listed in `stored["late"]`.
+        It lists the deferred extras in `stored["late"]`, and the tool calls without a result in `stored["openCalls"]`.
         """
         taken = self._execution.shared(Scopes).call_ids
         characters = count = 0
@@ -51,6 +56,7 @@ class ExtraEvents:
                 position["messageId"] = live_events.next_id()
             elif extra.name:
                 id = extra.id
+                # A usable id has 1 to 200 printable ASCII characters.
                 is_valid = isinstance(id, str) and re.fullmatch("[!-~]{1,200}", id)
                 if not is_valid or id in taken:
                     id = f"call_{attempt.step.key[:16]}_{len(calls_in(request, stored)) + at}"
@@ -63,7 +69,7 @@ class ExtraEvents:
                 position["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
             events = _events_of(extra, position)
             characters, count = characters + len(to_text(events)), count + len(events)
-            # The log can reject a result without its call. The reply must not be lost because of that.
+            # Also defer a result whose tool call is elsewhere. The log may reject it, which must not lose the reply.
             if characters > _MAX_CHARACTERS or count > _MAX_EVENTS or "messageId" not in position:
                 deferred = stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})
                 deferred["places"].append(position)
@@ -71,7 +77,7 @@ class ExtraEvents:
                 attempt.events += events
 
     async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
-        """Stores the extras that follow the record of a reply. Each host calls it before the SDK gets that reply."""
+        """Writes the deferred extras that the log lacks. Each host calls this before the SDK gets the reply."""
         self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
         held_run, published = self._execution.held_run, self._execution.journal.published_keys
         if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
@@ -87,9 +93,10 @@ class ExtraEvents:
                         raise
 
     async def results_in(self, request: JsonObject) -> list[JsonObject]:
-        """Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
+        """Returns result events for the built-in tools that the program runs itself, such as a shell.
 
-        A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result.
+        The results are in a request to the Responses API. A tool call of an earlier run counts only if the provider
+        keeps the conversation. Otherwise the request has just a placeholder from the history.
         """
         items = [one for one in objects_in(request.get("input")) if _RESULT_TYPE.search(str(one.get("type")))]
         newest = {str(item.get("call_id") or item.get("approval_request_id")): item for item in items}
@@ -115,7 +122,7 @@ def _events_of(extra: Extra, position: JsonObject) -> list[JsonObject]:
 
 
 def _readable(value: Any) -> Any:
-    """Leaves out what only the provider can read. The record has it."""
+    """Returns a copy without encrypted fields and base64 data, which stay only in the step record."""
     if isinstance(value, list):
         return [*map(_readable, value)]
     if not isinstance(value, dict):

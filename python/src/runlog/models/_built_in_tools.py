@@ -1,7 +1,8 @@
-"""Reads the extras of a reply in each wire format.
+"""Extracts the "extras" from a model's reply, in each provider's format.
 
-The extras are all that a reply has beside text, reasoning and function calls: the calls of the provider's built-in
-tools, such as a web search, and also sources and files.
+Extras are everything besides text, reasoning and function calls: calls of the provider's built-in tools (such as a web
+search), their results, cited sources and generated files. They all become `Extra` objects, from which other code makes
+AG-UI events. `extras_of` is the entry point, with one `_of_…` reader for each format.
 """
 
 import re
@@ -13,7 +14,7 @@ from .._api_types import JsonObject
 from .._events import dicts_in
 from ._wire import WireFormat, objects_in, without
 
-# The fields of an item of Responses that are no arguments.
+# In OpenAI's Responses API, all fields of a built-in tool call are its arguments, except for these two groups.
 _OUTCOME = ("status", "output", "outputs", "result", "results", "error")
 _BOOKKEEPING = ("id", "type", "call_id", "fingerprint")
 
@@ -22,7 +23,12 @@ _FUNCTION_CALLS = ("function_call", "custom_tool_call")
 
 @dataclass
 class Extra:
-    """An activity, or else the call of a built-in tool, its result, or both."""
+    """One of three things, depending on the fields that are set.
+
+    - `activity`: a source, a file, or a part of an unknown type.
+    - `name`: the call of a built-in tool, with its `result` if that is known.
+    - Neither: only the `result` of the tool call `id`.
+    """
 
     id: Any = None
     """The provider's id of the call."""
@@ -56,12 +62,12 @@ def extras_of(wire: WireFormat) -> list[Extra]:
     read = {"chat": _of_chat, "responses": _of_responses, "anthropic": _of_anthropic, "gemini": _of_gemini}[wire.name]
     extras, sources = list[Extra](), set[str]()
     for extra in read(wire):
-        calls = (one for one in extras if one.name and one.result is None and (not extra.id or one.id == extra.id))
+        open_calls = (one for one in extras if one.name and one.result is None and (not extra.id or one.id == extra.id))
         if source := (extra.activity or {}).get("sourceId"):
             if source not in sources:
                 extras.append(extra)
             sources.add(source)
-        elif not (extra.activity or extra.name) and (call := next(calls, None)):
+        elif not (extra.activity or extra.name) and (call := next(open_calls, None)):
             call.result, call.has_failed = extra.result, extra.has_failed
         elif extra.activity or extra.name or extra.id:
             extras.append(extra)
@@ -71,18 +77,19 @@ def extras_of(wire: WireFormat) -> list[Extra]:
 def _of_chat(wire: WireFormat) -> Iterator[Extra]:
     body = wire.body()
     message = _object_at(_object_at(body, "choices"), "message")
+    # A stream sends each tool twice, the second time with its output. Keep the last entry for each index.
     tools = {str(tool.get("index", id(tool))): tool for tool in objects_in(message.get("executed_tools"))}
-    for tool in tools.values():  # a stream repeats each with its output
+    for tool in tools.values():
         yield Extra(None, str(tool.get("name") or tool.get("type")), tool.get("arguments"), tool.get("output") or "")
     for part in dicts_in(message.get("images"), message.get("content")):
         if image := part.get("image_url"):
             yield _file(_object_at(part, "image_url").get("url", image), "image/*")
         elif part.get("type") not in ("text", "thinking"):
-            yield _unknown("openai", part.get("type"))
+            yield _unknown_part("openai", part.get("type"))
     if data := _object_at(message, "audio").get("data"):
         media_type = f"audio/{_object_at(wire.request, 'audio').get('format', 'wav')}"
-        # The joined pieces of a stream are no valid base64 if one has padding.
-        yield _unknown("openai", "audio") if re.search("=[^=]", str(data)) else _inline(media_type, data)
+        # Padding in the middle means that the chunks of a stream were encoded separately. That is not valid base64.
+        yield _unknown_part("openai", "audio") if re.search("=[^=]", str(data)) else _inline(media_type, data)
     yield from (_source(_object_at(one, str(one.get("type"))) or one) for one in objects_in(message.get("annotations")))
     yield from map(_source, objects_in(body.get("search_results")))
     if isinstance(urls := body.get("citations"), list):
@@ -101,14 +108,15 @@ def _of_responses(wire: WireFormat) -> Iterator[Extra]:
                 if part.keys() & {"text", "refusal"}:
                     yield from map(_source, objects_in(part.get("annotations")))
                 else:
-                    yield _unknown("openai", part.get("type"))
+                    yield _unknown_part("openai", part.get("type"))
         elif kind not in ("reasoning", *_FUNCTION_CALLS):
-            yield _unknown("openai", kind)
+            yield _unknown_part("openai", kind)
 
 
 def _of_built_in_item(item: JsonObject) -> list[Extra]:
+    """Converts one built-in tool call of the Responses API. A generated image adds a file."""
     kind = str(item.get("type"))
-    is_request = kind.endswith("_request")
+    is_request = kind.endswith("_request")  # for an approval. Its `name` and `arguments` describe another tool call
     given = {} if is_request else item
     arguments = given.get("arguments", without(item, *_BOOKKEEPING, *_OUTCOME))
     call = Extra(item.get("call_id") or item.get("id"), str(given.get("name") or kind.removesuffix("_call")), arguments)
@@ -132,7 +140,7 @@ def _of_anthropic(wire: WireFormat) -> Iterator[Extra]:
         elif block.get("type") in ("text", "thinking", "redacted_thinking", "tool_use"):
             yield from map(_source, objects_in(block.get("citations")))
         else:
-            yield _unknown("anthropic", block.get("type"))
+            yield _unknown_part("anthropic", block.get("type"))
 
 
 def _of_gemini(wire: WireFormat) -> Iterator[Extra]:
@@ -154,12 +162,10 @@ def _of_gemini(wire: WireFormat) -> Iterator[Extra]:
         elif not part.keys() & {"text", "functionCall"}:
             names = [name for name in part if not name.startswith("thought")]
             if names:
-                yield _unknown("google", names[0])
+                yield _unknown_part("google", names[0])
     chunks = objects_in(_object_at(candidate, "groundingMetadata").get("groundingChunks"))
-    cited, urls = (
-        _object_at(candidate, "citationMetadata"),
-        _object_at(candidate, "urlContextMetadata").get("urlMetadata"),
-    )
+    cited = _object_at(candidate, "citationMetadata")
+    urls = _object_at(candidate, "urlContextMetadata").get("urlMetadata")
     grounds = [one for chunk in chunks for one in chunk.values()]
     yield from map(_source, dicts_in(grounds, cited.get("citationSources"), cited.get("citations"), urls))
 
@@ -182,7 +188,7 @@ def _inline(media_type: object, data: object, kind: str = "file") -> Extra:
     return _file(f"data:{media_type};base64,{data}", media_type, kind)
 
 
-def _unknown(provider: str, kind: object) -> Extra:
+def _unknown_part(provider: str, kind: object) -> Extra:
     """Returns the activity for a part that this package does not know."""
     return Extra(activity={"type": "custom", "kind": f"{provider}.{kind or 'unknown'}"})
 

@@ -1,4 +1,8 @@
-"""Finds the run for which a library calls a model or a tool, and reaches its event loop from any thread."""
+"""Finds the run for which a library calls a model or a tool, and reaches its event loop from any thread.
+
+The run comes from the caller's context variables. A call is "bound" if `transport_for` or `bind_to_run` has set them
+explicitly. An unbound call only inherits them, and so can get the wrong run if several agents share a worker.
+"""
 
 from collections.abc import Coroutine
 from typing import Any, TypeVar
@@ -32,16 +36,16 @@ def run_of_caller() -> Run[Any] | None:
     return run
 
 
-def _warn_of_other_agents(own: HeldRun | None) -> None:
+def _warn_of_other_agents(callers_run: HeldRun | None) -> None:
     """Warns if an unbound call may be that of another agent.
 
     The worker of a shared queue has the context of the run that has started it, whichever run a job comes from.
     """
-    if own:
-        own.is_bound = False
-    if all(other is own or other.is_bound for other in working_runs.copy()):
+    if callers_run:
+        callers_run.is_bound = False
+    if all(other is callers_run or other.is_bound for other in working_runs.copy()):
         return
-    if own:
+    if callers_run:
         warn_once("a model or a tool is unbound beside other runs. A shared queue can mix up their replies. %s", ADVICE)
     else:
         warn_once("a model or a tool outside all runs is no step, although an agent works in this process. %s", ADVICE)
@@ -50,7 +54,7 @@ def _warn_of_other_agents(own: HeldRun | None) -> None:
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
     """Does some work in the host's event loop, and blocks the caller's thread until then."""
     execution = run._execution
-    rejection = execution.open_steps.rejection(None)  # then the event loop can end at any moment
+    rejection = execution.open_steps.rejection(None)  # set if the run has stopped, so its loop may end
     if not rejection and running_loop() is execution.held_run.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"

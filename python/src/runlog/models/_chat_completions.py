@@ -1,4 +1,8 @@
-"""The wire format of OpenAI's Chat Completions API, and its dialects at other providers."""
+"""Reads requests and replies in the format of OpenAI's Chat Completions API, and its dialects at other providers.
+
+A streamed reply is a series of chunks, each with a small delta. For the step record, `Chat` joins them into one chunk
+with the whole message. `replay` splits that chunk again, in the way that programs expect of a stream.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -22,7 +26,8 @@ from ._wire import (
     without,
 )
 
-_LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
+# Providers repeat these fields in each delta, so they are not concatenated like the other strings.
+_LABELS = ("role", "id", "type", "name", "format", "channel")
 _ARGUMENTS = {"function": "arguments", "custom": "input"}  # by the type of a call
 
 
@@ -39,6 +44,7 @@ class Chat(WireFormat):
     )
 
     def __post_init__(self) -> None:
+        # The top-level fields of the chunks, such as `id`, `model` and `usage`.
         self._head: JsonObject = {}
         self._choices: dict[int, _Choice] = {}
 
@@ -69,7 +75,11 @@ class Chat(WireFormat):
         self.read_frame(body | {"choices": choices})
 
     def is_complete(self) -> bool:
-        """Some servers send no finish_reason. A gateway can add `[DONE]` to half a reply, but not the usage."""
+        """Returns whether the stream has delivered the whole reply.
+
+        `finish_reason` is not enough, because some servers send none. `[DONE]` is not enough, because a gateway can add
+        it to half a reply. So the usage must have arrived, too, if the request has asked for it.
+        """
         has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
         if all(choice.has_ended() for choice in self._choices.values()):
             return bool(self._choices) and (has_usage or self.is_over)
@@ -152,7 +162,10 @@ class _Choice:
 
 
 def _begins_another_call(delta: JsonObject, call: JsonObject) -> bool:
-    """Some providers give all calls the index 0, or none. Then a name with another id begins a new call."""
+    """Returns whether a delta with a name begins a new tool call.
+
+    Some providers give all calls the index 0, or none.
+    """
     if delta.get("id"):
         return bool(call.get("id") != delta["id"])
     return delta.get("index") is None
@@ -169,14 +182,16 @@ def _add(joined: JsonObject, delta: JsonObject) -> None:
             joined[name] = _as_parts(before)
             _extend(joined[name], _as_parts(value))
         elif isinstance(value, str) and isinstance(before, str):
-            is_repeated = name in _LABELS and (value == before if name == "name" else bool(before))
-            joined[name] = before if is_repeated else before + value
+            # A tool's name can also be streamed in pieces, so it counts as repeated only if it is equal.
+            is_repeated = value == before if name == "name" else bool(before)
+            if not (name in _LABELS and is_repeated):
+                joined[name] = before + value
         elif before is None or (value is not None and value != ""):
             joined[name] = value
 
 
 def _as_parts(content: Any) -> list[Any]:
-    """Mistral sends its thinking as a list of parts, and then goes on with strings."""
+    """Returns content as a list of parts. Mistral sends its thinking as parts, and then continues with strings."""
     if isinstance(content, list):
         return content
     return [{"type": "text", "text": content}] if content else []
@@ -193,7 +208,7 @@ def _extend(joined: list[Any], entries: list[Any]) -> None:
 
 
 def _continues(last: Any, entry: JsonObject) -> bool:
-    """Parts of text are deltas, as in OpenRouter's `reasoning_details`. Annotations and encrypted parts are whole."""
+    """Returns whether a list entry is a delta of the last one. Only text parts are, as in `reasoning_details`."""
     is_same = isinstance(last, dict) and all(last.get(name) == entry.get(name) for name in ("type", "index"))
     is_text = entry.get("type") in ("text", "thinking", "reasoning.text", "reasoning.summary")
     return is_same and is_text and not last.get("signature")
@@ -229,7 +244,7 @@ def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
 
 
 def _kind_of(call: JsonObject) -> str:
-    """Snowflake sends an empty `custom` beside each `function`."""
+    """Returns "function" or "custom" for a tool call. Snowflake sends an empty `custom` beside each `function`."""
     is_function = call.get("type") != "custom" and call.get("function")
     return "custom" if call.get("custom") and not is_function else "function"
 

@@ -117,13 +117,16 @@ class _Tool:
         self._fn, self._name, self._options, self._signature = fn, name, options, signature_of(fn)
 
     def call(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
-        """The function gets the id of the call only if it can take it."""
+        """Calls the function. It passes `tool_call_id` on only if the function accepts that argument."""
         parameters = self._signature.parameters
         takes_id = CALL_ID in parameters or any(one.kind is one.VAR_KEYWORD for one in parameters.values())
         return self._fn(*arguments, **(named if takes_id else without(named, CALL_ID)))
 
     def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> ToolUse:
-        """Names the arguments of a call without checking them. The function's own error must become the result."""
+        """Maps the arguments to their parameter names.
+
+        It does not validate them, so the function raises its own error.
+        """
         positional = dict(zip(self._signature.parameters, arguments, strict=False))
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
         return ToolUse(self._name, positional | rest | named)
@@ -144,4 +147,4 @@ class _Tool:
             raised = failure.__cause__
             if failure.code or not isinstance(raised, Exception):
                 raise
-        raise raised  # libraries decide by its class what the model gets
+        raise raised  # unwrapped, because libraries handle a tool's error by its class

@@ -1,4 +1,8 @@
-"""The wire format of `generateContent` in Google's Gemini API and in Vertex AI."""
+"""Reads requests and replies in the format of `generateContent` in Google's Gemini API and in Vertex AI.
+
+A streamed reply is a series of partial responses. For the step record, `Gemini` joins them into one response.
+`replay` splits that response into chunks again.
+"""
 
 import itertools
 import json
@@ -27,6 +31,7 @@ from ._wire import (
 
 # Each chunk adds to the lists in these fields of a candidate.
 _GROWING = ("citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata")
+# One segment of a JSON path: `.name`, `[0]` or `['name']`.
 _PATH_STEP = re.compile(r"""\.([^.\[]+)|\[(\d+)]|\[['"](.*?)['"]]""")
 
 
@@ -44,7 +49,7 @@ class Gemini(WireFormat):
     def __post_init__(self) -> None:
         self._head: JsonObject = {}
         self._candidates: dict[int, JsonObject] = {}
-        self._texts = 0  # reasoning after a text is a new message
+        self._texts = 0  # counts text parts, so that reasoning after a text begins a new message
 
     def inputs(self) -> Iterator[Input]:
         for content in objects_in(self.request["contents"]):
@@ -79,7 +84,10 @@ class Gemini(WireFormat):
         return [self._head | ({"candidates": candidates} if candidates else {})]
 
     def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
-        """If the SDK calls functions, it hides a chunk with a call from the program, and needs the calls at the end."""
+        """Yields a chunk for each part before the first function call, and one last chunk with the rest.
+
+        If Google's SDK runs the functions, it hides chunks with a call from the program, and needs the calls last.
+        """
         [response] = joined
         candidates = response.get("candidates", ())
         if len(candidates) != 1 or not _parts_of(candidates[0]):
@@ -172,8 +180,8 @@ def _set(arguments: JsonObject, partial: JsonObject) -> None:
     owner: Any = arguments
     for key, next_key in itertools.zip_longest(path, path[1:]):
         if isinstance(key, int):
-            # The list grows by one if the index is just behind its end.
-            owner += [None] * (key == len(owner))
+            missing = 1 if key == len(owner) else 0  # the list grows if the index is just past its end
+            owner += [None] * missing
         else:
             owner.setdefault(key, None)
         if next_key is not None:

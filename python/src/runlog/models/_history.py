@@ -1,4 +1,8 @@
-"""`history_for`: the conversation of a run, in the form that a provider's SDK takes."""
+"""`history_for`: the conversation of a run, in the form that a provider's SDK takes.
+
+A node converts the conversation to the provider's format. This module requests that prompt, and removes what the
+provider would reject: attachments that it has rejected before, and Anthropic's thinking with an invalid signature.
+"""
 
 import asyncio
 import hashlib
@@ -70,6 +74,7 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     nodes, held_run = execution.nodes, execution.held_run
     end = await execution.shared(EarlierCalls).store_denials() or {}
     query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
+    # While the prompt is read, prefetch the data that `read_rejected` needs.
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:
         prompt = await read_prompt(nodes, held_run.thread_id, query, conversation, held_run.retry_timeout)
@@ -98,7 +103,10 @@ def _reference_to(message: JsonObject, part: JsonObject) -> str:
 
 
 def _for_gemini(contents: list[JsonObject], system: str | None) -> JsonObject:
-    """Google's SDK for Python sends the value of a tool as `result`. The next prompt must begin like its last one."""
+    """Returns the request fields for Gemini, with each tool output renamed to `result`.
+
+    Google's Python SDK uses that name, and the prompt must begin like the last one that the SDK has sent.
+    """
     for part in (part for content in contents for part in content["parts"]):
         if result := part.get("functionResponse"):
             result["response"] = {"result": result["response"]["output"]}

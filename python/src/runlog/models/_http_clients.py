@@ -1,6 +1,7 @@
 """The HTTP clients with which a durable transport sends its requests.
 
-Unlike the program's client around the transport, they follow `HTTPS_PROXY`.
+The program's own client calls the durable transport, which needs a second client to reach the provider. Unlike a
+client with a custom transport, this second client follows `HTTPS_PROXY`.
 """
 
 import asyncio
@@ -54,9 +55,9 @@ class HttpClients:
         return client
 
     async def call_outside_run(self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
-        """Calls a function outside the run. In Python 3.15, a connection keeps the context that has opened it.
+        """Calls `send` without the run's context variables, which a pooled connection would keep in Python 3.15.
 
-        The program's own transport stays in the run, because it can need its step.
+        If the program has given its own transport, the context stays, because that transport may need the current step.
         """
         work = send(*arguments)
         if self._transport is not None:
@@ -86,7 +87,7 @@ class HttpClients:
 
 
 async def _close_with_loop(client: Any) -> AsyncGenerator[None, None]:
-    """asyncio.run closes all generators at its end."""
+    """Closes a client when its event loop ends. It relies on `asyncio.run`, which closes all async generators."""
     try:
         yield
     finally:

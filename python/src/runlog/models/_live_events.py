@@ -1,4 +1,8 @@
-"""Publishes the text and the reasoning of a model's reply as AG-UI messages, while the reply streams."""
+"""Publishes the text and the reasoning of a model's reply as AG-UI messages, while the reply streams.
+
+One reply can alternate between reasoning, text and calls of the provider's built-in tools. To keep that order in the
+transcript, a new text message begins after each reasoning block or built-in tool call.
+"""
 
 from collections.abc import Callable, Hashable
 
@@ -57,12 +61,15 @@ class LiveEvents:
             self._attempt.events.append({"type": "REASONING_ENCRYPTED_VALUE", **event})
 
     def tool(self, part: object = None) -> None:
-        """Gives the call of a built-in tool its message now, because the call itself comes with the record."""
+        """Reserves the current text message as the parent of a built-in tool call, once for each `part`.
+
+        The events of the tool call are written later, together with the step record.
+        """
         if self._attempt and (part is None or str(part) not in self._tools):
             self._tools.add(str(part))
             self._attempt.text.start()
             self.parents.append(self._attempt.text.id)
-            self._text_part = object()  # later text begins another message
+            self._text_part = object()  # equals no `part`, so later text begins another message
 
     def next_id(self) -> str:
         """Returns the id for a message that follows all texts."""

@@ -1,7 +1,12 @@
-"""Runs one request to a model as a step.
+"""Runs one HTTP request to a model as a step, whose value is the reply.
 
-The step's value is the reply (`_reply_record`). Around the step, this module stores the tool results that the request
-brings, and registers the reply's tool calls for the durable tools.
+`respond` does three things:
+1. It stores the tool results in the request that the conversation lacks.
+2. It gets the reply, from the provider or from the step record of an earlier host.
+3. It registers the reply's tool calls, so that a durable tool can find the tool call for which it runs.
+
+A "silent" reply is stored, but kept out of the conversation. A "retrieval" is a request that polls for a response
+which OpenAI computes in the background. Only the first retrieval that finds it finished counts as a new reply.
 """
 
 import asyncio
@@ -36,7 +41,7 @@ from ._signed_thinking import EarlierThinking, setup_of
 from ._tool_call_matching import let_equal_calls_begin
 from ._tool_results import results_in
 from ._unused_transport import TransportUse
-from ._wire import objects_in
+from ._wire import Call, objects_in
 
 _REJECTION_DELAY = 0.02  # seconds before `run_ended`. A loop that catches it must not block the host
 
@@ -96,11 +101,13 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
     scopes = execution.shared(Scopes)
     scope, extras = scopes.current(), execution.shared(ExtraEvents)
     is_silent = _is_silent(request, settings, scopes)
-    # A call that is part of a request has a result, also if no tool has run.
+    # Stop expecting the tool calls that the request mentions: they have a result, even if no tool has run.
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
     pairing, results = execution.shared(ResultPairing), results_in(request.wire(request.body).inputs())
-    if not scopes.is_in_tool():  # a tool that passes the conversation on must make up results for the open calls
+    # A tool that sends the conversation to a model must fill in dummy results for open tool calls. Do not store those.
+    if not scopes.is_in_tool():
         await pairing.store_results(results, is_silent=is_silent)
+    # Anthropic's thinking is valid only with the same "setup": the system prompt and the tools.
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def call_model(step: Step) -> StoredReply:
@@ -130,15 +137,22 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
         scopes.call_ids.update(calls)
         pairing.expect(request.wire(request.body), stored, position_of(results))
         await let_equal_calls_begin(scopes, calls.values())
-        sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
-        now = time.monotonic()
-        reply_token = object()  # it only tells the calls of this reply from those of others
-        expected = [
-            ExpectedCall(id, call.id, call.name, call.arguments, is_silent, reply_token, now)
-            for id, call in zip(calls, sent, strict=True)
-        ]
-        scopes.expect(expected)
+        _expect_tool_calls(scopes, request, stored, calls, is_silent=is_silent)
     return response_of(request, stored)
+
+
+def _expect_tool_calls(
+    scopes: Scopes, request: ModelRequest, stored: StoredReply, calls: dict[str, Call], *, is_silent: bool
+) -> None:
+    """Registers a reply's tool calls for the durable tools. `calls` has them by their ids in the log."""
+    with_provider_ids = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
+    now = time.monotonic()
+    reply_identity = object()  # shared by the tool calls of this reply, and by no others
+    expected = [
+        ExpectedCall(id, call.id, call.name, call.arguments, is_silent, reply_identity, now)
+        for id, call in zip(calls, with_provider_ids, strict=True)
+    ]
+    scopes.expect(expected)
 
 
 def _is_silent(request: ModelRequest, settings: Settings, scopes: Scopes) -> bool:
@@ -158,6 +172,7 @@ async def _fetch_reply(
         stored = await send(exchange)
     except BaseException:
         if request.retrieves and exchange.is_new_reply:
+            # The reply is lost, so the next retrieval must count as the first that finds the end.
             request.retrieves["hasEnded"] = False
         raise
     finally:  # the tokens of a reply that breaks off count, too
@@ -165,6 +180,7 @@ async def _fetch_reply(
             attempt.count(tokens)
     if not exchange.is_new_reply:
         if not request.retrieves:
+            # The provider has only queued the request. Record its id for the retrievals.
             background: BackgroundResponse = {
                 "id": stored["body"].get("id"),
                 "model": request.model,
@@ -176,7 +192,7 @@ async def _fetch_reply(
     if request.retrieves:
         stored["background"] = request.retrieves
     _replace_repeated_ids(request.body, stored, attempt.step.key, await execution.shared(EarlierCalls).all())
-    _give_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
+    _assign_log_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
     if is_silent:
         return stored
     execution.shared(ExtraEvents).emit(attempt, exchange.live_events, request, stored)
@@ -186,17 +202,18 @@ async def _fetch_reply(
 
 
 async def _store_results(execution: Execution, results: list[JsonObject]) -> None:
+    """Appends the result events of built-in tools, except for tool calls that have a result."""
     for result in results:
         if not execution.calls.get(result["toolCallId"]):
             with suppress(RunlogError):  # a parallel request has stored it, or it is too large
                 await execution.commit([result])
 
 
-def _replace_repeated_ids(body: JsonObject, stored: JsonObject, key: str, earlier: list[EarlierCall]) -> None:
-    """Gives a call another id if the prompt or the reply has it already.
+def _replace_repeated_ids(body: JsonObject, stored: JsonObject, step_key: str, earlier: list[EarlierCall]) -> None:
+    """Changes the id of a tool call in the stored reply if the prompt or the reply already uses that id.
 
     A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
-    A provider that keeps the conversation needs its own ids.
+    Nothing changes if the provider keeps the conversation, because it then needs its own ids.
     """
     if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
         return
@@ -204,13 +221,13 @@ def _replace_repeated_ids(body: JsonObject, stored: JsonObject, key: str, earlie
     used += [without_suffix(call.id) for call in earlier]  # they can still get a result, also if the prompt lacks them
     for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
         if call.get(name) and call[name] in used:
-            call[name] = f"call_{key[:16]}_{index}"
-            stored.pop("sent", None)  # it has the old id
+            call[name] = f"call_{step_key[:16]}_{index}"
+            stored.pop("sent", None)  # the original frames have the old id
         used.append(call.get(name))
 
 
 def _ids_in(value: object) -> Iterator[tuple[JsonObject, str]]:
-    """Finds the calls of OpenAI and Anthropic, each with the name of its id."""
+    """Yields each tool call in the JSON of OpenAI or Anthropic, with the name of the field that has its id."""
     for one in objects_in(value if isinstance(value, list) else [value]):
         if one.get("type") in ("tool_use", "function_call", "custom_tool_call"):
             yield one, "id" if one["type"] == "tool_use" else "call_id"
@@ -219,12 +236,15 @@ def _ids_in(value: object) -> Iterator[tuple[JsonObject, str]]:
             yield from _ids_in(one.get(name))
 
 
-def _give_ids(request: ModelRequest, stored: JsonObject, used: set[str], key: str) -> None:
-    """Gemini gives its calls no ids, and parallel replies can have the same. The SDK does not see the new ones."""
+def _assign_log_ids(request: ModelRequest, stored: JsonObject, used: set[str], step_key: str) -> None:
+    """Gives each tool call an id that is unique in the log, and stores the ids as `callIds` if any has changed.
+
+    Gemini sends no ids, and parallel replies can have equal ones. The SDK does not see the new ids.
+    """
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):
         short = logged_id(id) if isinstance(id, str) else None
-        ids.append(short if short and short not in used else f"call_{key[:16]}_{index}")
+        ids.append(short if short and short not in used else f"call_{step_key[:16]}_{index}")
         used.add(ids[-1])
     if ids != given:
         stored["callIds"] = ids

@@ -1,4 +1,8 @@
-"""The wire format of OpenAI's Responses API."""
+"""Reads requests and replies in the format of OpenAI's Responses API.
+
+The last event of a stream repeats the whole reply, as a list of output items. So `Responses` stores only that event,
+and `replay` rebuilds the earlier events from it.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -91,9 +95,8 @@ class Responses(WireFormat):
             self._end, self.is_over = kind, True
             if not self._response.get("output") and (self._items or self._response.get("usage")):
                 self._response = self._response | {"output": [item for _, item in sorted(self._items.items())]}
-            streamed = [
-                *self._published_types.values()
-            ]  # at some gateways, the indexes differ from those of the stream
+            # Publish the items that were not streamed. Compare them by type, because some gateways change the indexes.
+            streamed = [*self._published_types.values()]
             for index, item in enumerate(self._response["output"], max(self._published_types, default=0) + 1):
                 if item.get("type") not in streamed:
                     self._publish(index, item)

@@ -1,7 +1,10 @@
-"""Finds the tool calls that earlier runs have left without a result.
+"""Finds the tool calls that earlier runs of the thread have left without a result.
 
-A run can end before the tool of a call has run, usually with an interrupt for an approval. A later run gives the
-result.
+A run can end before a tool has run, usually with an interrupt that asks for an approval. A later run then executes the
+tool, or stores a denial as its result. This module lists those tool calls, each with the state of its interrupt.
+
+An "older host" below is one with an older version of this package. It treated fewer payloads as denials, and a new
+host must replay the steps that it has begun.
 """
 
 import asyncio
@@ -21,8 +24,8 @@ from .._steps._function_step import perform
 from .._steps._scope import escape
 from ._wire import objects_in
 
-# This run has denied, approved or cancelled an interrupt, or another run has closed it. If a call has several
-# interrupts, the first state in this list counts.
+# "denied", "approved", "cancelled": this run has that decision. "closed": another run has resolved the interrupt.
+# "pending", "expired": nobody has decided. If a tool call has several interrupts, the first state in this list counts.
 _INTERRUPT_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
 
 
@@ -37,7 +40,7 @@ class EarlierCall(NamedTuple):
     has_begun: bool
     """Whether its tool began in a run that did not finish. The step continues that work, or returns its result."""
     is_due: bool
-    """Whether it is part of the last reply, or the run resumes an interrupt."""
+    """Whether this run is expected to execute it: it is in the last reply, or this run resumes an interrupt."""
 
     @property
     def step(self) -> str:
@@ -70,7 +73,7 @@ class EarlierCalls:
             return self._calls
 
     async def undecided_interrupt_about(self, call_id: str) -> str | None:
-        """Returns the state of the interrupt about a call that has a result, unless this run decides on it."""
+        """For a tool call that has a result, returns the state of its interrupt. None if this run decides on it."""
         with_result = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
         async with self._lock:
             interrupts = await self._read_interrupts([call_id]) if call_id in with_result else []
@@ -78,10 +81,11 @@ class EarlierCalls:
         return state if state in ("pending", "expired", "closed") else None
 
     async def store_denials(self) -> JsonObject | None:
-        """Gives the denied calls their results.
+        """Stores a denial as the result of each denied tool call.
 
-        If this run can have given results to earlier calls, it returns the run's id and the offset up to which a prompt
-        includes them. That is a step, because a new host would also find the results that have come later.
+        Returns `{"runId", "at"}`: the offset up to which a prompt includes the results that this run has given to
+        earlier tool calls. It is None if there can be no such results. Reading the offset is a step, because a new host
+        would otherwise read a later offset, and build another prompt.
         """
         execution, run_id, calls = self._execution, self._execution.held_run.run_id, await self.all()
         for call in calls:
@@ -98,7 +102,7 @@ class EarlierCalls:
     async def _deny(self, call_id: str) -> None:
         execution = self._execution
         if self._has_begun("history:results") and not self._has_begun(f"denial:{call_id}"):
-            return  # an older host has seen no denial in the decision
+            return  # an older host did not treat this decision as a denial
 
         async def deny(step: Step) -> None:
             if call_id not in execution.calls and call_id not in execution.begun_calls:
@@ -112,21 +116,21 @@ class EarlierCalls:
         with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
         begun = {tool.call_id for tool in journal.earlier.tools}
         replies = [one for one in reversed(messages) if one.get("role") == "assistant"]
-        made: dict[str, tuple[int, JsonObject]] = {}  # each call by its id, with the number of replies after it
+        # Each tool call by its id, with its age, which is the number of replies after it.
+        all_calls: dict[str, tuple[int, JsonObject]] = {}
         for age, reply in enumerate(replies):
             for call in objects_in(reply.get("toolCalls")):
-                made[call.get("id", "")] = age, call
-        open_ids = [id for id in made if id in begun or id not in with_result]
-        interrupts = await self._read_interrupts([*made]) if open_ids else []
+                all_calls[call.get("id", "")] = age, call
+        open_ids = [id for id in all_calls if id in begun or id not in with_result]
+        interrupts = await self._read_interrupts([*all_calls]) if open_ids else []
         calls = []
         for id in open_ids:
-            age, call = made[id]
+            age, call = all_calls[id]
             function = call.get("function") or {}
             name, arguments = function.get("name", ""), function.get("arguments", "")
             interrupt_state = next((state for state in _INTERRUPT_STATES if (id, state) in interrupts), None)
-            calls.append(
-                EarlierCall(id, name, arguments, interrupt_state, id in begun, journal.has_decisions or age == 0)
-            )
+            is_due = journal.has_decisions or age == 0
+            calls.append(EarlierCall(id, name, arguments, interrupt_state, has_begun=id in begun, is_due=is_due))
         return calls
 
     async def _read_interrupts(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
@@ -163,5 +167,6 @@ class EarlierCalls:
         return has_run and not has_approved_value(payload, False)
 
     def _has_begun(self, step: str) -> bool:
+        """Returns whether a step with this name has begun in any scope."""
         ending = f"/{escape(step)}#1"
         return any(f"/{name}".endswith(ending) for name in self._execution.journal.begun)

@@ -1,4 +1,9 @@
-"""Turns the provider's HTTP response into the value of a step, and that value into a response for the SDK."""
+"""Turns the provider's HTTP response into the value of a step, and that value into a response for the SDK.
+
+The SDK never reads the provider's response directly. Each host rebuilds it from the step's value, so a replay gives the
+SDK the same response. A frame is the JSON of one event of a stream. A stream is stored with its deltas joined.
+A "retrieval" is a request that polls for a response which OpenAI computes in the background.
+"""
 
 import codecs
 import copy
@@ -29,7 +34,7 @@ StoredReply = JsonObject
 - `body` for a reply without a stream, or `frames` for a joined stream.
 - `sent`: the compressed frames as they came, if `frames` cannot rebuild them.
 - `echoed`: the fields that the reply has repeated from the request. They are not stored.
-- `messageId`: the reply's message in the conversation. A silent reply has none.
+- `messageId`: the reply's message in the conversation. It is missing if the reply is kept out of the conversation.
 - `callIds`: the ids of the calls in the log, if they differ from those of the provider.
 - `background`: a `BackgroundResponse`.
 """
@@ -42,12 +47,12 @@ class ResponseReader:
         self.wire = request.wire(request.body, live_events)
         self.wants_more = True
         self.is_new_reply = not request.retrieves
-        """Whether the reply is published and counted. For a background response, only the first with its end is."""
+        """Whether to publish the reply and count its tokens. Of the retrievals, only the first finished one is new."""
         self._sent = SentFrames(self.wire.deltas)
         self._request, self._status, self._headers = request, status, headers
         self._is_error = not 200 <= status < 300
         self._events: EventParser | None = None
-        self._content = bytearray()  # unless it consists of events
+        self._content = bytearray()  # the body, unless it is a stream of server-sent events
 
     def feed(self, piece: bytes) -> None:
         """Takes the next bytes of the body."""
@@ -56,7 +61,7 @@ class ResponseReader:
             if self._is_error:
                 self.wants_more = len(self._content) < _MAX_ERROR_BYTES
                 return
-            # Gateways send all kinds of content types, so the first character decides.
+            # Gateways send unreliable content types. So treat the body as JSON if it begins with `{` or `[`.
             if self._content[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{[":
                 return
             self._begin(has_end=True)
@@ -79,7 +84,7 @@ class ResponseReader:
             frames = stored.get("frames")
             if frames and self._sent.frames != [*self.wire.replay(frames)]:
                 stored["sent"] = packed(self._sent.frames, frames)
-            # Each host must be able to read what is stored.
+            # Fail now if the value cannot be read back. Once it is stored, it would fail on every host.
             response_of(self._request, stored)
             calls_in(self._request, stored)
         return stored
@@ -117,7 +122,7 @@ class ResponseReader:
         else:
             with self._reading(is_reply=any(body.get(name) is not None for name in _REPLY_FIELDS)):
                 self._begin(has_end=not is_unfinished(self._request.body, body))
-                # The program expects a response that has failed in the background.
+                # A retrieval that reports a failure is a valid response, which the program handles. So do not raise.
                 self.wire.read_body(body if self._request.retrieves else self._checked(body))
             return {"body": body}
         if not self.wire.is_complete():
@@ -159,7 +164,8 @@ class ResponseReader:
     def _reading(self, *, is_reply: bool = True) -> Iterator[None]:
         """Turns parse errors into a ModelError.
 
-        A reply that is only unusual gets no further attempt. That would cost the same, and fail again.
+        A body that is cut off or is not a reply is retried. A complete reply in a form that this code cannot read is
+        not, because a retry would cost the same and fail again.
         """
         try:
             yield
@@ -217,6 +223,7 @@ def _read(wire: WireFormat, stored: StoredReply) -> WireFormat:
 
 
 def _set_echoes(responses: list[Any], names: list[str], values: JsonObject) -> None:
+    """Sets the fields that a response repeats from its request. Empty `values` set them to None."""
     for response in objects_in(responses):
         response |= {name: values.get(name) for name in names if name in response}
 

@@ -1,4 +1,8 @@
-"""Recognizes the HTTP requests that call a model, and reads their wire format, model and secrets."""
+"""Recognizes the HTTP requests that call a model, and reads their wire format, model and secrets.
+
+A wire format is the JSON dialect of a provider's API. The secrets are collected to redact them in stored errors.
+A "retrieval" is a GET request that polls for a response which OpenAI computes in the background.
+"""
 
 import hashlib
 import json
@@ -36,7 +40,7 @@ _SHORTEST_SECRET = 8
 class _Started(TypedDict):
     id: str
     model: str
-    isSilent: bool
+    isSilent: bool  # whether the reply is kept out of the conversation
 
 
 class BackgroundResponse(_Started, total=False):
@@ -68,7 +72,7 @@ class ModelRequest:
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
         self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
         self.wants_array = url.path.endswith(":streamGenerateContent") and url.params.get("alt") != "sse"
-        """Whether the frames of a stream are a JSON array, and no events."""
+        """Whether the response must be a JSON array of frames, instead of server-sent events."""
         self._secrets = sorted(secrets, key=len, reverse=True)
         turn = wire(body).turn()
         self.digests = Digests(digest(json.dumps(turn)), *(one[:8] for one in hash_forms(self.text)))
@@ -135,7 +139,7 @@ def digest(text: str) -> str:
 
 
 def _secrets_of(request: Any, body: JsonObject) -> set[str]:
-    """Returns each key as it is, and as a URL and JSON spell it."""
+    """Returns the credentials in a request: as they are, percent-encoded, and with the escapes of JSON."""
     parts = (part.partition("=") for part in request.url.query.decode().split("&"))
     query = [(name, value) for name, _, value in parts]  # still percent-encoded
     named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_strings_in(body)]
@@ -145,7 +149,7 @@ def _secrets_of(request: Any, body: JsonObject) -> set[str]:
 
 
 def _strings_in(body: JsonObject) -> list[tuple[str, str]]:
-    """Returns the settings of the MCP servers that the provider calls. They have keys, too."""
+    """Returns the string settings and headers of the MCP servers in a request, which can contain credentials."""
     servers = dicts_in(body.get("tools"), body.get("mcp_servers"))
     owners = dicts_in(servers, [one.get("headers") for one in servers])
     return [item for owner in owners for item in owner.items() if isinstance(item[1], str)]

@@ -1,6 +1,8 @@
-"""Hashes a request in three forms, so that a new host recognizes it although times or ids in it have changed.
+"""Hashes a model request in three forms, so that a new host recognizes it although times or ids in it have changed.
 
-A request repeats most of an earlier one. So it is split into blocks, and the search results of old blocks are cached.
+For "order A17 at 12:30", the forms are roughly "order  at :" (the shape), "order A17 at " (timeless), and the text
+itself. Removing these parts with regular expressions is slow for long prompts, but a request repeats most of the one
+before. So the text is split into blocks of about 8 KB, and the result for each block is cached.
 """
 
 import functools
@@ -17,8 +19,8 @@ _TIME = re.compile(
 )
 
 _BLOCK_BYTES = 8192
-# No pattern above reaches across the last character of a block. A near quote or backslash comes first: these are rare,
-# so the later blocks stay the same when a clock changes its length.
+# A block has `_BLOCK_BYTES`, and then extends to a character that no pattern above can span. It prefers a nearby quote
+# or backslash. Those are rare, so the later blocks keep their boundaries when a time changes its length.
 _BLOCK = re.compile(rb'.{1,%d}(?:[^"\\]{0,4096}["\\]|.*?(?:["\\,/]|[a-z] |\Z))' % _BLOCK_BYTES, re.DOTALL)
 
 
@@ -26,21 +28,21 @@ def hash_forms(text: str) -> tuple[str, str, str]:
     """Returns the SHA-256 of a text without the words that have a digit, without its times, and as it is."""
     whole, shape, timeless = _encoded(text), hashlib.sha256(), hashlib.sha256()
     for block in _BLOCK.findall(whole):
-        search = _search_once if _BLOCK_BYTES < len(block) < 2 * _BLOCK_BYTES else _search
-        without_words, without_times = search(block)
+        strip = _cached_strip if _BLOCK_BYTES < len(block) < 2 * _BLOCK_BYTES else _strip
+        without_words, without_times = strip(block)
         shape.update(without_words)
         timeless.update(without_times)
     return shape.hexdigest(), timeless.hexdigest(), hashlib.sha256(whole).hexdigest()
 
 
-def _search(block: bytes) -> tuple[bytes, bytes]:
+def _strip(block: bytes) -> tuple[bytes, bytes]:
     """Returns a block without the words that have a digit, and without its times."""
     text = block.decode(errors="surrogatepass")
     timeless, times = _TIME.subn("", text)
     return _encoded(_WORD_WITH_DIGIT.sub("", text)), _encoded(timeless) if times else block
 
 
-_search_once = functools.lru_cache(maxsize=1024)(_search)  # about 20 MB
+_cached_strip = functools.lru_cache(maxsize=1024)(_strip)  # about 20 MB
 
 
 def _encoded(text: str) -> bytes:

@@ -1,6 +1,7 @@
 """`transport_for` and `bind_to_run`, which tie a transport or a function to a run or a step.
 
-Context variables are not enough: the worker of a queue has the context of the run that has started it, or of none.
+The current run is normally found in context variables. But the worker of a shared queue has the context of the run
+that has started it, or of none. So these functions capture the right context, and run each call in it.
 """
 
 import asyncio
@@ -97,7 +98,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
     if isinstance(job, DurableTransport):
         if run:
-            run._execution.shared(TransportUse)
+            run._execution.shared(TransportUse)  # creating it registers the warning about an unused transport
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):
             setattr(transport, name, _bound(getattr(job, name), context, _reject_request))

@@ -1,4 +1,8 @@
-"""The state that model calls and durable tools share in each scope. A scope is the agent, or one attempt at a step."""
+"""The state that model calls and durable tools share in each scope. A scope is the agent, or one attempt at a step.
+
+A model call registers the tool calls of its reply in the current scope. When the library then runs a durable tool, the
+tool looks for its tool call in the enclosing scopes, and "takes" it by beginning the step that is named after it.
+"""
 
 import weakref
 from collections.abc import Iterator
@@ -20,10 +24,11 @@ class ExpectedCall:
     sent_id: str | None  # the id that the library knows
     name: str
     arguments: str
-    is_silent: bool  # whether the conversation lacks it
-    reply: object = field(compare=False)  # the same for the calls of one reply
-    given_at: float = field(compare=False)  # when the library has got it
+    is_silent: bool  # whether its reply is kept out of the conversation
+    reply: object = field(compare=False)  # an object that only the tool calls of one reply share
+    given_at: float = field(compare=False)  # `time.monotonic()` when the library received it
     may_have_run: bool = field(compare=False, default=False)
+    """Whether a tool has run that matched this call, but also others."""
 
     @property
     def step(self) -> str:
@@ -36,6 +41,7 @@ class Scope:
     """What this host has done in a scope."""
 
     prefix: str
+    """The start of the names of the scope's steps: "" for the agent, or the step's name and a slash."""
     names: StepNames
     is_tool: bool
     calls: list[ExpectedCall] = field(default_factory=list)
@@ -77,7 +83,7 @@ class Scopes:
         return any(scope.is_tool for scope in self.enclosing())
 
     def expect(self, calls: list[ExpectedCall]) -> None:
-        """Takes the calls of a reply."""
+        """Registers the tool calls of a reply in the caller's scope."""
         self.current().calls[:0] = calls
 
     def record_begun_steps(self) -> None:
@@ -87,7 +93,7 @@ class Scopes:
             self._scope_of_step[step] = scope_of(name)
 
     def is_free(self, step: str) -> bool:
-        """Returns whether the caller may take the step of a call. A scope that this host has skipped can have it."""
+        """Returns whether the step of a tool call has been taken neither here nor in another scope, on any host."""
         scope = self.current()
         return step not in scope.taken and self._scope_of_step.get(step, scope.prefix) == scope.prefix
 

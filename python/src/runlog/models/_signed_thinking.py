@@ -1,11 +1,12 @@
 """Leaves out the thinking blocks that Anthropic would reject.
 
-Anthropic signs thinking together with all messages before it, and rejects it after other messages.
-A library can have sent those in another form than the conversation has, for example the error of a tool. Each later run
-of the thread would then fail. So a reasoning message has a digest of what came before it.
+Anthropic signs each thinking block together with everything before it in the prompt. If a later request has the block
+after different content, it is rejected, and so is each later run of the thread. Two things can differ:
+- The messages. A library may have sent a tool's error in another form than the conversation stores.
+- The "setup", which is the system prompt and the tools. A clock or a deploy changes it.
 
-The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request
-shows those, so the transport compares them. The JavaScript package computes the same digests.
+So each reasoning message stores a digest of both. `history_for` compares the messages, and the transport compares the
+setup, which only the request shows. The JavaScript package computes the same digests.
 """
 
 import functools
@@ -24,33 +25,31 @@ _SIGNED_FIELDS = ("role", "type", "text", "source", "id", "name", "input", "tool
 
 
 class EarlierThinking:
-    """The thinking that `history_for` has given to a run, or that an earlier host has got with another setup.
-
-    A setup is the system prompt together with the tools.
-    """
+    """Tracks the setup with which each thinking block of an earlier run or an earlier host was signed."""
 
     def __init__(self, _: Execution) -> None:
-        self._setups: dict[Any, str | None] = {}  # by signature
+        self._setups: dict[Any, str | None] = {}  # the setup's digest by signature. None if it is unknown
 
     def expect(self, conversation: Iterable[Any]) -> None:
         """Records the setups of the thinking in the conversation before the run."""
         self._setups |= {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
 
     def expect_stale(self, stored: JsonObject) -> None:
-        """Records a stored reply to a request with another system prompt or other tools."""
+        """Marks the thinking of a replayed reply as stale, because the setup has changed since it was stored."""
         streamed = [[frame.get("content_block"), *frame.get("deltas", ())] for frame in stored.get("frames", ())]
         parts = objects_in([*stored.get("body", {}).get("content", ()), *(part for one in streamed for part in one)])
+        # "stale" equals the digest of no setup.
         self._setups |= dict.fromkeys(map(_signature_in, parts), "stale")
 
     def without_stale(self, request: JsonObject) -> JsonObject | None:
-        """Returns a request without this thinking, if some of it was signed with another setup."""
-        blocks = filter(self._has, _blocks_of(request.get("messages")))
+        """Returns a request without the tracked thinking if some of it has another setup. Otherwise returns None."""
+        blocks = filter(self._is_tracked, _blocks_of(request.get("messages")))
         setups = {self._setups[_signature_in(block)] for block in blocks} - {None}
         if not setups or setups == {setup_of(request)}:
             return None
-        return request | {"messages": without_thinking(objects_in(request["messages"]), self._has)}
+        return request | {"messages": without_thinking(objects_in(request["messages"]), self._is_tracked)}
 
-    def _has(self, block: JsonObject) -> bool:
+    def _is_tracked(self, block: JsonObject) -> bool:
         return _is_thinking(block) and _signature_in(block) in self._setups
 
 
@@ -67,7 +66,7 @@ def digest_of(messages: Any) -> str:
 
 
 def is_as_signed(messages: list[JsonObject], conversation: Iterable[Any]) -> bool:
-    """Returns whether all thinking in an export follows what it was signed with, as far as the conversation knows."""
+    """Returns whether each thinking block of a prompt still follows the messages that it was signed with."""
     signed = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_AFTER) for one in conversation}
     thinking = ((block, digest) for block, digest in _with_digests(messages) if _is_thinking(block))
     return all(signed.get(_signature_in(block)) in (None, digest) for block, digest in thinking)
@@ -108,7 +107,7 @@ def _blocks_of(messages: Any) -> Iterator[JsonObject]:
 
 
 def _with_digests(messages: Any) -> Iterator[tuple[JsonObject, str]]:
-    """Yields each block, with the digest of all up to the last block that is no thinking."""
+    """Yields each block with a running digest of the prompt, which ends at the last block that is not thinking."""
     whole = before_thinking = ""
     for block in _blocks_of(messages):
         content = block.get("content")  # of the result of a tool
@@ -126,6 +125,6 @@ def _digest(before: str, value: object) -> str:
 
 
 def _number_of(text: str) -> float:
-    """JavaScript writes 5.0 as 5."""
+    """Parses 5.0 as 5, so that the digest equals that of JavaScript."""
     number = float(text)
     return int(number) if number.is_integer() else number

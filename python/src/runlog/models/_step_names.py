@@ -1,9 +1,13 @@
-"""Names the step of a request, so that a new host finds its reply.
+"""Names the step of a model request, so that a new host finds the stored reply.
 
-The order of requests cannot do that, because libraries send parallel requests in no fixed order. The whole request
-cannot do it alone, because a prompt can contain the time, and a deploy changes it. So a name has several digests:
-`model:TURN:SHAPE:TIMELESS:WHOLE`. A request without times has the last one only once. A request that has changed takes
-the name of the recorded step that fits best.
+Numbering the requests would not work, because libraries send parallel requests in no fixed order. One hash of the
+request would not work either, because a prompt can contain the time, and a deploy can change it. So a name has four
+hashes, from coarse to exact: `model:TURN:SHAPE:TIMELESS:WHOLE`. They cover the point in the conversation, the request
+without words that have digits, the request without times, and the whole request. WHOLE is omitted if it equals
+TIMELESS.
+
+The "fit" of two requests is the number of leading hashes that agree. A "changed" request equals no recorded step. It
+takes the name, and so the reply, of the recorded step with the best fit. If that would be a guess, the run fails.
 """
 
 import asyncio
@@ -37,9 +41,10 @@ class _Recorded(NamedTuple):
 
     name: str
     digests: Digests
-    call: int
-    end: float
-    """`call` and `end` are positions among the scope's entries. The end of a step that was cut off is infinite."""
+    called_at: int
+    """The index of the step's start in the scope's history."""
+    ended_at: float
+    """The index of the step's end in that history. It is infinite if the step never ended."""
 
 
 class StepNames:
@@ -49,11 +54,13 @@ class StepNames:
         self._journal, self._replies = journal, replies
         entries = entries_of(journal.scopes.get(prefix, ()))
         ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
-        self._open = [  # this host has not called them yet
+        # The recorded steps that no request on this host has taken yet.
+        self._open = [
             _Recorded(entry.name, _digests_in(entry.name), at, ends.get(entry.name, math.inf))
             for at, entry in enumerate(entries)
             if entry.kind == "call" and is_model_call(entry.name)
         ]
+        # The changed requests that are waiting in `_let_siblings_choose`.
         self._waiting = Counter[Digests]()
         # Pairs of a recorded request and the changed request that has got its reply.
         self._reassigned: list[tuple[Digests, Digests]] = []
@@ -73,12 +80,14 @@ class StepNames:
     def _check_reassigned(self, request: Digests) -> None:
         """Raises if a changed request has got a stored reply that this request fits as well, or better.
 
-        Only their order could tell the two apart, and timers can reverse that. The requests of a loop differ only in
-        their times, so for these it warns.
+        Only their order could tell the two requests apart, and timers can reverse that order. If they differ only in
+        their times, which is usual in a polling loop, this only warns.
         """
         best = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
         for recorded, changed in self._reassigned:
             changed_fit, likeness = _fit(changed, recorded), _fit(request, changed)
+            # The request competes for the reply if it has no better step of its own, and resembles the changed request
+            # at least as much as the recorded one does.
             competes = best <= changed_fit <= likeness
             if _fit(request, recorded) > changed_fit or (competes and likeness < _SAME_BUT_TIMES):
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
@@ -114,20 +123,24 @@ class StepNames:
         return [step for step in free if _fit(request, step.digests) == best]
 
     def _least_fit(self, step: _Recorded) -> int:
-        """Returns how well a request must fit a step to get its reply."""
-        if step.name in self._replies.dropped:  # it can be about another dropped reply
+        """Returns the minimum fit with which a request may take a recorded step.
+
+        If a scope's history ends with model steps, a new host may discard them and send other requests. `droppable` has
+        the steps for which that is allowed, and `dropped` those that a host has discarded.
+        """
+        if step.name in self._replies.dropped:  # its prompt can depend on another discarded reply
             return _SAME_BUT_TIMES
         if step.name in self._replies.droppable and "retried" in self._journal.finished.get(step.name, ()):
-            return _SAME_SHAPE  # in the retry of a failed step, other words are the repair
+            return _SAME_SHAPE  # a reworded prompt may be the fix for the failure
         return _SAME_TURN
 
     def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
         """Takes the first candidate, and returns its digests. It raises if the choice could mix up replies."""
         first = candidates[0]
-        if first.digests != request and any(
-            step.end < math.inf for step in candidates
-        ):  # else no stored reply can be mixed up
-            was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
+        is_changed = first.digests != request
+        # Without a finished candidate, there is no stored reply to mix up.
+        if is_changed and any(step.ended_at < math.inf for step in candidates):
+            was_parallel = any(step.digests != first.digests and step.called_at < first.ended_at for step in candidates)
             competitors = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in competitors):
                 if first.name in self._replies.droppable | self._replies.dropped:
@@ -145,6 +158,7 @@ def earlier_replies(journal: Journal) -> list[JsonObject]:
 
 
 def _digests_in(step: str) -> Digests:
+    """Parses a step name such as `scope/model:TURN:SHAPE:TIMELESS:WHOLE#1`."""
     digests = step.rpartition("/")[2].partition("#")[0].split(":")[1:]
     return Digests(digests[0], digests[1], digests[2], digests[-1])
 

@@ -1,6 +1,11 @@
-"""Stores the frames of a stream in a compact form, so that the SDK gets them as the provider has sent them.
+"""Stores the frames of a model's stream compactly, so that a replay gives the SDK nearly the original stream.
 
-Only consecutive deltas of a known form are joined. All other frames stay as they came.
+A frame is the JSON of one server-sent event. A stream has thousands of them, and most differ only in a piece of text.
+Two steps make it small:
+1. `SentFrames` merges consecutive deltas: `{"delta": "He"}` and `{"delta": "llo"}` become `{"delta": "Hello"}`. Frames
+   of an unknown form stay as they came.
+2. `packed` compresses the frames. The step record also has the "joined" reply, which is the whole reply in one piece.
+   So a long value that is in the joined reply is replaced by its path there.
 """
 
 import base64
@@ -15,11 +20,12 @@ from typing import Any, NamedTuple
 from .._api_types import JsonObject
 
 _LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers repeat these beside each delta
+# A regular expression that never matches.
 _NOTHING = "(?!)"
-# The only field of a reference. It has the path of an equal value in the joined reply.
+# A reference is an object with only this field, whose value is a path into the joined reply.
 _REFERENCE = "runlog.same"
 _SHORT = 300  # the compression takes care of shorter values
-# A stream that adds more to its record, before or after the compression, is rebuilt from the joined reply.
+# If the frames exceed these sizes before or after compression, they are not stored, but rebuilt from the joined reply.
 _MAX_CHARACTERS, _MAX_BYTES = 4_000_000, 300_000
 
 _Path = list[str | int]
@@ -73,14 +79,14 @@ class _Delta:
     def __init__(self, form: DeltaPatterns) -> None:
         self.kind: list[object] = []
         self.substream = ""
+        # The paths of the fields that a later delta can extend.
         self.grown: set[str] = set()
         self._form = form
-        self._variable_fields: list[
-            tuple[JsonObject, str, bool]
-        ] = []  # an object, the name of its field, and whether it grows
+        # The fields that may differ between deltas of one kind: the object, the field's name, and whether it grows.
+        self._variable_fields: list[tuple[JsonObject, str, bool]] = []
 
     def read(self, value: Any, path: str) -> bool:
-        """Returns whether a value has the known form."""
+        """Walks a part of the frame, and fills this object's attributes. Returns False if the form is unknown."""
         if isinstance(value, dict):
             return all(self._read_field(value, name, f"{path}.{name}") for name in value)
         if isinstance(value, list):
@@ -119,8 +125,11 @@ def _join_parts(parts: list[Any]) -> None:
     """Joins the neighbours in a list that differ only in their `text`. One frame can have several deltas."""
 
     def kind_of(part: Any) -> object:
-        has_text = isinstance(part, dict) and isinstance(part.get("text"), str)
-        return has_text and all(name == "text" or _fits(_LABELS, f".{name}") for name in part) and part | {"text": ""}
+        """Returns a text part without its text, for comparison. It is None for a part that cannot be joined."""
+        if not (isinstance(part, dict) and isinstance(part.get("text"), str)):
+            return None
+        has_only_labels = all(name == "text" or _fits(_LABELS, f".{name}") for name in part)
+        return part | {"text": ""} if has_only_labels else None
 
     for at in range(len(parts) - 1, 0, -1):
         if (kind := kind_of(parts[at])) and kind == kind_of(parts[at - 1]):
@@ -128,7 +137,7 @@ def _join_parts(parts: list[Any]) -> None:
 
 
 def packed(sent: list[JsonObject], joined: list[JsonObject]) -> str | None:
-    """Returns the stored form of a stream, if it has one. Frames repeat most of each other, so they are compressed."""
+    """Returns the frames compressed and in base64, or None if they are too large or contain `_REFERENCE`."""
     paths: dict[str, _Path] = {}
     _map_long(joined, [], paths.__setitem__)  # this only collects the paths of the long values
 
@@ -143,7 +152,7 @@ def packed(sent: list[JsonObject], joined: list[JsonObject]) -> str | None:
 
 
 def unpacked(stored: str, joined: Any) -> list[JsonObject]:
-    """Returns the frames that `packed` has got."""
+    """Reverses `packed`."""
 
     def resolved(value: JsonObject) -> Any:
         return functools.reduce(operator.getitem, value[_REFERENCE], joined) if _REFERENCE in value else value

@@ -1,7 +1,14 @@
 """Finds the model's tool call for which a library runs a durable tool.
 
-Most libraries give a tool only its arguments, and not the id of the call. So the arguments are compared with the open
-calls of this run, and then with those of earlier runs.
+The tool's step is named after the tool call, and stores its result. But most libraries give a tool only its arguments,
+and not the id of the tool call. So the arguments are compared with the open tool calls of this run, and then with
+those of earlier runs. If none matches, the tool runs as a standalone step, which gives no tool call a result.
+
+Terms:
+- A "call" is a tool call in a model's reply. A "use" is one invocation of the tool's Python function.
+- A call is "free" until a use "takes" it, by beginning its step.
+- "Leaves" are the scalar values of some arguments with their names: `{"to": {"city": "Rome"}}` has `("city", "Rome")`.
+  They stay the same when a library nests the arguments differently.
 """
 
 import asyncio
@@ -24,7 +31,7 @@ from ._scopes import ExpectedCall, Scopes
 from ._wire import Call, key_of
 
 HEAD_START = 3.0
-"""How many seconds the tools of a reply have to begin, before the library gets another one with an equal call."""
+"""For how many seconds a reply is held back while the tool of an equal call from another reply has not begun."""
 
 durable_names: set[str] = set()
 """The names of all durable tools. Nothing waits for the calls of other tools."""
@@ -44,7 +51,7 @@ _ID_ADVICE = f"Pass the id of the call as {CALL_ID}"
 
 
 class _Distance(NamedTuple):
-    """How the arguments of a tool differ from those of a call. Each field counts leaves, which are plain values."""
+    """How the arguments of a use differ from those of a call: the number of leaves that the use lacks, and adds."""
 
     lacking: int
     extra: int
@@ -62,53 +69,60 @@ class ToolUse:
             if isinstance(id, str):
                 self.call_id = id
             elif parameter not in ("self", "cls"):
-                with suppress(TypeError, ValueError):  # then it does not come from a model
+                with suppress(TypeError, ValueError):  # a value that is not JSON cannot come from a model
                     self.arguments[parameter] = to_json(value)
         self.leaves = _leaves(self.arguments)
         self.standalone_step = escape(f"call:{name}:{digest(json.dumps(self.arguments, sort_keys=True))}")
         """The name of its step if no call of a model matches."""
 
     def distance_to(self, call: ExpectedCall | EarlierCall) -> _Distance:
-        """Libraries add defaults, and put arguments into objects. So what the tool lacks counts first."""
+        """Compares the arguments. Libraries add default values, so lacking leaves weigh more than extra ones."""
         wanted = _leaves(call.arguments)
         return _Distance(lacking=(wanted - self.leaves).total(), extra=(self.leaves - wanted).total())
 
 
 async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
-    """Waits until the tools of earlier, equal calls have begun. Parallel agents could not tell such calls apart."""
-    own = [(call.name, _leaves(call.arguments)) for call in calls if call.name in durable_names]
+    """Delays a reply until the tools of equal calls from earlier replies have begun.
+
+    Otherwise two parallel agents would have equal free calls, and a use could take the call of the wrong agent.
+    """
+    new_calls = [(call.name, _leaves(call.arguments)) for call in calls if call.name in durable_names]
 
     def has_equal_open_call() -> bool:
         for call in scopes.current().calls:
             is_recent = time.monotonic() < call.given_at + HEAD_START
-            if is_recent and scopes.is_free(call.step) and (call.name, _leaves(call.arguments)) in own:
+            if is_recent and scopes.is_free(call.step) and (call.name, _leaves(call.arguments)) in new_calls:
                 return True
         return False
 
-    while own and has_equal_open_call():
+    while new_calls and has_equal_open_call():
         await asyncio.sleep(0.005)
 
 
 async def match_call(execution: Execution, use: ToolUse) -> Choice:
     """Chooses the step and the call for a use of a tool.
 
-    It raises if the call lacks its approval, because the run that gets one would have the effect again.
+    It raises `not_approved` if the call lacks its approval. Otherwise the tool would run now, and again in the run that
+    gets the approval.
     """
     scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
-    calls = [] if scopes.is_in_tool() else await earlier.all()
+    earlier_calls = [] if scopes.is_in_tool() else await earlier.all()
     id = logged_id(use.call_id or "")
-    named = next((call for call in calls if id and id in (call.id, without_suffix(call.id))), None)
-    may_have_result = id and not named and id not in scopes.call_ids and not scopes.is_in_tool()
+    call_with_id = next((call for call in earlier_calls if id and id in (call.id, without_suffix(call.id))), None)
+    # An id that is not open in any run can belong to a call that already has its result.
+    may_have_result = id and not call_with_id and id not in scopes.call_ids and not scopes.is_in_tool()
     if may_have_result and (state := await earlier.undecided_interrupt_about(id)):
         raise _not_approved(id, state)  # the run with the approval has had the effect
-    if calls:
-        scopes.record_begun_steps()  # `run.tool` can have taken one
-    free = [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
-    if best := _calls_of_this_run(execution, use, needs_id=named is not None):
+    if earlier_calls:
+        scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
+    free = [call for call in earlier_calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
+    # The calls of this run come first.
+    if best := _calls_of_this_run(execution, use, needs_id=call_with_id is not None):
         return _take_from_this_run(execution, use, best)
-    if not named and use.call_id in execution.calls:
+    if not call_with_id and use.call_id in execution.calls:
         return Choice(use.standalone_step, None)
-    fitting = [named] if named else _likeliest([call for call in free if call.name == use.name], use)
+    # Then the calls of earlier runs.
+    fitting = [call_with_id] if call_with_id else _likeliest([call for call in free if call.name == use.name], use)
     if len({call.has_begun for call in fitting}) > 1:
         reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
         raise execution.fail(RunlogError("ambiguous_call", reason))
@@ -118,10 +132,11 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
 def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
     """Takes the call of an earlier run, unless the match is ambiguous or the tool has already run without it."""
     call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
+    # A call is new if its step has begun neither in an earlier run nor on an earlier host.
     is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
-    # An older version of this package has run the tool as this step, which must keep its key.
-    own = _next_name(execution, use.standalone_step)
-    if is_new and (own in journal.begun or own in journal.earlier.others):
+    # If an older version of this package ran the tool as a standalone step, keep that step and its idempotency key.
+    standalone = _next_name(execution, use.standalone_step)
+    if is_new and (standalone in journal.begun or standalone in journal.earlier.others):
         return Choice(use.standalone_step, None)
     if call not in free:
         advice = "To try again, use the option retry"
@@ -144,8 +159,11 @@ def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) ->
     calls = [call for scope in scopes.enclosing() for call in scope.calls]
     may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().scope())
     if id and id in execution.calls and may_look_further and all(call.sent_id != id for call in calls):
-        other = ExpectedCall(id, id, use.name, "", False, None, 0)  # the model was called in another step
-        calls += [other] if not execution.calls[id] or _is_recorded(execution, other.step) else []
+        # The id is in the conversation, but not in an enclosing scope: the model was called in another step.
+        other = ExpectedCall(id, id, use.name, arguments="", is_silent=False, reply=None, given_at=0)
+        has_result = execution.calls[id]
+        if not has_result or _is_recorded(execution, other.step):
+            calls.append(other)
     matches = [call for call in calls if (id and call.sent_id == id) or (call.name == use.name and not needs_id)]
     if calls and not matches and not needs_id:
         warn_once("the model has not called a tool %s. If it knows it by another name, set `name`", use.name)
@@ -157,10 +175,11 @@ def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) ->
 
 def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> Choice:
     """Takes one of the best calls. If the match is ambiguous, the step gives no call its result."""
+    # Prefer a call whose step an earlier host has begun, and then one that no ambiguous use may have served.
     call = min(best, key=lambda one: (not _is_recorded(execution, one.step), one.may_have_run))
     unsure = f"{use.standalone_step}:unsure"
     steps = [call.step, unsure] if _identifies_call(execution, use, best) else [unsure, call.step]
-    # The choice of an earlier host stays.
+    # If an earlier host has begun one of the possible steps, this host must choose the same one.
     step = next((one for one in (*steps, use.standalone_step) if _is_recorded(execution, one)), steps[0])
     if any(note.get("interrupt", {}).get("toolCallId") == (call.sent_id or call.id) for note in execution.notes):
         raise _not_approved(call.id, "pending")
@@ -190,19 +209,23 @@ def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall
         for one in in_scope
         if one.name == call.name and (one.reply is call.reply or scopes.is_free(one.step)) and fits_as_well(one)
     ]
+    # The call is paired if its result was copied from a model request, and so has no step.
     is_paired = execution.calls.get(call.id) and not _is_recorded(execution, call.step)
     return not is_paired and not _differ(competitors) and all(one.reply is call.reply for one in competitors)
 
 
 def _differ(calls: Iterable[ExpectedCall | EarlierCall]) -> bool:
+    """Returns whether the calls differ in their names or arguments."""
     return len({key_of(call.name, call.arguments) for call in calls}) > 1
 
 
 def _next_name(execution: Execution, step: str) -> str:
+    """Returns the full name that a step would get if it were called now, with its scope and its number."""
     return f"{execution.shared(Scopes).current().prefix}{step}#{execution.scopes.count_of(step) + 1}"
 
 
 def _is_recorded(execution: Execution, step: str) -> bool:
+    """Returns whether the journal says that the next step with this name has begun."""
     return _next_name(execution, step) in execution.journal.begun
 
 
@@ -212,9 +235,10 @@ def _not_approved(call_id: str, state: str | None) -> RunlogError:
 
 
 def _likeliest(calls: list[EarlierCall], use: ToolUse) -> list[EarlierCall]:
-    """Returns the earlier calls that fit a use best.
+    """Returns the calls of earlier runs that match a use best.
 
-    A use needs all arguments of an earlier call, because a program can also call a tool by itself.
+    The use must have all arguments of the call, because a program can also run a tool without a model. Approved calls
+    come first, then calls that need no approval, and last the calls with an unapproved interrupt.
     """
     given, distances = use.leaves, {call: use.distance_to(call) for call in calls}
     fitting = [call for call in calls if distances[call].lacking == 0]

@@ -1,4 +1,8 @@
-"""Finds the results of tools in a request to a model, and converts them to the content of AG-UI messages."""
+"""Finds the tool results in a request to a model, and converts them to the content of AG-UI messages.
+
+A request repeats the conversation, with the model's tool calls and their results. runlog reads the results from there
+when no step has stored them, for example because the tool is not durable.
+"""
 
 import json
 import re
@@ -23,12 +27,12 @@ class SentResult(NamedTuple):
 
     @property
     def id(self) -> str | None:
-        """Google's SDK can leave the id out of a result."""
+        """The id of the tool call. Google's SDK can omit it in the result, so the call's own id is the fallback."""
         return self.result.id or (self.call.id if self.call else None)
 
     @property
     def key(self) -> str | None:
-        """Stands for the name and the arguments of its call."""
+        """A fingerprint of the tool call: its name and its arguments."""
         return key_of(self.call.name, self.call.arguments) if self.call else None
 
 
@@ -62,7 +66,7 @@ def content_of(result: Result) -> str | list[JsonObject]:
 
 
 def _text_in(part: Any) -> str:
-    """A part of an unknown type stays JSON."""
+    """Returns the text of a part, or its JSON if it has no text."""
     text = part.get("text") if isinstance(part, dict) else part
     return text if isinstance(text, str) else json.dumps(part, ensure_ascii=False, separators=(",", ":"))
 

@@ -1,6 +1,9 @@
-"""The transport for httpx and httpx2, which makes each request to a model a step.
+"""The HTTP transport for httpx and httpx2 that makes each request to a model a step.
 
-Both packages have the same interface, so the class of a request selects the package.
+Model SDKs accept a custom httpx client, so a transport sees all their requests. Inside a run, it hands each model
+request to `respond`, which returns a stored reply or calls back to send the request. Other requests pass through.
+The asynchronous and the synchronous handler do the same. Both packages have the same interface, so the class of a
+request selects the package.
 """
 
 import asyncio
@@ -83,7 +86,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         caller = asyncio.get_running_loop()  # the connections belong to it
 
         async def send(exchange: Exchange) -> JsonObject:
-            with _connected(request, exchange):
+            with _as_model_errors(request, exchange):
                 response = await client.send(request, stream=True, follow_redirects=True)
                 async with contextlib.aclosing(response), contextlib.aclosing(response.aiter_bytes()) as pieces:
                     reader = exchange.receive(response.status_code, response.headers)
@@ -115,7 +118,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
                 return polled
 
         def send(exchange: Exchange) -> JsonObject:
-            with _connected(request, exchange):
+            with _as_model_errors(request, exchange):
                 response = client.send(request, stream=True, follow_redirects=True)
                 with contextlib.closing(response):
                     reader, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
@@ -169,7 +172,10 @@ def _package_of(request: Any) -> Any:
 
 
 def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelRequest | None]:
-    """Returns the request to send, without stale thinking, and its parsed form if it calls a model."""
+    """Returns the request to send, and its parsed form if it calls a model.
+
+    Thinking blocks that Anthropic would reject, because the system prompt or the tools have changed, are removed.
+    """
     if id := retrieved_id(request):
         background = run._execution.shared(BackgroundResponses).by_id.get(id)
         return request, retrieval(request, background) if background else None
@@ -195,12 +201,15 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
 
 
 def _is_plain_poll(run: Run[Any], request: Any, parsed: ModelRequest) -> bool:
-    """Returns whether a retrieval becomes a step only if it finds the end.
+    """Returns whether a poll for an OpenAI background response is first sent without a step.
 
-    Each attempt of a step around it would otherwise get the stored "in_progress" again.
+    That is so inside another step, whose retries would otherwise replay the stored "in_progress" forever. If the poll
+    finds the response finished, it is sent again as a step.
     """
-    may_go_on = parsed.retrieves and not parsed.retrieves.get("hasEnded") and request.url.params.get("stream") != "true"
-    return bool(may_go_on and context_of_caller().run(run._execution.scopes.attempt))
+    may_be_unfinished = (
+        parsed.retrieves and not parsed.retrieves.get("hasEnded") and request.url.params.get("stream") != "true"
+    )
+    return bool(may_be_unfinished and context_of_caller().run(run._execution.scopes.attempt))
 
 
 def _has_end(parsed: ModelRequest, response: Any) -> bool:
@@ -213,8 +222,8 @@ def _response(request: Any, reply: SdkResponse) -> Any:
 
 
 @contextlib.contextmanager
-def _connected(request: Any, exchange: Exchange) -> Iterator[None]:
-    """Turns the exceptions of a connection into a ModelError. They are not its cause, because they can quote keys."""
+def _as_model_errors(request: Any, exchange: Exchange) -> Iterator[None]:
+    """Turns connection errors into a ModelError. It drops the original exception, which can quote an API key."""
     http = _package_of(request)
     try:
         yield

@@ -1,11 +1,15 @@
-"""Warns if a library has ignored the client with the transport. The run would complete without its replies."""
+"""Warns if a run has created a durable transport, but no model request has gone through it.
+
+Some libraries ignore the HTTP client that they are given. The run would then complete, with no reply stored.
+"""
 
 import re
 
 from .._steps._execution import Execution
 from .._warnings import warn_once
 
-_MODEL_STEP = re.compile(r"(^|/)(model(:[0-9a-f]{8})*#|%graph)")  # of a transport, or of an adapter above one
+# The name of a step in which a transport or a framework adapter has called a model.
+_MODEL_STEP = re.compile(r"(^|/)(model(:[0-9a-f]{8})*#|%graph)")
 
 
 class TransportUse:
@@ -18,10 +22,10 @@ class TransportUse:
 
     def _check(self) -> None:
         execution, held_run = self._execution, self._execution.held_run
-        pauses = any("interrupt" in note for note in execution.notes)
-        if self.has_request or pauses or held_run.is_read_only or execution.fatal.error:
+        has_interrupt = any("interrupt" in note for note in execution.notes)
+        if self.has_request or has_interrupt or held_run.is_read_only or execution.fatal.error:
             return
-        is_continued = held_run.lease_number > 1 or held_run.is_retry  # then this host can have skipped all requests
+        is_continued = held_run.lease_number > 1 or held_run.is_retry  # so it may have skipped all requests
         if is_continued and any(map(_MODEL_STEP.search, [*execution.journal.begun, *execution.journal.finished])):
             return
         warn_once(

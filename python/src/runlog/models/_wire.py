@@ -1,6 +1,7 @@
-"""The base class for the wire formats of the providers, and its helpers.
+"""The base class for wire formats, and its helpers. A wire format is the JSON dialect of a provider's API.
 
-A frame is the JSON of one event of a stream.
+A subclass reads the conversation in a request, and the reply in a response. A frame is the JSON of one event of a
+stream. To store a stream, the subclass joins its frames into a few. `replay` splits those into a stream again.
 """
 
 import json
@@ -114,7 +115,7 @@ class WireFormat(ABC):
 
     @abstractmethod
     def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
-        """Rebuilds a stream, for a record without `sent`."""
+        """Rebuilds a stream from the result of `joined`. It is used if the original frames are not stored."""
 
     @abstractmethod
     def body(self) -> JsonObject:
@@ -146,7 +147,7 @@ def text_of(content: Any) -> str:
 
 
 def key_of(name: object, arguments: object) -> str:
-    """Stands for the id of a call without one. An SDK can send 5 back as 5.0."""
+    """Returns a fingerprint of a tool call, to match it without an id. 5 equals 5.0, because SDKs convert numbers."""
     with suppress(ValueError):
         arguments = json.loads(arguments if isinstance(arguments, str) else json.dumps(arguments), parse_int=float)
     return json.dumps([name, arguments or {}], sort_keys=True)
@@ -159,12 +160,12 @@ def id_in(holder: JsonObject, name: str) -> str | None:
 
 
 def objects_in(values: Any) -> list[JsonObject]:
-    """Returns the objects in a value or a list, and ignores the rest. Only the provider rejects a wrong request."""
+    """Returns the objects in a value or a list. It ignores the rest, because validation is the provider's job."""
     return [value for value in (values if isinstance(values, list) else [values]) if isinstance(value, dict)]
 
 
 def update(joined: JsonObject, frame: JsonObject) -> None:
-    """Takes the newest value of each field. Providers send empty values for what they do not repeat."""
+    """Merges a frame into `joined`. An empty value overwrites nothing, because providers send those as filler."""
     joined.update({name: value for name, value in frame.items() if value or joined.get(name) is None})
 
 
@@ -174,7 +175,7 @@ def without(value: JsonObject, *names: str) -> JsonObject:
 
 
 def sum_of(*counts: int | None) -> int | None:
-    """Returns None if no count is known."""
+    """Returns the sum of the known counts, or None if none is known."""
     known = [count for count in counts if count is not None]
     return sum(known) if known else None
 
