@@ -1,6 +1,7 @@
 """Finds the agents that the tools and handoffs of an agent can run, before any of them runs.
 
-The SDK does not list an agent that a function starts, so this module also searches closures and globals.
+runlog needs them to check their features in advance, and to find an agent by its stored name. The SDK does not list an
+agent that a function starts, so this module also searches the closures and globals of functions.
 """
 
 import contextlib
@@ -20,7 +21,7 @@ def team_of(agent: Agent[Any], *, as_tools: bool = True, without: Collection[str
     It does not follow the tools whose names are in `without`.
     """
     found = [agent]
-    for one in found:
+    for one in found:  # breadth-first search: the list grows during the loop
         reached: list[Any] = [target for handoff in one.handoffs for target in targets_of(handoff)]
         reached += [agent_of_tool(tool) for tool in one.tools if as_tools and tool.name not in without]
         for new in reached:

@@ -1,6 +1,12 @@
 """Turns the SDK's `needs_approval` into interrupts.
 
-A run that needs an approval stores the SDK's RunState and ends. The run with the decisions continues that state.
+When a tool call needs an approval, the SDK stops and returns a RunState. `raise_interrupts` stores that state in a
+step, and the run ends. A later run brings the person's decisions, and `resume` applies them to the stored state.
+
+The step's value has the `agent`'s name, the `ids` of the interrupts, the `state`, the user messages that were inserted
+while the agent ran (`late`), and the `changes` to the user's context object, or why they are `lost`.
+
+An approved tool call is "due" until it has run. An inner agent is one that runs inside a tool.
 """
 
 import functools
@@ -81,7 +87,8 @@ class Approvals:
     async def resume(self, *, context_lasts: bool) -> RunState[Any] | None:
         """Returns the RunState that this run resumes, with its decisions applied.
 
-        It also restores the context, unless that lasts. Such a context can have newer changes of later turns.
+        It also restores the user's context object, unless `context_lasts`. Then the context is carried from run to run
+        (`start_with_last_context`), and can already have newer changes.
         """
         if not (turn := await self._take_turn()):
             return None
@@ -97,7 +104,8 @@ class Approvals:
                 if id == call_id:
                     await check_reviewed(self._execution, decision, item)
         self.open_calls = {request.call_id for request in requests}
-        # Older versions know an approval only by tool and call id. Two inner agents can have both in common.
+        # Older SDK versions identify an approval only by tool name and call id, which two inner agents can share. So
+        # decide on such a group together: one rejection rejects all, and an approval must be unanimous.
         alike: defaultdict[object, list[_ApprovalRequest]] = defaultdict(list)
         for request in requests:
             alike[request.item.name, request.item.call_id].append(request)
@@ -131,18 +139,25 @@ class Approvals:
         self._execution.last_checks += [functools.partial(check_performed, self._execution, one) for one in decisions]
 
     def _has_tool_of(self, decision: Decision) -> bool:
-        name, team = object_in(object_in(decision.interrupt, "metadata"), METADATA).get("tool"), team_of(self._agent)
+        """Returns whether the decision can be about a tool of this agent. An MCP server can have any tool."""
+        name = object_in(object_in(decision.interrupt, "metadata"), METADATA).get("tool")
+        team = team_of(self._agent)
         return any(agent.mcp_servers or any(tool.name == name for tool in agent.tools) for agent in team)
 
     def _approval(self, request: _ApprovalRequest) -> _Approval | None:
+        """Returns what to tell the SDK about a request, or None if it is still undecided."""
         approval = _approval_of(self._decisions[request.id]) if request.id in self._decisions else None
         earlier = self._execution.journal.earlier.tool(request.call_id)
         if earlier and earlier.outcome and not (approval and approval.approved):
-            return _Approval(True)  # a failed run has begun the tool. Its step only returns what has happened there
+            # A failed run has already begun the tool. Approve it: its step will only return the outcome of that run.
+            return _Approval(True)
         return approval
 
     async def _take_turn(self) -> PausedTurn | None:
-        """Returns the agent's newest turn. The SDK continues only one state, so no older one may have a due call."""
+        """Removes and returns the agent's newest paused turn.
+
+        The SDK continues only one state. So the run fails if it also approves a tool call of an older turn.
+        """
         turns = await self._execution.shared(PausedTurns).remaining()
         if not (own := [turn for turn in turns if turn.value["agent"] == self._agent.name]):
             return None

@@ -1,6 +1,7 @@
-"""Checks that an approved call runs exactly as the approver has seen it. Otherwise the run fails.
+"""Checks that an approved tool call runs, and runs exactly as the approver has seen it. Otherwise the run fails.
 
-The SDK takes the call from the state of the interrupted run.
+The SDK takes the tool call from the stored state of the interrupted run. The approver saw it in the transcript, which
+can differ from that state, and may have sent edited arguments, which the SDK cannot apply.
 """
 
 from agents import ToolApprovalItem
@@ -25,7 +26,7 @@ def result_of(execution: Execution, decision: Decision) -> JsonObject | None:
 
 
 def is_due(execution: Execution, decision: Decision) -> bool:
-    """Returns whether a call is approved, and has no result but a denial."""
+    """Returns whether an approved tool call has yet to run: it has no result, or only an earlier denial."""
     result = result_of(execution, decision)
     return decision.approves and (not result or "denied" in object_in(result, "metadata"))
 
@@ -41,7 +42,7 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
 async def check_reviewed(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
     """Raises if the approver has seen another call.
 
-    A snapshot can change it before a run raises the interrupt again.
+    A MESSAGES_SNAPSHOT can change the tool call in the transcript, before a run raises the same interrupt again.
     """
     reviewed = await reviewed_call(execution, decision)
     if reviewed and (reviewed["name"], _arguments(reviewed["arguments"])) != (item.name, _arguments(item.arguments)):

@@ -1,4 +1,11 @@
-"""Makes copies of the user's agents in which models, tools, handoffs and guardrails are steps."""
+"""Makes copies of the user's agents in which models, tools, handoffs and guardrails are steps.
+
+All runs share the user's objects, so these must not change. `invoke` gives the SDK copies instead. Each copy points to
+its original, because the user's code and the SDK's stored approvals expect the original objects.
+
+A copied agent has a generated subclass, which wraps each model, handoff and guardrail that is assigned to it. Its tools
+are wrapped at the start of each turn, because MCP servers list theirs only then.
+"""
 
 import copy
 import dataclasses
@@ -49,7 +56,7 @@ class DurableCopies:
             input_guardrails=durable_guardrails(self._invocation, given.input_guardrails),
             output_guardrails=durable_guardrails(self._invocation, given.output_guardrails),
         )
-        return _copy_of(given, config)
+        return _link_to_original(given, config)
 
     def agent(self, given: Agent[Any]) -> Agent[Any]:
         """Returns the copy of an agent. It raises ValueError if that agent or a later one cannot be durable."""
@@ -74,7 +81,8 @@ class DurableCopies:
     def _class_for(self, original: Agent[Any]) -> type[Agent[Any]]:
         """Returns a subclass that makes each assigned field durable.
 
-        A library can clone our copy, as Sentry does. A clone has only the fields and the class of its agent.
+        A library can clone the copy, as Sentry does. A clone keeps only the fields and the class, so the wrapping must
+        be in the class.
         """
         copies, base = self, type(original)
 
@@ -92,14 +100,18 @@ class DurableCopies:
         return Durable
 
     def _original_of(self, agent: Agent[Any], source: Agent[Any]) -> Agent[Any]:
-        """`agent` is the copy of `source`, or a clone of that copy. A changed clone stands for an agent of its own."""
+        """Returns the original for `agent`, which is the copy of `source` or a clone of that copy.
+
+        If a clone has changed fields, it gets an original of its own with those fields.
+        """
         if id(agent) not in self._originals:
             original = source
             if _fields_of(agent) != _fields_of(self._agents[id(source)]):
                 original = copy.copy(agent)
                 original.__class__ = type(source)
             self._originals[id(agent)] = agent, original
-        return self._originals[id(agent)][1]
+        _, original = self._originals[id(agent)]
+        return original
 
     async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
         """Returns the tools of an agent, also those of MCP servers. The SDK calls this at the start of each turn."""
@@ -108,7 +120,8 @@ class DurableCopies:
             check_agent(self._invocation, original)
         tools = await original.get_all_tools(context)
         durable = {id(tool): self._tool(tool) for tool in tools}
-        # Just before a call, the SDK checks `is_enabled` again, but only for the objects in this list.
+        # Just before a tool call, the SDK checks `is_enabled` again, but only for tools in `agent.tools`. So put the
+        # copies there.
         agent.tools = [durable.get(id(tool), tool) for tool in original.tools]
         return [durable[id(tool)] for tool in tools]
 
@@ -123,7 +136,7 @@ class DurableCopies:
         return value
 
     def _model(self, given: Any) -> Any:
-        """The name of a model stays as it is, because the SDK derives default settings from it."""
+        """Wraps a model object. A model's name is not wrapped, because the SDK derives default settings from it."""
         if isinstance(given, ModelProxy):
             return given if given.belongs_to(self._invocation) else self._wrap_model(given.original)
         return self._wrap_model(given) if isinstance(given, Model) else given
@@ -132,13 +145,13 @@ class DurableCopies:
         if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
             return given
         original = original_of(given)
-        return _copy_of(original, durable_tool(self._invocation, original))
+        return _link_to_original(original, durable_tool(self._invocation, original))
 
     def _handoff(self, given: Agent[Any] | Handoff[Any, Any]) -> Handoff[Any, Any]:
         if isinstance(given, Handoff) and self._invocation.owns(given.on_invoke_handoff):
             return given
         original = handoff(given) if isinstance(given, Agent) else original_of(given)
-        return _copy_of(original, durable_handoff(self._invocation, original, self.agent))
+        return _link_to_original(original, durable_handoff(self._invocation, original, self.agent))
 
 
 class _Default:
@@ -155,7 +168,7 @@ def _fields_of(agent: Agent[Any]) -> list[Any]:
     return [getattr(agent, field.name) for field in dataclasses.fields(agent) if field.init]
 
 
-def _copy_of(original: T, copied: T) -> T:
+def _link_to_original(original: T, copied: T) -> T:
     setattr(copied, _ORIGINAL, original)
     return copied
 

@@ -1,4 +1,8 @@
-"""Wraps the SDK's `Model`, so that each model call is a step."""
+"""Wraps the SDK's `Model`, so that each model call is a step.
+
+`model_step` runs or replays the step. `DurableModel` is the model of the top-level agent: it also streams the reply to
+the run's readers, as far as the guardrails allow. Inner agents, which run inside a tool, use only `model_step`.
+"""
 
 import asyncio
 import inspect
@@ -44,8 +48,8 @@ async def model_step(
     name = f"{invocation.prefix}model"
     caller = asyncio.get_running_loop()
 
-    streams: list[ModelStream] = []
-    # An inner agent streams only if its caller wants that. That caller has got the events already.
+    streams: list[ModelStream] = []  # one for each attempt on this host
+    # Retry a broken stream once. An inner agent (no `live_events`) gets no retry: its caller has seen the events.
     backoff = Backoff(attempts=2 if invocation.live_events else 1, delay=0, when=lambda _: streams[-1].is_broken)
 
     async def call(step: Step) -> JsonObject:
@@ -63,7 +67,7 @@ async def model_step(
                 step._work.count(stream.usage)
 
     def recall(record: JsonObject) -> None:
-        """Earlier versions have stored the tokens only in the value."""
+        """Counts the tokens of a step from an older version of this package, which has them only in its value."""
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
             execution.add_note({"usage": usage_of_model(value["model"], value["usage"])})
 
@@ -72,7 +76,7 @@ async def model_step(
             try:
                 return await perform(execution, name, call, StepOptions(backoff=backoff, recall=recall))
             except StepFailed as failure:
-                # After the failure of an earlier host, the call is made again, unless that host went another way.
+                # If the failure is that of an earlier host, call the model again, unless that host continued otherwise.
                 if streams or not execution.scopes.is_next(name):
                     raise for_the_sdk(failure) from None
 
@@ -99,7 +103,7 @@ def _request_body_of(model: Model, request: ModelArguments) -> JsonObject:
 
 
 def _taken_ids(execution: Execution) -> set[str]:
-    """Returns the ids of the calls of earlier runs to which this run has given no result either."""
+    """Returns the ids of the tool calls of earlier runs that still have no result."""
     still_open = [id for id in open_call_ids(execution.branch["messages"]) if without_suffix(id) not in execution.calls]
     return {*still_open, *map(without_suffix, still_open)}
 
@@ -134,7 +138,7 @@ class ModelProxy(Model):
         return self.original.stream_response(*arguments, **options)
 
 
-# `__getattr__` does not see the methods for which `Model` has a default.
+# `__getattr__` is not called for methods that `Model` implements. Forward those to the original model, too.
 for _name, _ in inspect.getmembers(Model, inspect.isfunction):
     if _name not in vars(ModelProxy):
         setattr(ModelProxy, _name, property(attrgetter(f"original.{_name}")))
@@ -149,7 +153,7 @@ class DurableModel(ModelProxy):
         self._live_events, self._outer = live_events, outer
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
-        if current_step() is not self._outer:  # a step uses the model of the agent's copy
+        if current_step() is not self._outer:  # user code calls this model inside its own step
             return await super().get_response(*arguments, **options)
         call_model = partial(self._call_model, arguments, options)
         value, _ = await model_step(self._invocation, self.original, ModelArguments(arguments, options), call_model)
@@ -174,13 +178,12 @@ class DurableModel(ModelProxy):
         async def streamed() -> JsonObject:
             return await stream.read(self.original.stream_response(*arguments, **options), publish)
 
-        async def whole() -> JsonObject:
+        async def unstreamed() -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
-        # After a broken stream, the retry does not stream. The provider's client then retries it as it does without
-        # runlog.
+        # After a broken stream, the retry does not stream, so that the provider's client applies its own retries.
         has_broken = self._invocation.execution.journal.failures[attempt.name] > 0
-        first, second = (whole, streamed) if has_broken else (streamed, whole)
+        first, second = (unstreamed, streamed) if has_broken else (streamed, unstreamed)
         try:
             value = await first()
         except NotImplementedError:  # the model has only one of the two ways
@@ -190,6 +193,7 @@ class DurableModel(ModelProxy):
             value["results"] = order
         await checked.wait()
         has_calls = any(item["type"] == "function_call" for item in value["output"])
+        # Output guardrails check only the final reply. Hold that reply back from readers until they have passed it.
         if guarded and not has_calls and value.get("turn", {}).get("end_turn") is not False:
             return value | {"held": True}
         reply_events.finish(value)

@@ -1,4 +1,17 @@
-"""Runs each call of a function tool as a step. The SDK also makes function tools of the tools of MCP servers."""
+"""Runs each call of a function tool as a step. The SDK also makes function tools of the tools of MCP servers.
+
+Besides its output, a tool call changes the SDK's state: it adds token usage, and a tool that runs an agent can pause
+for an approval. The step stores all of this as an `_Outcome`, from which a new host restores it without running the
+tool. The outcome has one of three stored forms:
+
+| situation                                      | value of the step | also in the step record |
+| the usual case: readers get the output at once | the output        | the other fields        |
+| the output is held back from readers           | `{HELD: outcome}` |                         |
+| an inner agent, which readers never see        | the outcome       |                         |
+
+An output is held back if a guardrail can still replace it, or if the tool has paused. An inner agent is one that runs
+inside a tool. Its invocation has no `live_events`.
+"""
 
 import copy
 from typing import Any
@@ -32,8 +45,23 @@ from ._run_state import Paused, dump_state, load_state
 from ._runner_call import Invocation
 from ._tool_outputs import HELD, decoded, encoded, for_the_model, parts_of, storable
 
-_INNER_USAGE = "innerUsage"  # the `usage` of a record counts for the run, and the inner steps have these tokens already
-_CANCEL_TIME = 2.0  # after a tool's own timeout, the SDK waits for as long as the tool ignores the cancel
+_Outcome = JsonObject
+"""What a tool call has produced. All fields but `output` are optional.
+
+- `output`: the output as JSON.
+- `object`: the output with its Python types, if JSON loses them.
+- `usage` or `innerUsage`: the tokens of each model request that the tool has made.
+- `paused`: the RunState of the tool's agent, if that agent waits for an approval.
+- `customData`: what the `custom_data_extractor` of an MCP server has returned.
+- `skipsSchema`: the tool has failed, so its output need not match its output schema.
+- `metadata`: the metadata for the result event of an output that is held back.
+"""
+
+# The name of `usage` in a step record. A field `usage` there would be added to the run's total, and the inner model
+# steps have counted these tokens already.
+_INNER_USAGE = "innerUsage"
+# The seconds that a tool gets to stop after its own timeout. The SDK waits forever for a tool that ignores the cancel.
+_CANCEL_TIME = 2.0
 
 
 def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
@@ -57,8 +85,8 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
 def _approval_rule(tool: FunctionTool) -> Any:
     """Returns the `needs_approval` for the copy of a tool.
 
-    The SDK always requires an approval if the rule would see other arguments than the tool gets. It cannot check that
-    for a copy.
+    The SDK requires an approval if validation changes the arguments, because the rule would then judge other arguments
+    than the tool gets. It cannot detect that for a copy, so the returned rule does the check.
     """
     if not callable(rule := tool.needs_approval):
         return rule
@@ -70,23 +98,18 @@ def _approval_rule(tool: FunctionTool) -> Any:
 
 
 class _Call:
-    """One call of a tool.
-
-    Its outcome has the `output` as JSON, and can have the `object`, the `metadata` of the result, the `usage` of an
-    agent that is the tool, and the state of that agent if it has `paused` for an approval. If readers get the output at
-    once, it is the step's value, and the record has the rest. Otherwise the value has the whole outcome.
-
-    The rest can also have the `customData` of an MCP server, and `skipsSchema` if a tool with an output schema failed.
-    """
+    """One call of a tool."""
 
     def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
         self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
         self._id = invocation.id_of_step(context.tool_call_id)
         self._scope = tool_state.get_agent_tool_state_scope(context)
-        self._outputs: list[Any] = []  # has the output if the tool has run on this host
-        self._record: JsonObject = {}
+        self._has_run_here = False
+        self._output: Any = None  # the original object, if the tool has run on this host
+        self._record: JsonObject = {}  # the step record, if an earlier host has stored it
 
     async def perform(self) -> Any:
+        """Runs or replays the tool's step, and returns the output for the SDK."""
         invocation, context, live_events = self._invocation, self._context, self._invocation.live_events
         try:
             value = await invocation.step(
@@ -102,11 +125,21 @@ class _Call:
         except StepFailed as failure:
             if failure.code != STEP_TIMEOUT and not isinstance(failure, StepInterrupted):
                 raise
+            # The step has timed out, or was cut off and must not repeat. The model gets a text that says so.
             text = str(failure)
             if isinstance(failure, StepInterrupted):
                 text = TIMED_OUT if failure.code else INTERRUPTED
             value = text if live_events else {"output": text}
             skip_output_schema(context)
+        outcome = self._read_outcome(value)
+        if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
+            skip_output_schema(context)
+        return self._output if self._has_run_here else await self._restore(outcome)
+
+    def _read_outcome(self, value: Any) -> _Outcome:
+        """Returns the outcome for the value of the step, and tells `live_events` whether readers have the result."""
+        live_events = self._invocation.live_events
+        outcome: _Outcome
         if not live_events:
             outcome = value
         elif isinstance(value, dict) and HELD in value:
@@ -116,59 +149,73 @@ class _Call:
         else:
             outcome = {**self._record, "output": value}
             live_events.record_result(self._id)
-        if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
-            skip_output_schema(context)
-        return self._outputs[0] if self._outputs else await self._recalled(outcome)
+        return outcome
 
     def _timeout(self) -> float | None:
-        """Returns the shorter of `tool_timeout` and the tool's own limit, if there is any."""
-        own = self._tool.timeout_seconds
-        limits = (self._invocation.caller.tool_timeout, own and own + _CANCEL_TIME)
-        return min(filter(None, limits), default=None)
+        """Returns the shorter of `tool_timeout` and the tool's own limit, or None if neither is set."""
+        limits = []
+        if self._invocation.caller.tool_timeout:
+            limits.append(self._invocation.caller.tool_timeout)
+        if self._tool.timeout_seconds:
+            limits.append(self._tool.timeout_seconds + _CANCEL_TIME)
+        return min(limits, default=None)
 
     async def _run(self, attempt: Attempt) -> Any:
         """Runs the tool, and returns the value of its step."""
         tool, context = self._tool, self._context
         if live_events := self._invocation.live_events:
             live_events.attempts[self._id] = attempt
-        shared, context.usage = context.usage, copy.deepcopy(context.usage)  # parallel tools add to it, too
-        known = len(shared.request_usage_entries)
+        # Parallel tools add to the same usage object. Give this tool a copy, to find out which tokens are its own.
+        shared_usage = context.usage
+        context.usage = copy.deepcopy(shared_usage)
+        earlier_requests = len(shared_usage.request_usage_entries)
         if waiting := self._paused_agent():
             set_usage(waiting.to_state(), context.usage)
         try:
             output = await self._invoke(_marking_failures(tool, attempt))
         finally:
-            usage = [tokens_of(request) for request in context.usage.request_usage_entries[known:]]
-            context.usage = _with_added(shared, usage)
+            usage = [tokens_of(request) for request in context.usage.request_usage_entries[earlier_requests:]]
+            context.usage = _with_added(shared_usage, usage)
         if attempt.is_given_up:
             return None
-        self._outputs.append(output)
+        if not self._has_run_here:
+            self._has_run_here, self._output = True, output
         attempt.has_output = True
 
         stored = storable(tool, output)
-        rest: JsonObject = {"usage": usage} if usage else {}
-        if output_schema_of(tool) and (attempt.result_metadata or {}).get("failed"):
-            rest["skipsSchema"] = True
-            skip_output_schema(context)
-        if data := custom_data(context):
-            rest["customData"] = data
-        if repr(stored) != repr(output):
-            rest |= encoded(output)
-        if not isinstance(stored, str):
+        details = self._details_of(attempt, output, stored, usage)
+        return self._step_value(attempt, stored, details)
+
+    def _details_of(self, attempt: Attempt, output: Any, stored: Any, usage: list[JsonObject]) -> JsonObject:
+        """Returns the outcome's fields other than `output`. It also sets the metadata of the result event."""
+        details: JsonObject = {"usage": usage} if usage else {}
+        if output_schema_of(self._tool) and (attempt.result_metadata or {}).get("failed"):
+            details["skipsSchema"] = True
+            skip_output_schema(self._context)
+        if data := custom_data(self._context):
+            details["customData"] = data
+        if repr(stored) != repr(output):  # the conversion to JSON has lost types
+            details |= encoded(output)
+        if not isinstance(stored, str):  # later runs must know how to parse the text of the result
             form = {METADATA: {"parts" if parts_of(output) else "json": True}}
             attempt.result_metadata = (attempt.result_metadata or {}) | form
         if waiting := self._paused_agent():
-            rest["paused"] = dump_state(waiting.to_state())
+            details["paused"] = dump_state(waiting.to_state())
+        return details
+
+    def _step_value(self, attempt: Attempt, stored: Any, details: JsonObject) -> Any:
+        """Returns the value of the step, in one of the three forms that the module's docstring lists."""
         if not self._invocation.live_events:
-            return {"output": stored, **rest}
-        if "paused" in rest or self._may_be_replaced():
+            return {"output": stored, **details}
+        if "paused" in details or self._may_be_replaced():
             attempt.withholds_result = True
-            return {HELD: {"output": stored, "metadata": attempt.result_metadata, **rest}}
-        attempt.record_fields.update({_INNER_USAGE if name == "usage" else name: value for name, value in rest.items()})
+            return {HELD: {"output": stored, "metadata": attempt.result_metadata, **details}}
+        for name, value in details.items():
+            attempt.record_fields[_INNER_USAGE if name == "usage" else name] = value
         return stored
 
     async def _invoke(self, tool: FunctionTool) -> Any:
-        """The SDK gives the model the exceptions of a tool, but not its SystemExit."""
+        """Calls the tool. A SystemExit becomes an error text for the model, as other exceptions do in the SDK."""
         context = self._context
         work = sdk_tools.invoke_function_tool(function_tool=tool, context=context, arguments=self._arguments)
         try:
@@ -189,8 +236,8 @@ class _Call:
         may_be_final = self._invocation.agent.tool_use_behavior != "run_llm_again"
         return bool(self._tool.tool_output_guardrails) or (may_be_final and self._invocation.has_output_guardrails)
 
-    async def _recalled(self, outcome: JsonObject) -> Any:
-        """Does what the call has done to the SDK's state on another host, and returns its output."""
+    async def _restore(self, outcome: _Outcome) -> Any:
+        """Applies a stored outcome to the SDK's state, and returns the tool's output."""
         context = self._context
         _with_added(context.usage, outcome.get(_INNER_USAGE) or outcome.get("usage", []))
         set_custom_data(context, outcome.get("customData"))
@@ -199,7 +246,8 @@ class _Call:
             if "paused" in outcome:
                 paused: Any = Paused(await load_state(outcome["paused"], agent_of_tool(self._tool), context.context))
                 tool_state.record_agent_tool_run_result(context.tool_call, paused, scope_id=self._scope)
-        # The code around the agent reads the object. The model must get the same as before, even if it has an address.
+        # Prefer the typed object, which the user's code may read. But the model must get the same text as before, and
+        # the text of a rebuilt object can differ, for example by a memory address.
         output = decoded(outcome, outcome["output"])
         is_same = for_the_model(storable(self._tool, output)) == for_the_model(outcome["output"])
         return output if is_same else outcome["output"]
@@ -212,7 +260,10 @@ def _with_added(usage: Usage, requests: list[JsonObject]) -> Usage:
 
 
 def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
-    """Returns a copy of a tool for one attempt. The SDK turns an exception or a timeout into a usual result."""
+    """Returns a copy of a tool that marks the attempt's result as failed after an exception or a timeout.
+
+    The SDK turns both into an ordinary output, so only the tool's error functions can notice them.
+    """
     failure_function = sdk_tools.resolve_function_tool_failure_error_function(tool)
 
     def marking(describe: ToolErrorFunction) -> ToolErrorFunction:
@@ -230,7 +281,8 @@ def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
     def describe_failure(context: Any, error: Exception) -> Any:
         if isinstance(error, StepInterrupted) and failure_function is default_tool_error_function:
             return str(error)  # the default text can hide that a second call would repeat an effect
-        # The SDK applies `tool_error_formatter` only to a tool without a function of its own, so not to the copy.
+        # Format the error as for the original tool. The SDK would not apply `tool_error_formatter` to the copy, because
+        # the copy has an error function.
         describe = sdk_tools.maybe_invoke_function_tool_failure_error_function
         return describe(function_tool=tool, context=context, error=error)
 

@@ -1,4 +1,9 @@
-"""Runs guardrails as steps. Many call a model, so a new host could otherwise get another result."""
+"""Runs the SDK's guardrails as steps. Many call a model, so a new host could otherwise get another verdict.
+
+The guardrails of agents and of tools differ. One of an agent gets the context as its first argument, and returns
+`tripwire_triggered`. One of a tool gets an object with the context, and returns a `behavior`. The step stores either
+as `verdict`.
+"""
 
 import copy
 from typing import Any
@@ -24,25 +29,26 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
+    """Returns a copy of a guardrail whose function runs as a step. Such a copy is returned as it is."""
     if invocation.owns(guardrail.guardrail_function):
         return guardrail
-    label, of_agent = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
+    label, is_agent_guardrail = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
 
     async def check_once(*arguments: Any) -> Any:
-        wrapper = arguments[0] if of_agent else arguments[0].context
-        name = f"%guardrail:{escape(label)}" + ("" if of_agent else f":{escape(wrapper.tool_call_id)}")
-        outputs = []
+        wrapper = arguments[0] if is_agent_guardrail else arguments[0].context
+        name = f"%guardrail:{escape(label)}" + ("" if is_agent_guardrail else f":{escape(wrapper.tool_call_id)}")
+        outputs = []  # gets the original output if the guardrail runs on this host
 
         async def work(_: Attempt) -> JsonObject:
             output = await awaited(guardrail.guardrail_function(*arguments))
             outputs.append(output)
-            outcome = bool(output.tripwire_triggered) if of_agent else output.behavior
+            outcome = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
             return {"verdict": outcome, **encoded(output.output_info)}
 
         if invocation.caller.ended or await in_loop(invocation.execution.held_run.loop, _was_no_step(invocation, name)):
             return await awaited(guardrail.guardrail_function(*arguments))
         value = await invocation.step(name, work, label=label, context=wrapper.context)
-        kind = GuardrailFunctionOutput if of_agent else ToolGuardrailFunctionOutput
+        kind = GuardrailFunctionOutput if is_agent_guardrail else ToolGuardrailFunctionOutput
         return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])
 
     async def check_input(*arguments: Any) -> Any:

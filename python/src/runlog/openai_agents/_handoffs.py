@@ -1,4 +1,9 @@
-"""Runs handoffs as steps. Readers see a handoff as a tool call with its result."""
+"""Runs the SDK's handoffs as steps. Readers see a handoff as a tool call with its result.
+
+A handoff runs the user's `on_handoff`, and returns the next agent. An agent object cannot be stored, so the step record
+has its name (`agent`), and a new host looks for that name among the handoff's possible targets. If the handoff has
+failed with a message for the model, the record has `declined` instead.
+"""
 
 import copy
 from collections.abc import Callable
@@ -25,12 +30,13 @@ def durable_handoff(
     invocation: Invocation, handoff: Handoff[Any, Any], copy_of: Callable[[Agent[Any]], Agent[Any]]
 ) -> Handoff[Any, Any]:
     """Returns a copy of a handoff whose `on_handoff` runs once, and that leads to the copy of its agent."""
+    # A fixed handoff was made by the SDK's `handoff(agent)`, and so has exactly one target.
     targets, is_fixed = targets_of(handoff), bool(agent_of_handoff(handoff))
     describe_failure = getattr(handoff, "failure_error_function", None)
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
-        chosen: list[Agent[Any]] = []
-        record: JsonObject = {}
+        chosen: list[Agent[Any]] = []  # gets the agent if the handoff runs on this host
+        record: JsonObject = {}  # gets the step record if an earlier host has stored it
 
         async def work(attempt: Attempt) -> Any:
             try:
@@ -61,7 +67,7 @@ def durable_handoff(
             if record.get("declined"):
                 raise _Declined(text)
         found = chosen or [agent for agent in targets if record.get("agent") == agent.name or (record and is_fixed)]
-        # A handoff of the user's own class can make its agent. Only its function can make that agent again.
+        # A custom handoff can create its agent when it runs. If no unique target is found, it must run again.
         return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
 
     copied = copy.copy(handoff)

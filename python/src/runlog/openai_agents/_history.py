@@ -1,4 +1,9 @@
-"""Converts the conversation in the log to the input items of the SDK."""
+"""Converts the conversation in the log (AG-UI messages) to the input items of the OpenAI Agents SDK.
+
+A reply that this adapter has stored has a "layout" in its metadata: the list of its original items, without their
+texts. With it, the exact items are rebuilt. Other replies are converted to plain items. This module also finds the last
+handoff, and makes repeated tool call ids unique.
+"""
 
 import json
 from collections import Counter, defaultdict
@@ -41,10 +46,11 @@ def after_call(messages: list[JsonObject], call_id: str) -> list[JsonObject]:
 
 
 def with_numbered_calls(items: list[Any]) -> list[Any]:
-    """Returns a prompt in which the ids of calls depend on nothing but the items before them.
+    """Returns a prompt in which repeated tool call ids are numbered: `a`, `a--2`, `a--3`.
 
-    Some providers use an id again. The transcript then adds something to it, but the SDK of the same run does not. So a
-    later prompt would not begin with the earlier one. The SDK would also keep only the last result with such an id.
+    Some providers reuse an id, and the SDK would keep only the last result with it. The transcript adds its own suffix
+    to such an id, but the SDK's items of the current run lack that suffix. Numbering both in the same way makes each
+    prompt begin with the one before.
     """
     uses: Counter[str] = Counter()
     newest: dict[str, str] = {}  # the numbered id of the newest call with each id
@@ -73,11 +79,12 @@ def input_items(
             reasoning[message["id"].rpartition("-reasoning-")[0]].append(message)
 
     items: list[JsonObject] = []
-    last_results = slice(0)
+    last_results = slice(0)  # where the tool results of the previous reply are in `items`
     for message in readable_messages(messages):
         if message["role"] in ("system", "developer", "user"):
             items.append({"role": message["role"], "content": _content(message.get("content") or "")})
         elif message["role"] == "assistant":
+            # This reply's layout knows in which order the model got the results of the previous reply.
             items[last_results] = in_order(items[last_results], layout_in(message))
             thoughts, calls = reasoning[message["id"]], message.get("toolCalls") or ()
             exact = items_of(message, thoughts, stored or {})
@@ -105,7 +112,8 @@ def _plain_items(message: JsonObject, thoughts: list[JsonObject]) -> Iterator[Js
         signature = {"encrypted_content": one["encryptedValue"]} if one.get("encryptedValue") else {}
         yield {"summary": [], **own_metadata(one), **signature, "type": "reasoning"}
     if text := message.get("content"):
-        own = own_metadata(message)  # with Chat Completions, only this form stays in one message with the calls
+        own = own_metadata(message)
+        # FAKE_RESPONSES_ID means Chat Completions. There, only a full item stays in one message with the tool calls.
         if own and (reasoning or own.get("id") == FAKE_RESPONSES_ID):
             content = [{"type": "output_text", "text": text, "annotations": []}]
             yield {**own, "type": "message", "role": "assistant", "status": "completed", "content": content}

@@ -1,4 +1,9 @@
-"""The public function `invoke`, which runs an agent of the SDK in a run, or resumes it after approvals."""
+"""The public function `invoke`, which runs an agent of the OpenAI Agents SDK in a run, or resumes it after approvals.
+
+It copies the agent so that its models, tools, handoffs and guardrails are steps. It then calls `Runner.run` with the
+conversation from the log, or with the RunState that an interrupted run has stored. "Steering" means inserting user
+messages that arrive while the agent runs. `live_events` publishes what guardrails have held back from readers.
+"""
 
 import asyncio
 import inspect
@@ -71,7 +76,7 @@ async def invoke(
     """
     _check_options(options)
     agent, config = original_of(agent), config_of(options.pop("run_config", None))
-    needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
+    interrupt_metadata, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     given = options.get("context")
     context = given.context if isinstance(given, RunContextWrapper) else given
     stores = flag_of(store_instructions, "store_instructions")
@@ -83,10 +88,14 @@ async def invoke(
     invocation = Invocation(caller, config, agent, live_events=live_events)
     copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, live_events, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
-    lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
+    context_lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
 
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
-    first = _named(agent, await read_last_handoff(run._execution, messages), agent) if start_with_last_agent else agent
+    first = (
+        _agent_named(agent, await read_last_handoff(run._execution, messages), agent)
+        if start_with_last_agent
+        else agent
+    )
     model = name_of_model(config.model or first.model)
 
     async def history() -> list[Any]:
@@ -101,13 +110,14 @@ async def invoke(
     steering = SteeringMessages(invocation, run.messages, steer=steer)
     steering.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
     approvals = Approvals(run, agent, context, steering)
-    if state := await approvals.resume(context_lasts=lasts):
+    if state := await approvals.resume(context_lasts=context_lasts):
         later = after_call(messages, approvals.call_id)
         if any(message["role"] == "assistant" for message in later) and not approvals.must_go_back():
             # The model has replied since the interrupt, so the stored state is out of date. Start from the history.
-            first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
+            first, input = _agent_named(agent, last_handoff(later), current_agent(state)), await history()
             steering.inserted = []
         else:
+            # Continue the stored state. The messages after the interrupt go into the next model call.
             copies.adopt(state)
             live_events.await_results(
                 approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied
@@ -122,7 +132,7 @@ async def invoke(
     result = await _run(run._execution, copies.agent(first), input, options, live_events)
     await approvals.require_calls()
     if result.interruptions:
-        await approvals.raise_interrupts(result, needs)
+        await approvals.raise_interrupts(result, interrupt_metadata)
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
 
@@ -136,7 +146,7 @@ async def _with_placeholders(run: Run[Any], input: Any, model: str) -> Any:
 
 
 def _check_options(options: dict[str, Any]) -> None:
-    """`Runner.run` would reject an unknown option only after the decisions about approvals have been stored."""
+    """Rejects unknown options early. `Runner.run` would do so only after the approvals have been stored."""
     of_runner = inspect.signature(Runner.run).parameters
     if not any(one.kind is one.VAR_KEYWORD for one in of_runner.values()):
         own = [name for name, one in inspect.signature(invoke).parameters.items() if one.kind is one.KEYWORD_ONLY]
@@ -146,6 +156,7 @@ def _check_options(options: dict[str, Any]) -> None:
 async def _run(
     execution: Execution, agent: Agent[Any], input: Any, options: dict[str, Any], live_events: LiveEvents
 ) -> RunResult:
+    """Calls `Runner.run`, and then publishes the remaining replies and results, however it has ended."""
     watch_runner()
     token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
     try:
@@ -164,7 +175,10 @@ async def _run(
 
 
 def _preparing_input(config: RunConfig, live_events: LiveEvents, steering: SteeringMessages) -> RunConfig:
-    """Before each model call, readers get the results, and the input gets new messages. The user's filter is last."""
+    """Installs a filter that runs before each model call, ahead of the user's own filter.
+
+    It publishes the pending tool results, and inserts new user messages into the input.
+    """
     given = config.call_model_input_filter
 
     async def prepare(data: CallModelData[Any]) -> Any:
@@ -177,5 +191,5 @@ def _preparing_input(config: RunConfig, live_events: LiveEvents, steering: Steer
     return config
 
 
-def _named(agent: Agent[Any], name: str | None, otherwise: Agent[Any]) -> Agent[Any]:
+def _agent_named(agent: Agent[Any], name: str | None, otherwise: Agent[Any]) -> Agent[Any]:
     return next((one for one in team_of(agent, as_tools=False) if one.name == name), otherwise)

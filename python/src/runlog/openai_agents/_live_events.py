@@ -1,7 +1,9 @@
 """Publishes the replies and tool results that readers cannot get together with their steps.
 
-A guardrail can still reject such a reply or result, so it is held back until that is known. The SDK also makes some
-results without calling a tool, for example after a denial.
+Usually a step publishes its own reply or result. There are two exceptions:
+- A guardrail can still reject it. It is then "held": stored in the step, but published only after the guardrail.
+- The SDK creates a result without calling the tool, for example after a denial. That result has no step, and is taken
+  from the input of the next model call.
 """
 
 import asyncio
@@ -27,7 +29,7 @@ class LiveEvents:
 
     def __init__(self, execution: Execution) -> None:
         self.input_is_checked = asyncio.Event()
-        """Until then, readers see nothing of the first reply, and its tools do not begin."""
+        """Set when all input guardrails have passed. Until then, the first reply is hidden and its tools wait."""
         self.attempts: dict[str, Attempt] = {}
         """The attempts of the tools that have begun on this host, by the ids of their calls."""
         self.held_replies: list[JsonObject] = []
@@ -35,10 +37,10 @@ class LiveEvents:
         self.held_results: dict[str, JsonObject] = {}
         """The outcomes of tools, until it is known what the model gets."""
         self._execution = execution
-        self._unchecked = 0
-        self._first_calls: list[asyncio.Task[Any]] = []
-        self._awaited: set[str] = set()
-        self._denied: set[str] = set()
+        self._unchecked = 0  # the number of input guardrails that have yet to pass
+        self._first_calls: list[asyncio.Task[Any]] = []  # the model calls that wait for the input guardrails
+        self._awaited: set[str] = set()  # the tool calls of an earlier run that still need a result
+        self._denied: set[str] = set()  # the tool calls that a person has rejected
 
     def await_input_guardrails(self, count: int) -> None:
         """Sets how many guardrails must pass the input."""
@@ -51,7 +53,7 @@ class LiveEvents:
         self.await_input_guardrails(self._unchecked - 1)
 
     def record_model_call(self) -> None:
-        """Records the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
+        """Records a model call that will wait for the input guardrails. If one raises, the SDK does not cancel it."""
         if not self.input_is_checked.is_set() and (task := asyncio.current_task()):
             self._first_calls.append(task)
 
@@ -109,9 +111,11 @@ class LiveEvents:
         await perform(self._execution, "%answer", publish)
 
     async def _publish(self, outputs: dict[str, Any]) -> None:
+        """Stores a result event for each tool call that lacks one. `outputs` has what the model gets, by call id."""
         if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
             return  # an earlier host has published them. A later reply can have open calls with the same ids
         for call_id, output in outputs.items():
+            # `calls` has only the tool calls of this run. One of an earlier run lacks its result only if it is awaited.
             has_result = self._execution.calls.get(call_id, call_id not in self._awaited)
             if has_result:
                 continue

@@ -1,4 +1,8 @@
-"""Reads the stream of a model, and finds out whether its reply is complete."""
+"""Reads the stream of a model, and finds out whether its reply is complete.
+
+A broken stream must not be stored as a reply. With Chat Completions, the SDK can report `response.completed` even if
+the connection ended early. So this module also watches the raw chunks, through a monkey patch (`chunk_reader`).
+"""
 
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -11,10 +15,8 @@ from .._breaks import is_broken_stream
 from ._model_reply import reply_value, tokens_of, turn_of
 from ._private_api import chunk_reader, turn_decision
 
-_TRANSIENT_CODES = (
-    "server_error",
-    "rate_limit_exceeded",
-)  # without a stream, these are statuses that the client repeats
+# Errors inside a stream that are worth a retry. Without a stream, the provider's client would retry them itself.
+_TRANSIENT_CODES = ("server_error", "rate_limit_exceeded")
 
 
 class ModelStream:
@@ -27,7 +29,7 @@ class ModelStream:
         self.end: Any = None
         """The event with the whole reply. A token limit can have cut that reply off."""
         self.is_broken = False
-        """Whether the stream has failed in a way that the same request without a stream need not."""
+        """Whether the stream has failed in such a way that a retry without a stream can succeed."""
         self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
         self._has_begun = False
         self._awaits_last_chunk = False
@@ -76,7 +78,10 @@ class ModelStream:
             raise ModelBehaviorError(f"the model's reply ended with {event.type}: {reason}")
 
     def _add_chunk(self, chunk: Any) -> None:
-        """Some providers send no reason for the end, but a last chunk that has only the tokens."""
+        """Tracks whether the last chunk of Chat Completions has arrived. None announces the start of the stream.
+
+        The last chunk has a `finish_reason`. Some providers send none, but end with a chunk that has only the usage.
+        """
         if chunk is None:
             self._has_begun = self._awaits_last_chunk = True
         elif chunk.choices:

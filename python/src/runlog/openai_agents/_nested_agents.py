@@ -1,8 +1,8 @@
-"""Makes the agents durable that run inside a tool, a handoff or a guardrail.
+"""Makes inner agents durable: those that run inside a tool, a handoff or a guardrail, which is their "caller".
 
-Their steps are inside the step of that caller. Readers see none of their messages.
-
-`as_tool` and the functions of tools call `Runner` themselves. Only the SDK's default runner sees all these calls.
+`as_tool` and the user's tools call `Runner` themselves, so `invoke` never sees these agents. This module therefore
+replaces the SDK's default runner with a wrapper. Inside a caller, the wrapper runs a durable copy of the agent, whose
+steps are nested in the caller's step. Readers see none of an inner agent's messages.
 """
 
 import asyncio
@@ -31,6 +31,7 @@ from ._session import DurableSession
 from ._unsupported_features import check_inner_run
 
 _PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is escaped
+# The SDK executes these tool calls without a step. A replay must not execute them again, so it raises instead.
 _CALLS_WITHOUT_STEPS = ("computer_call", "shell_call", "local_shell_call", "apply_patch_call", "custom_tool_call")
 
 
@@ -62,7 +63,11 @@ class _Runner(AgentRunner):
 
 
 def _first_of(agent: Agent[Any], input: Any) -> Agent[Any]:
-    """The decisions of a state belong to its own agents. A library around this runner can have cloned the given one."""
+    """Returns the user's agent with which a run began.
+
+    For a RunState, that is the state's own first agent, to which its approvals belong. `agent` can be a library's
+    clone.
+    """
     return original_of((first_agent(input) if isinstance(input, RunState) else None) or agent)
 
 
@@ -100,13 +105,16 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
 
 
 def _began_without_inner_agents(execution: Execution) -> bool:
-    """Earlier versions of this package stored only the steps that the tool's own code called."""
+    """Returns whether the caller is replaying a step from an older version, which gave inner agents no steps."""
     order = execution.scopes.order()
     return order.behind and not any(name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded)
 
 
 def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
-    """The names of steps contain a hash of the input. So parallel runs of an agent cannot get each other's results."""
+    """Returns the prefix for the names of an inner agent's steps: `%agent:NAME:HASH:NUMBER:`.
+
+    The hash of the input keeps parallel runs of one agent from getting each other's results.
+    """
     if isinstance(input, RunState):
         input = [[item.name, item.call_id, item.arguments] for item in input.get_interruptions()]
     content = input.encode(errors="surrogatepass") if isinstance(input, str) else to_json(input, fallback=repr)
@@ -158,8 +166,9 @@ class _InnerModel(ModelProxy):
 
     async def _step(self, request: ModelArguments, call_model: CallModel) -> JsonObject:
         value, was_called = await model_step(self._invocation, self.original, request, call_model)
-        if not was_called and (
-            calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]
-        ):
+        if was_called:
+            return value
+        calls = [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]
+        if calls:
             raise StepInterrupted(f"a host died after the agent had made a {calls[0]}. It may have had its effect")
         return value

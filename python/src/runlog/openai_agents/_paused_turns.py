@@ -1,4 +1,9 @@
-"""Finds the stored RunStates that the decisions of a run resume."""
+"""Finds the stored RunStates that the decisions of a run resume.
+
+When an agent needs approvals, its run stores the SDK's RunState in a step, and ends with interrupts. That is a "paused
+turn". A later run has only the decisions, so this module reads the states from the step records of the interrupted
+runs.
+"""
 
 import asyncio
 from typing import NamedTuple
@@ -49,6 +54,7 @@ class PausedTurns:
         return turns
 
     async def _values_of(self, run_id: str) -> list[JsonObject]:
+        """Returns the values of a run's `APPROVALS_STEP` steps, including those from the runs that it retries."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
         records = await read_step_records(
             nodes, run_id, held_run.thread_id, resumes=False, retry_timeout=held_run.retry_timeout

@@ -1,7 +1,7 @@
-"""All names of the SDK that its documentation does not promise.
+"""All access to undocumented names of the OpenAI Agents SDK, so that an SDK update can break only this file.
 
-The import fails if a name is missing that all supported versions have. The names of newer versions have no effect on
-older ones.
+`SDK.require` makes the import fail if a name is missing that all supported versions have. Names that only newer
+versions have are read with a default, and setting them has no effect on older versions.
 """
 
 import functools
@@ -71,9 +71,9 @@ tool_state = SDK.require(
 FAKE_RESPONSES_ID: str = SDK.require("agents.models.fake_id", "FAKE_RESPONSES_ID").FAKE_RESPONSES_ID
 
 PUBLIC_AGENT = "_agents_public_agent"
-"""From 0.23 on, a decision about a tool belongs to an agent object.
+"""The attribute by which a copy of an agent points to its original.
 
-A copy uses those of the agent in this attribute.
+From SDK 0.23 on, an approval belongs to an agent object. With this attribute, a copy gets the original's approvals.
 """
 
 
@@ -141,7 +141,7 @@ def set_last_agent(result: RunResult, agent: Agent[Any]) -> None:
 
 
 def set_first_agent(result: RunResultBase, agent: Agent[Any]) -> None:
-    """The state of a result stores only the decisions of the agents that its first agent reaches."""
+    """Sets the agent from which a result's state finds all others. It stores only the approvals of those agents."""
     result._starting_agent_for_state = agent
     if state := getattr(result, "_state", None):  # a streamed result has one
         state._starting_agent = agent

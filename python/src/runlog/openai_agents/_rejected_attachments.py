@@ -1,4 +1,8 @@
-"""Finds the rejected attachments in `run.messages`, which the agent can have trimmed."""
+"""Finds the attachments in `run.messages` that a model provider has rejected in an earlier run.
+
+They must be replaced by placeholders, or each later run of the thread would fail, too. The agent can have trimmed or
+rearranged `run.messages`, so the evidence comes from the whole branch, and is then narrowed to these messages.
+"""
 
 from typing import Any
 
@@ -7,17 +11,17 @@ from .._run import Run
 
 
 async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
-    """Checks the whole branch, because a dropped message can show that a file was accepted or rejected.
+    """Returns the rejected attachments. A message that the agent has dropped still counts as evidence.
 
     The result lacks the content of dropped messages. Otherwise a similar message would get their placeholders.
     """
-    own = {one.get("id"): one for one in run.messages}
-    branch = [own.get(one["id"], one) for one in run._execution.branch["messages"]]
+    current = {one.get("id"): one for one in run.messages}
+    branch = [current.get(one["id"], one) for one in run._execution.branch["messages"]]
     files = (await read_rejected(run._execution, branch, model)).files
-    kept = {file for file in files if branch[file.index]["id"] in own}
+    kept = {file for file in files if branch[file.index]["id"] in current}
     names_in_messages = {attachment_name(part) for one in run.messages for part in attachments_of(one)}
     moved = names_in_messages - {file.name for file in kept}  # the agent has put them into other messages
     return RejectedMessages(
-        [own.get(one["id"], {"id": one["id"]}) for one in branch],
+        [current.get(one["id"], {"id": one["id"]}) for one in branch],
         [file for file in files if file in kept or file.name in moved],
     )

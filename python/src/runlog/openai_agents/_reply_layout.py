@@ -1,9 +1,13 @@
-"""Stores what the transcript lacks of a reply, so that later prompts have the same items as without runlog.
+"""Stores the "layout" of a model's reply, so that later prompts have the same items as without runlog.
 
-A layout has the `items` of a reply without the texts, arguments and signatures that the transcript has. Other items,
-such as compactions and calls of hosted tools, can be large, and readers may not see them. They stay in the step record
-of the `run`, and the layout has only their ids. `results` has the order in which the model has got the results of the
-reply before, if that is not the order of the calls.
+The SDK describes a reply as a list of items. The transcript keeps their texts, tool calls and signatures, but not their
+order, ids or other fields. The layout is that missing skeleton, and is stored in the metadata of the reply's events.
+`layout_of` makes it, and `items_of` fills it from the transcript again. Its fields are:
+- `items`: the items without what the transcript has. A text is replaced by its length. Other kinds of items, such as
+  compactions and calls of hosted tools, can be large, and readers may not see them. They stay in the step record, and
+  the layout has only `{"type": "stored", "id"}`.
+- `run`: the run with that step record, if any item is stored there.
+- `results`: the order in which the model got the previous reply's tool results, if not in the order of the calls.
 """
 
 import asyncio
@@ -27,8 +31,8 @@ LAYOUT = "openai-agents.answer"
 
 IN_TRANSCRIPT = ("reasoning", "message", "function_call")
 
-_MAX_BYTES = 256_000  # it shares an append with the record and the signatures
-_OF_CALLS = ("call_id", "arguments", "provider_data")
+_MAX_BYTES = 256_000  # of a layout, which shares an append with the step record and signatures
+_OF_CALLS = ("call_id", "arguments", "provider_data")  # the transcript has these fields of a tool call
 _TEXTS = {"output_text": "text", "refusal": "refusal"}
 
 
@@ -112,8 +116,8 @@ async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict
 
 
 async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObject) -> list[JsonObject]:
-    """Each later turn needs them again. A run has more items only if it has a newer reply."""
-    layout = json.dumps(layout_in(newest_reply))  # it tells the run from a forgotten one with the same ids
+    """Returns the output items in a run's model steps. They are cached until the run has a newer reply."""
+    layout = json.dumps(layout_in(newest_reply))  # in the cache key, because a deleted run's ids can be reused
     cache, key = cache_of(execution.nodes), (LAYOUT, run_id, newest_reply["id"], layout)
     if known := cache.get(key):
         return [*json.loads(known)]
@@ -128,7 +132,7 @@ async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObj
 
 
 async def _read_records(execution: Execution, run_id: str) -> list[JsonObject]:
-    """Returns the records of a run and of those that it retries, with the texts that they have left to their events."""
+    """Returns the step records of a run and of those that it retries. Texts that only the events have are filled in."""
     nodes, retry_timeout = execution.nodes, execution.held_run.retry_timeout
     read = await read_step_records(
         nodes, run_id, execution.held_run.thread_id, resumes=False, retry_timeout=retry_timeout
@@ -172,13 +176,14 @@ def _filled(
             case "function_call":
                 call = calls.pop(0)
                 data = own_metadata(call).get("provider_data")
-                from_transcript = {"arguments": call["function"]["arguments"]} | (
-                    {"provider_data": data} if data else {}
-                )
+                from_transcript = {"arguments": call["function"]["arguments"]}
+                if data:
+                    from_transcript["provider_data"] = data
                 yield from_transcript | entry | {"call_id": provider_id(call)}
             case _:
                 item = stored[entry["id"]]
                 yield item
+                # The text of a stored message is in the transcript, too. Skip it there.
                 for part in item["content"] if item["type"] == "message" else ():
                     _, text = _split(text, len(part.get("text") or part.get("refusal") or ""))
     if text or calls:

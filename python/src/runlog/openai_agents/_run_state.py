@@ -1,4 +1,8 @@
-"""Converts the SDK's RunState to a text for a step record, and back."""
+"""Converts the SDK's RunState to a text for a step record, and back.
+
+A RunState is the SDK's snapshot of an agent that waits for approvals. It refers to agents by name, and contains the
+states of inner agents, which run as tools. The user's context object is left out, because it can have secrets.
+"""
 
 import base64
 import json
@@ -35,14 +39,14 @@ def dump_state(state: RunState[Any]) -> str:
 
 
 async def load_state(stored: str, agent: Agent[Any], context: Any) -> RunState[Any]:
-    """Returns the state of a run that began with an agent. It and its inner agents get a context."""
+    """Reverses `dump_state`. `agent` is the first agent of the run. All restored agents get `context`."""
     data = json.loads(zlib.decompress(base64.b64decode(stored)))
     directory = directory_of(agent)
     return await RunState.from_json(directory, data, context_deserializer=lambda _: context, strict_context=True)
 
 
 def directory_of(agent: Agent[Any]) -> Agent[Any]:
-    """Returns an agent from which the SDK finds all agents of a state. It does not follow all handoffs by itself."""
+    """Returns a dummy agent with a handoff to each reachable agent, so that the SDK can find them all by name."""
     return Agent(name="%runlog", handoffs=[*team_of(agent)])
 
 
@@ -53,7 +57,7 @@ def paused_tools(state: RunState[Any]) -> dict[str, Any]:
 
 def _correct(data: JsonObject, state: RunState[Any]) -> None:
     """Corrects the JSON of a state, and that of its inner agents, before it is stored."""
-    data["context"]["context"] = {}  # the SDK stores a dict itself, with all its secrets
+    data["context"]["context"] = {}  # the SDK ignores the serializer if the context is a dict
     data["original_input"] = original_input(state)  # the SDK's form of assistant messages fails with Chat Completions
     paused = paused_tools(state)
     for call in (data["last_processed_response"] or {}).get("functions", ()):

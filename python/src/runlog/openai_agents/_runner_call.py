@@ -1,4 +1,8 @@
-"""What the models, tools, handoffs and guardrails of one call of `Runner` share."""
+"""The state that the models, tools, handoffs and guardrails of one `Runner` call share, and how they run steps.
+
+`invoke` makes one `Invocation` for the top-level agent. A tool, a handoff or a guardrail can call `Runner` again. That
+agent is an "inner agent": it gets its own `Invocation`, and finds the code that has started it in `current_caller`.
+"""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -25,7 +29,10 @@ _OWNER = "_runlog_invocation"
 
 @dataclass
 class Caller:
-    """A running tool, handoff or guardrail. The agents that it runs are inner agents."""
+    """The code that runs an agent: `invoke`, or a running tool, handoff or guardrail.
+
+    It has the options of `invoke`.
+    """
 
     execution: Execution
     no_repeat: frozenset[str]
@@ -67,7 +74,7 @@ class Invocation:
         return bool(self.agent.output_guardrails or self.config.output_guardrails)
 
     def own(self, function: F) -> F:
-        """Marks a function that makes steps. Each copy of its tool, handoff or guardrail has it, too."""
+        """Marks a wrapper function as durable for this invocation, so that it is not wrapped a second time."""
         setattr(function, _OWNER, self)
         return function
 
@@ -76,7 +83,10 @@ class Invocation:
         return getattr(function, _OWNER, None) is self
 
     def id_of_step(self, call_id: str) -> str:
-        """Returns the id by which the log knows a call. The calls of an inner agent have no events, and so no limit."""
+        """Returns the id of a tool call for its step's name.
+
+        It is shortened for events, which inner agents do not have.
+        """
         return logged_id(call_id) if self.live_events else call_id
 
     async def step(
@@ -106,7 +116,8 @@ class Invocation:
                 with tracker.watching(step._work, label):
                     return await in_loop(loop, work(step._work))
             except asyncio.CancelledError:
-                # A thread goes on. Its agent must keep its steps, which stop it if the run has stopped.
+                # A tool in a thread cannot be cancelled. Do not mark it as ended: its inner agent must keep using
+                # steps, because a step is what stops that agent after the run has stopped.
                 cancelled = True
                 raise
             finally:

@@ -1,4 +1,7 @@
-"""The session of an inner agent. A new host reads the same history, and adds nothing twice."""
+"""Wraps the SDK `Session` (a store of chat history) of an agent that runs inside a tool.
+
+Each access to the session is a step. So a new host reads the same history, and adds nothing twice.
+"""
 
 import functools
 from typing import Any
@@ -20,7 +23,7 @@ class DurableSession:
 
     @property  # type: ignore[misc]
     def __class__(self) -> type:
-        """The SDK treats some classes of sessions differently."""
+        """Poses as the wrapped session's class, because the SDK checks sessions with `isinstance`."""
         return type(self._session)
 
     def __copy__(self) -> "DurableSession":
@@ -38,6 +41,7 @@ class DurableSession:
         @functools.wraps(method)  # the SDK passes the context only to methods with the parameter `wrapper`
         async def call(*arguments: Any, **options: Any) -> Any:
             async def work(attempt: Attempt) -> Any:
+                # An earlier attempt may have added the items before its host died.
                 if name == "add_items" and attempt.step.attempt > 1 and await self._ends_with(*arguments, **options):
                     return None
                 return to_jsonable_python(await awaited(method(*arguments, **options)))

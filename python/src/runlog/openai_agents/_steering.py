@@ -1,4 +1,8 @@
-"""Gives a running agent the user messages that come with a decision, or through the inbox (the option `steer`)."""
+"""Gives a running agent the user messages that come with a decision, or through the inbox (the option `steer`).
+
+The SDK cannot add messages to a running agent, and builds the input of each model call anew from its own items. So
+these messages are inserted into each input again, after the item that was last when they arrived.
+"""
 
 from typing import Any
 
@@ -13,14 +17,14 @@ from ._runner_call import Invocation
 
 
 class SteeringMessages:
-    """The SDK cannot add messages to a run. So each model call gets them here, at the position where they came."""
+    """The inserted user messages of one call of `invoke`."""
 
     def __init__(self, invocation: Invocation, messages: list[JsonObject], *, steer: bool) -> None:
         """`messages` is the conversation before the run."""
         self.waiting: list[JsonObject] = []
         """The messages that no model has got yet."""
         self.inserted: list[JsonObject] = []
-        """Each has `items`, the SDK's item `after` which they stand, and the `count` of that item in the input."""
+        """The insertions so far. Each has the `items` to insert `after` an item, at its occurrence number `count`."""
         self.guardrails: list[InputGuardrail[Any]] = []
         """The guardrails that have checked the input of the run."""
         self._invocation, self._steer = invocation, steer
@@ -28,7 +32,10 @@ class SteeringMessages:
         self._results: dict[str, JsonObject] = {}
 
     def record_results(self, messages: list[JsonObject]) -> None:
-        """A stored state lacks the results of older calls that were approved after it. The model gets them anyway."""
+        """Records the conversation's tool results, to replace placeholders in the input.
+
+        A stored RunState has a placeholder for each older tool call that was approved only after the state was stored.
+        """
         self._results = result_items(messages)
 
     async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
@@ -39,6 +46,7 @@ class SteeringMessages:
             last = input[-1] if input else None
             self.inserted.append({"items": new, "after": last, "count": input.count(last)})
         result = [self._with_result(item) for item in input]
+        # Insert from back to front, so that the remaining positions stay valid.
         for inserted in reversed(sorted(self.inserted, key=lambda one: _position_of(one, input))):
             at = _position_of(inserted, input)
             result[at:at] = inserted["items"]
@@ -66,7 +74,10 @@ class SteeringMessages:
 
 
 def _position_of(inserted: JsonObject, input: list[Any]) -> int:
-    """If the filter of a handoff has removed the item before them, messages follow the user's last one."""
+    """Returns the index for an insertion.
+
+    If a handoff's filter has removed its item, it follows the last user message.
+    """
     ends = [at + 1 for at, item in enumerate(input) if item == inserted["after"]][: inserted["count"]]
     ends = ends or [at + 1 for at, item in enumerate(input) if item.get("role") == "user"]
     return ends[-1] if ends else len(input)

@@ -1,4 +1,8 @@
-"""Converts what tools and guardrails return to JSON for step records, and back."""
+"""Converts what tools and guardrails return to JSON for step records, and back.
+
+An output is stored in up to two forms. `storable` gives the JSON from which the model gets the same text on each host.
+`encoded` keeps the Python types, for the user's code that reads the output after a replay.
+"""
 
 import json
 from contextlib import suppress
@@ -13,14 +17,14 @@ from .._events import to_bytes, to_text
 from ._private_api import output_schema_of
 
 HELD = "%held"
-"""The only field of the value of a tool's step that has given its call no result."""
+"""A tool's step has the value `{HELD: outcome}` if its result is held back from readers, as for a guardrail."""
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 _MAX_OBJECT_BYTES = 100_000  # a step record shares its room with the changes of the context
 
 
 def parts_of(output: Any) -> list[Any]:
-    """Returns none unless an output consists of the SDK's objects for texts, images and files."""
+    """Returns an output as a list of the SDK's text, image and file objects. It is empty for any other output."""
     parts = [*output] if isinstance(output, list | tuple) else [output]
     return parts if all(isinstance(part, _PARTS) for part in parts) else []
 

@@ -1,4 +1,8 @@
-"""Finds out before the first model call whether an agent can be durable."""
+"""Rejects, before the first model call, the features of the OpenAI Agents SDK that cannot be durable.
+
+Some features keep state that a new host would lack, such as a sandbox. Others run tools without a step. An inner agent,
+which runs inside a tool, may use them if that tool is in `no_repeat`, because no new host runs such a tool again.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
