@@ -18,7 +18,7 @@ from ._handler_group import handlers_in
 from ._live_events import LiveEvents
 from ._private_api import extend_model_calls, without_stream
 
-# The streams of these providers say why a reply has ended. LangChain does not require that of a model.
+# The streams of these providers end with a finish reason. For other providers, a missing reason proves nothing.
 _PROVIDERS = ("anthropic", "deepseek", "google_genai", "groq", "mistralai", "openai", "xai")
 
 
@@ -32,7 +32,7 @@ class StreamEndCheck(BaseCallbackHandler):
         self.live_events = live_events
         self.started_calls: set[uuid.UUID] = set()
         """LangChain's run ids of the model calls whose streams have delivered a chunk."""
-        self._is_complete: dict[uuid.UUID, bool] = {}
+        self._is_complete: dict[uuid.UUID, bool] = {}  # by model call; no entry if it cannot be known
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         self.started_calls.add(run_id)
@@ -87,26 +87,30 @@ class _RetryWithoutStream:
         return result
 
 
-def _blocking(generate: Any) -> Any:
-    def extended(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
+def _with_retry(generate: Any) -> Any:
+    """Decorates the synchronous method of a chat model with the retry."""
+
+    def generate_or_retry(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
         try:
             return generate(model, *arguments, **options)
         except Exception as error:
             retry = _RetryWithoutStream(model, options, error, is_async=False)
         return retry.publish(generate(model, *arguments, **retry.options))
 
-    return extended
+    return generate_or_retry
 
 
-def _awaiting(generate: Any) -> Any:
-    async def extended(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
+def _with_async_retry(generate: Any) -> Any:
+    """Decorates the async method of a chat model with the retry."""
+
+    async def generate_or_retry(model: BaseChatModel, *arguments: Any, **options: Any) -> Any:
         try:
             return await generate(model, *arguments, **options)
         except Exception as error:
             retry = _RetryWithoutStream(model, options, error, is_async=True)
         return retry.publish(await generate(model, *arguments, **retry.options))
 
-    return extended
+    return generate_or_retry
 
 
-extend_model_calls(_blocking, _awaiting)
+extend_model_calls(_with_retry, _with_async_retry)

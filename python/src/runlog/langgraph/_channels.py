@@ -1,8 +1,9 @@
 """Makes each checkpoint in runlog contain the whole value of each of LangGraph's channels.
 
-A DeltaChannel or a TranscriptChannel leaves its value out of a checkpoint, to save space. runlog stores the common
-parts of values only once anyway, unless they are encrypted. So it takes the value from the channel, and other modules
-see plain lists of messages. A program's own channel keeps its checkpoints, which can have more than its value.
+A channel holds one key of a graph's state. A DeltaChannel or a TranscriptChannel leaves its value out of a checkpoint,
+to save space. runlog does not need that, because it deduplicates values (unless they are encrypted). So this module
+wraps such channels, and other modules see plain lists of messages. A channel class that the user has written is not
+wrapped, because its checkpoints can contain more than its value.
 """
 
 from collections.abc import Mapping, Sequence
@@ -65,6 +66,7 @@ def replaces_by_id(channel: object) -> bool:
     """Reports whether a channel keeps its messages, and replaces a message when it gets the same id again."""
     if not isinstance(channel, BaseChannel) or not _is_partial(channel):
         return getattr(channel, "operator", None) is add_messages
+    # The reducer is unknown, so try it: writing a message again must leave the list unchanged.
     messages = [HumanMessage("", id="1"), HumanMessage("", id="2")]
     trial = channel.from_checkpoint([*messages])
     try:
@@ -75,4 +77,5 @@ def replaces_by_id(channel: object) -> bool:
 
 
 def _is_partial(channel: object) -> bool:
+    """Reports whether a channel leaves its value out of checkpoints."""
     return any(cls.__name__ in _PARTIAL for cls in type(channel).__mro__)

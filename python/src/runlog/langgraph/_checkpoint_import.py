@@ -1,4 +1,13 @@
-"""Implements `from_checkpointer`: copies a chat's state from the checkpointer that the app has used before runlog."""
+"""Implements `from_checkpointer`: copies a chat's state from the checkpointer that the app has used before runlog.
+
+An app that moves to runlog has running chats in its old checkpointer. The first run of such a chat copies one
+checkpoint of the outer graph, and one of each subgraph that keeps a state between calls. Usually that is the newest
+checkpoint. If the user has edited an old message, it is the last checkpoint before the edited turn.
+
+A *namespace* names a graph, and is empty for the outer graph. Some channels keep their value outside the checkpoint: a
+DeltaChannel as a *seed* (an earlier whole value) plus later writes, and a TranscriptChannel behind a pointer. The copy
+resolves both.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
@@ -24,25 +33,29 @@ from ._record_format import Operation
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
-_COVERED = "runlog_covered"  # in the metadata of the copy
-_DELTA_PARENT_ID = "00000000-0000-0000-0000-000000000000"  # the id of a checkpoint before the copy
-_UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)  # an outage must fail the run
+_FIRST_CHECKPOINTS = {"step": -1}  # a filter that finds one checkpoint of each namespace
+# A key in the copy's metadata: the ids of the conversation's messages that the copied state already contains.
+_COVERED = "runlog_covered"
+_DELTA_PARENT_ID = "00000000-0000-0000-0000-000000000000"  # of an artificial parent checkpoint with the seeds
+# The errors of a checkpoint that cannot be deserialized. Other errors, such as an outage, must fail the run.
+_UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)
 
 
 class OldChat:
     """A thread in the graph's own checkpointer. Nothing here writes to that checkpointer."""
 
     def __init__(self, graph: Pregel[Any, Any, Any, Any], config: RunnableConfig | None, thread_id: str) -> None:
-        """`thread_id` counts only if the config has none."""
+        """The old thread is the `thread_id` in the config. The argument `thread_id` is the fallback."""
         if not isinstance(graph.checkpointer, BaseCheckpointSaver):
             raise ValueError("from_checkpointer needs a graph that was compiled with its old checkpointer")
         self._graph, self._checkpointer = graph, graph.checkpointer
         settings = merge_configs(graph.config, config).get("configurable", {})
-        named = settings.get("thread_id")
-        self._settings = settings | {"thread_id": thread_id if named is None else str(named)}
+        configured_thread_id = settings.get("thread_id")
+        self._settings = settings | {
+            "thread_id": thread_id if configured_thread_id is None else str(configured_thread_id)
+        }
         subgraphs = graph.get_subgraphs(recurse=True)
-        self._declared = {name for name, one in subgraphs if getattr(one, "checkpointer", None) is True}
+        self._stateful_subgraphs = {name for name, one in subgraphs if getattr(one, "checkpointer", None) is True}
 
     async def copy_to(self, saver: Saver, conversation: list[JsonObject]) -> None:
         """Copies the chat's state into a branch without a checkpoint, unless that could restore deleted content.
@@ -116,7 +129,7 @@ class OldChat:
         return await self._checkpoint_at({"configurable": {"checkpoint_ns": namespace}})
 
     async def _subgraphs(self) -> list[str]:
-        """Returns the namespaces of the subgraphs with `checkpointer=True`. The others have the id of a task.
+        """Returns the namespaces of the subgraphs with `checkpointer=True`. Other namespaces contain `:TASK_ID`.
 
         The graph does not know a subgraph that a node chooses at run time, so this also lists the checkpoints.
         """
@@ -127,8 +140,8 @@ class OldChat:
         def blocking(config: RunnableConfig) -> list[RunnableConfig]:
             return [one.config for one in self._checkpointer.list(config, filter=_FIRST_CHECKPOINTS)]
 
-        namespaces = {*self._declared}
-        with suppress(NotImplementedError):  # a graph runs without these methods
+        namespaces = {*self._stateful_subgraphs}
+        with suppress(NotImplementedError):  # listing is optional for a checkpointer
             listed = await _read(awaiting, blocking, {"configurable": self._settings})
             namespaces.update(one["configurable"].get("checkpoint_ns", "") for one in listed)
         return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
@@ -141,7 +154,10 @@ class OldChat:
         def copy(
             id: str, parent_id: str | None, values: JsonObject, writes: Sequence[PendingWrite]
         ) -> Iterator[Operation]:
-            body = [{**saved.checkpoint, **_numbered(saved.checkpoint), "id": id, "channel_values": {}}, saved.metadata]
+            body = [
+                {**saved.checkpoint, **_integer_versions(saved.checkpoint), "id": id, "channel_values": {}},
+                saved.metadata,
+            ]
             dumped = {channel: saver.dump(value) for channel, value in values.items()}
             yield ["checkpoint", *thread_and_namespace, id, parent_id, saver.dump(body), dumped]
             for index, (task_id, channel, value) in enumerate(writes):
@@ -181,19 +197,19 @@ class OldChat:
 
     async def _with_transcripts(self, saved: CheckpointTuple, values: JsonObject) -> JsonObject:
         """Returns a copy of `values` in which each pointer to a transcript is replaced by its messages."""
-        whole, old, config = {**values}, self._checkpointer, self._config_of(saved.config)
+        resolved, old, config = {**values}, self._checkpointer, self._config_of(saved.config)
         for channel, value in values.items():
             if is_transcript_pointer(value):
                 transcript = await _read(old.aget_transcript, old.get_transcript, config=config, ref=value)
-                whole[channel] = [entry.value for entry in transcript.entries]
-        return whole
+                resolved[channel] = [entry.value for entry in transcript.entries]
+        return resolved
 
     def _config_of(self, location: RunnableConfig) -> RunnableConfig:
         return {"configurable": self._settings | location["configurable"]}
 
 
 async def covered_by_copy(saver: Saver) -> set[str]:
-    """Returns the ids of the imported messages that the newest checkpoint stands for, if it is a copy."""
+    """If the newest checkpoint is a copy, returns the ids of the conversation's messages that it contains."""
     saved = await saver.aget_tuple({"configurable": {"thread_id": saver.store.execution.held_run.thread_id}})
     return {*cast(JsonObject, saved.metadata).get(_COVERED, ())} if saved else set()
 
@@ -201,13 +217,13 @@ async def covered_by_copy(saver: Saver) -> set[str]:
 async def _read(
     awaiting: Callable[P, Awaitable[T]], blocking: Callable[P, T], *arguments: P.args, **options: P.kwargs
 ) -> T:
-    """Calls the async method of a checkpointer, or else the synchronous one. SqliteSaver has only that."""
+    """Calls the async method of a checkpointer, with the synchronous one as a fallback, as SqliteSaver needs."""
     with suppress(NotImplementedError):
         return await awaiting(*arguments, **options)
     return await asyncio.to_thread(blocking, *arguments, **options)
 
 
-def _numbered(checkpoint: Checkpoint) -> dict[str, Any]:
+def _integer_versions(checkpoint: Checkpoint) -> dict[str, Any]:
     """Returns the versions of a checkpoint as integers in the same order. Most checkpointers use strings."""
     current, seen = checkpoint["channel_versions"], checkpoint["versions_seen"]
     versions = {version for some in (current, *seen.values()) for version in some.values()}

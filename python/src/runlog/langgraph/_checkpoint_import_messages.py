@@ -1,6 +1,8 @@
 """Recovers all messages of an old chat from its checkpoints, including those that the graph has trimmed.
 
-The import needs them to find out whether the user has edited an old turn. `_checkpoint_import_overlap` does that.
+`from_checkpointer` needs them to find out whether the user has edited an old turn (see `_checkpoint_import_overlap`).
+This module walks from the newest checkpoint to the oldest, and compares each with its parent to see which messages were
+added. LangGraph's metadata `source` is `loop` for a checkpoint inside a turn, and `input` or `update` at its start.
 """
 
 from collections import Counter
@@ -20,7 +22,7 @@ _ROLES = {"human": "user", "user": "user", "ai": "assistant", "assistant": "assi
 
 
 class ChatMessage(NamedTuple):
-    """A message of a user or an assistant."""
+    """A user message or an assistant message, reduced to what the comparison needs."""
 
     id: str | None
     role: str
@@ -66,14 +68,15 @@ class _Turn:
 
 
 async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) -> OldTurns:
-    """Splits a chat into turns. It needs at least one checkpoint with its messages, the newest first."""
+    """Splits a chat into turns. `checkpoints` yields at least one checkpoint and its messages, the newest first."""
     saved, value = await anext(checkpoints)
     newest = state = chat_messages_in(value)
     turns = [_Turn(saved.config)]
     final = {one.id: one for one in state if one.id}  # the newest version of each message
     async for parent, value in checkpoints:
         before = [final.setdefault(one.id, one) if one.id else one for one in chat_messages_in(value)]
-        turns[-1].added[:0] = _added(before, state)
+        turns[-1].added[:0] = _added(before, state)  # prepends
+        # If the inputs are unknown, each added text may be one.
         if not _has_known_inputs(saved, parent):
             turns[-1].inputs.update(one.text for one in turns[-1].added)
         if saved.metadata.get("source", "loop") != "loop":
@@ -84,7 +87,8 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
     turns[-1].inputs.update(one.text for one in state)  # nothing shows that a node has written these
     turns.reverse()
     messages = [one for number, turn in enumerate(turns) for one in turn.messages(number)]
-    if newest and newest[-1].id:  # the graph has taken back what came after its last message
+    # Drop the messages after the last one of the newest checkpoint, because the graph has removed them.
+    if newest and newest[-1].id:
         ids = {one.id for one in newest}
         messages = messages[: max((at for at, one in enumerate(messages, 1) if one.id in ids), default=None)]
     is_complete = not saved.parent_config and saved.metadata.get("source", "loop") != "loop"
@@ -113,6 +117,7 @@ def _added(before: list[ChatMessage], after: list[ChatMessage]) -> list[ChatMess
     """Returns the messages that a step has appended. It can also have trimmed some, and not all have ids."""
     ids = {one.id for one in before if one.id}
     shared_end = max((at for at, one in enumerate(after, 1) if one.id in ids), default=0)
+    # For messages without ids, find the longest end of `before` with which `after` begins.
     for count in range(min(len(before), len(after)), shared_end, -1):
         pairs = zip(before[-count:], after, strict=False)
         if all(old.id == new.id if old.id and new.id else old.reads_like(new) for old, new in pairs):
@@ -121,7 +126,7 @@ def _added(before: list[ChatMessage], after: list[ChatMessage]) -> list[ChatMess
 
 
 def _has_known_inputs(saved: CheckpointTuple, parent: CheckpointTuple) -> bool:
-    """Reports whether the parent shows what the app has passed since. `durability="exit"` skips that checkpoint."""
+    """Reports whether `parent` has the inputs that led to `saved`. It lacks them with `durability="exit"`."""
     steps = saved.metadata.get("step", 0) - parent.metadata.get("step", 0)
     return steps <= 1 and saved.metadata.get("source") not in ("update", None)
 

@@ -3,6 +3,9 @@
 The app may have imported the old messages into the log, with or without their ids, and the user may have edited one
 since then. So this module aligns two lists of messages: `logged` is the conversation in the log, and `stored` is the
 chat in the old checkpointer.
+
+For example, `stored` is `Q1 A1 Q2 A2`, and `logged` is `Q1 A1` followed by a new user message. The user has then edited
+`Q2`. The *cut*, the position of the first replaced message, is at `Q2`, and the graph continues after one old turn.
 """
 
 from collections.abc import Sequence
@@ -13,7 +16,8 @@ from .._api_types import JsonObject
 from .._errors import RunlogError
 from ._checkpoint_import_messages import ChatMessage, OldTurns, chat_messages_in
 
-_PAIR_SCORE = 3  # a pair outweighs a user message that both sides skip because they have different texts for it
+# The score of two equal messages. It outweighs the two points that skipping a user message in both lists costs.
+_PAIR_SCORE = 3
 
 _UNCLEAR = (
     "The imported messages fit no single place of the chat in the graph's own checkpointer, so they may hide an edit. "
@@ -28,11 +32,11 @@ class Overlap(NamedTuple):
     turns: int
     """The number of old turns before the first one that the user has edited, regenerated or removed."""
     covered: list[str]
-    """The ids of the conversation that these turns stand for."""
+    """The ids of the conversation's messages that belong to these turns."""
 
 
 class _Match(NamedTuple):
-    """An alignment of the two lists. It ends after `logged` messages of the conversation and `stored` old ones."""
+    """An alignment of the first `logged` messages of the log with the first `stored` messages of the old chat."""
 
     score: int = 0
     has_reply: bool = False
@@ -44,8 +48,8 @@ class _Match(NamedTuple):
 def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: Sequence[JsonObject]) -> Overlap:
     """Returns what the conversation keeps of the old chat.
 
-    `conversation` and `first_input` each end with a new message. It raises if the position is ambiguous, or has no
-    checkpoint.
+    `first_input` has the messages with which the thread's first run was created. Like `conversation`, it ends with a
+    new message. It raises RunlogError if the cut is ambiguous, or if there is no checkpoint before the cut.
     """
     logged = chat_messages_in(conversation[:-1])
     new_ids = {one["id"] for one in conversation[-1:] if one["role"] == "user"}
@@ -53,22 +57,23 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
     end = next((at for at, one in enumerate(old.messages) if one.id in new_ids), len(old.messages))
     stored = old.messages[:end]
     repeats_id = end < len(old.messages)
-    # Each possible position of the first replaced message, with the number of logged messages before it.
+    # Maps each possible cut to the number of logged messages before it.
     cuts = {_next_user_input(stored, one.stored): one.logged for one in _matches(stored, logged, old.is_complete)}
     if repeats_id and (end in cuts or not cuts):
         cuts = {end: cuts.get(end, 0)}
     if not cuts:
+        # Nothing matches, so the branch has no imported message: it replaces all of them, or there was no import.
         has_replied_turn = any(one.is_user_input and not following.is_user_input for one, following in pairwise(logged))
         if stored and not old.is_complete and has_replied_turn:
             raise _error(_UNCLEAR)
-        cuts = dict.fromkeys(_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
+        cuts = dict.fromkeys(_import_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
     if len(cuts) > 1:
         raise _error(_UNCLEAR)
     cut, count = cuts.popitem()
-    return _before(old, cut, logged[:count])
+    return _overlap_before(old, cut, logged[:count])
 
 
-def _before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
+def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
     """Returns the overlap before the turn of the message at `cut`.
 
     The graph gets the other user messages of that turn again.
@@ -83,10 +88,10 @@ def _before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
     return Overlap(turns, [one.id for one in covered if one.id])
 
 
-def _starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
-    """Returns the positions at which the import can begin.
+def _import_starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
+    """Returns the positions in the old chat at which the imported messages can begin.
 
-    A branch that has none of the imported messages replaces the first one.
+    It aligns the reversed lists, so the end of a match is the start of the import.
     """
     if not _matches(old.messages, imported, old.is_complete):
         return []
@@ -106,7 +111,7 @@ def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: 
 
 
 def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
-    """Pairs the last shared id, and the equal texts right after it, because an app can keep the ids of one role."""
+    """Aligns at the last shared id, and extends that over equal texts. An app may keep the ids of only one role."""
     positions, found = {one.id: at for at, one in enumerate(stored, 1)}, list[_Match]()
     for count, one in enumerate(logged, 1):
         if one.id in positions:
@@ -120,12 +125,12 @@ def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match
 
 def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
     """Returns all best local alignments (Smith-Waterman). Only a skipped message of the user costs a point."""
-    none, best = _Match(), list[_Match]()
-    above = [none] * (len(stored) + 1)
+    no_match, best = _Match(), list[_Match]()
+    above = [no_match] * (len(stored) + 1)
     for count, one in enumerate(logged, 1):
-        row = [none]
+        row = [no_match]
         for at, old in enumerate(stored, 1):
-            paired = none
+            paired = no_match
             if old.reads_like(one):
                 last, is_reply = above[at - 1], one.role == "assistant"
                 paired = _Match(

@@ -1,7 +1,10 @@
-"""LangGraph's checkpointer interface on top of the step records of a run.
+"""Implements LangGraph's checkpointer interface on the step records of a run.
 
-Each checkpoint and each node's writes become operations of the `StateStore`. The events for readers go into the same
-append, so readers see a message exactly when it is part of the graph's state.
+LangGraph saves the *writes* of each node when it ends, and a *checkpoint* after each superstep (a round of parallel
+nodes). Both become operations, which are the lists that `StateStore` appends to the log and `GraphState.apply` reads.
+The AG-UI events go into the same append, so readers see a message exactly when it is part of the graph's state.
+
+A *namespace* names a graph: it is empty for the outermost graph, and the path of the calling nodes for a subgraph.
 """
 
 import itertools
@@ -55,26 +58,27 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> None:
         super().__init__(serde=serde)
         self.store, self._live_events = store, live_events
-        # Only `invoke` sets these four and `live_events`. The checkpointer of `checkpointer(run)` has none of them.
+        # Only `invoke` passes `live_events` and sets the next four. They stay None for the public `checkpointer(run)`.
         self.contexts: RuntimeContexts | None = None
         self.drain: DrainHandler | None = None
         self.limit_counters: LimitCounters | None = None
         self.steering: SteeringMessages | None = None
         self.invocation: list[Any] = []
-        """The operation `invoke`, without the ids of messages."""
+        """The start of the current `invoke` operation: `["invoke", name, checkpoint id]`. Message ids complete it."""
         self.rejected = RejectedAttachments()
         self.write_order = WriteOrder()
         self.has_cache = False
+        """Whether a graph caches the results of nodes. LangGraph saves no writes for a cache hit."""
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
         self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
 
     def __deepcopy__(self, _: object) -> "Saver":
-        """The copy of a graph or a config must write to the same run."""
+        """Returns this object itself, because the copy of a graph or of a config must write to the same run."""
         return self
 
     def with_allowlist(self, extra_allowlist: Collection[tuple[str, ...]]) -> "Saver":
-        """Allows more classes in this object itself. With a copy, the stored results of tools could not use them."""
+        """Lets the serializer load more classes. It changes this object, because tool results are loaded through it."""
         self.serde = super().with_allowlist(extra_allowlist).serde
         return self
 
@@ -90,7 +94,10 @@ class Saver(BaseCheckpointSaver[int]):
         return self.rejected.replace_in(plain_value(self.serde.loads_typed(self.store.format.join(stored))))
 
     def first_step(self, namespace: str) -> int | None:
-        """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
+        """Returns the superstep at which this run has begun or resumed a graph, if an earlier host has stored one.
+
+        `recursion_limit` counts from that superstep, so that a change of host does not reset the limit.
+        """
         held_run = self.store.execution.held_run
         continues = held_run.lease_number > 1 or held_run.is_retry
         if not self._live_events or not continues:
@@ -109,12 +116,18 @@ class Saver(BaseCheckpointSaver[int]):
         return step
 
     def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
-        """Reports whether an outer graph has made a step since a subgraph's newest checkpoint. An update is no step."""
+        """Reports whether a subgraph is called anew, and does not resume the call of its newest checkpoint.
+
+        That is so if an outer graph has made a superstep since that checkpoint. `update_state` does not count as one.
+        """
         thread, _ = _thread_and_namespace(config)
         for namespace, id in config["configurable"].get("checkpoint_map", {}).items():
             if newest.get("parents", {}).get(namespace, id) != id:
                 outer = self.store.state.checkpoints[thread, namespace].get(id)
-                if not outer or self.load(outer.body)[1]["source"] in ("input", "loop"):
+                if not outer:
+                    return True
+                _, outer_metadata = self.load(outer.body)
+                if outer_metadata["source"] in ("input", "loop"):
                     return True
         return False
 
@@ -125,13 +138,14 @@ class Saver(BaseCheckpointSaver[int]):
         for its_thread, namespace in sorted(state.checkpoints, key=lambda key: len(key[1])):  # outer graphs first
             if its_thread != thread or not (id := state.newest_checkpoint(thread, namespace)):
                 continue
-            parents = self.load(state.checkpoints[thread, namespace][id].body)[1].get("parents") or {}
-            if parents.items() <= newest.items():
+            _, metadata = self.load(state.checkpoints[thread, namespace][id].body)
+            parents = metadata.get("parents") or {}
+            if parents.items() <= newest.items():  # it was called from the newest checkpoint of each outer graph
                 newest[namespace] = id
                 yield namespace, self._tuple(thread, namespace, id)
 
     def check_nodes(self, saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> None:
-        """Makes the run diverge if a graph cannot go on from a checkpoint. Any thread may call this."""
+        """Fails the run as diverged if a checkpoint needs a node that the graph lacks. Any thread may call this."""
         execution = self.store.execution
         if not (error := divergence(saved, nodes, channels)):
             return
@@ -142,7 +156,8 @@ class Saver(BaseCheckpointSaver[int]):
         raise error
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        if not self._live_events:  # without `invoke`, only this keeps a determinism check from running the nodes
+        if not self._live_events:
+            # A determinism check replays the agent, and must stop before any node runs. `invoke` does this itself.
             await self.store.execution.end_check()
         thread, namespace = _thread_and_namespace(config)
         self.opened.add(namespace)
@@ -196,7 +211,8 @@ class Saver(BaseCheckpointSaver[int]):
         if self.steering and parent_id:
             steering_ids = await self.steering.add(namespace, parent_id, checkpoint)
 
-        # A channel keeps the stored value of the parent, unless LangGraph or this package has changed it.
+        # A channel reuses the stored value of the parent checkpoint, unless it has changed. LangGraph reports its own
+        # changes in `new_versions`. It does not know of steering messages, in-place edits and restored messages.
         unversioned = ["messages"] if steering_ids or namespace in self._edited else []
         self._edited.discard(namespace)
         unchanged = parent.values.keys() - {*new_versions, *restored, *unversioned} if parent else set()
@@ -210,6 +226,7 @@ class Saver(BaseCheckpointSaver[int]):
         }
         body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
         operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
+        # `told` records that the rolled-back messages of a channel are in the state again.
         operations += [["told", namespace, channel] for channel in restored]
         if steering_ids:
             operations.append([*self.invocation, steering_ids])
@@ -233,6 +250,7 @@ class Saver(BaseCheckpointSaver[int]):
         operations: list[Operation] = [
             ["writes", *_thread_and_namespace(config), get_checkpoint_id(config), task_id, dumped]
         ]
+        # `ask` records which interrupts the node has raised.
         for channel, value in writes:
             if channel == INTERRUPT and isinstance(value, list | tuple):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
@@ -251,7 +269,7 @@ class Saver(BaseCheckpointSaver[int]):
         """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""
         await self.store.commit([["delete_thread", str(thread_id)]])
 
-    # A synchronous node that invokes a subgraph uses these, from its thread.
+    # The synchronous methods. LangGraph calls them from the thread of a synchronous node that invokes a subgraph.
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return wait_for(self.store.execution.held_run.loop, lambda: self.aget_tuple(config))
@@ -289,6 +307,7 @@ class Saver(BaseCheckpointSaver[int]):
         return [*writes, ("messages", edited)]
 
     def _update_for_checkpoint(self, namespace: str, values: dict[str, Any], *, may_be_cached: bool) -> ReaderUpdate:
+        """Records the messages of a checkpoint. It returns events only for messages that come from the node cache."""
         if self._live_events and self.has_cache and may_be_cached:
             return self._live_events.of_cached(namespace, values)
         if self._live_events:
@@ -309,7 +328,7 @@ class Saver(BaseCheckpointSaver[int]):
                 yield task_id, channel, self.load(stored)
 
     def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
-        """Inserts the messages that were taken back into the checkpoint's lists. It returns the changed channels."""
+        """Puts messages that a rollback has removed into the checkpoint again, and returns the changed channels."""
         changed = []
         for (its_namespace, channel), (last_id, stored) in self.store.state.taken_back_messages.items():
             if its_namespace != namespace:
@@ -351,4 +370,5 @@ def _config(thread: str, namespace: str, id: str) -> RunnableConfig:
     return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace, "checkpoint_id": id}}
 
 
+# Monkey-patches LangGraph's loop for graphs with this checkpointer.
 continue_at_checkpoints(Saver, Saver.first_step, Saver.is_new_call, Saver.check_nodes)

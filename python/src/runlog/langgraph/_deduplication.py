@@ -13,8 +13,9 @@ from collections.abc import Iterator
 Piece = bytes | tuple[int, ...]
 """Some bytes, or the numbers of earlier pieces whose bytes follow each other."""
 
-_MIN_BYTES, _MAX_BYTES = 64, 1024  # uniform data has few marks, and each change stores a whole piece again
-_UNCUT_BYTES = 1024
+# The size of a piece. The maximum matters for uniform data, which has few boundaries.
+_MIN_BYTES, _MAX_BYTES = 64, 1024
+_UNCUT_BYTES = 1024  # a value up to this size is one piece
 _BOUNDARY = b"\x5a"  # the value of the rolling hash that ends a piece
 _MEAN_GROUP, _MAX_GROUP = 8, 64  # numbers in a group
 _MIXER = 0x9E3779B97F4A7C15  # an odd number with well-mixed bits

@@ -1,7 +1,7 @@
 """Stores what a tool writes directly to the graph's state, as the file tools of Deep Agents and `push_ui_message` do.
 
-LangGraph keeps these writes only when the node ends. If the node runs again, a finished tool does not. So the writes
-are stored with its result.
+LangGraph saves these writes only when the whole node ends. If the node runs again, a finished tool call is skipped, and
+its writes would be lost. So they are stored with the tool's result, and replayed with it.
 """
 
 from typing import Any
@@ -18,12 +18,12 @@ _WRITES = "runlog.writes"
 
 
 def watch_writes(config: RunnableConfig) -> Writes:
-    """Changes the config of a call, and returns a list that gets its writes."""
+    """Changes the config of a tool call so that its writes are recorded, and returns the list that collects them."""
     send, recorded = writer_in(config), Writes()
 
     def write(writes: Writes) -> None:
-        # `interrupt()` would store the call's resume values as those of the node. The node's next interrupt would then
-        # get one of them.
+        # Drop writes to RESUME. With them, `interrupt()` would save the resume values of this tool call for the whole
+        # node, and the node's next interrupt would get one of these values.
         without_resume = [one for one in writes if one[0] != RESUME]
         recorded.extend(without_resume)
         send(without_resume)
@@ -33,7 +33,7 @@ def watch_writes(config: RunnableConfig) -> Writes:
 
 
 def with_writes(result: Any, writes: Writes) -> Any:
-    """Returns the stored form of a result."""
+    """Returns what is stored for a tool call: the plain result, or a dictionary with the result and the writes."""
     return {"result": result, _WRITES: writes} if writes else result
 
 

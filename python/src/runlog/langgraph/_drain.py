@@ -1,4 +1,11 @@
-"""Lets a drain, the graceful stop of a host, end a graph at a point where a new host loses no work."""
+"""Lets a drain, the graceful stop of a host, end a graph at a point where a new host loses no work.
+
+A drain waits for everything that has begun in `execution.gate`. This module registers each running node there, and
+holds new nodes back. To *cut off* a node means to stop waiting for it, so that a new host runs it again.
+
+A *namespace* is LangGraph's path of a node, such as `outer:TASK_ID|inner:TASK_ID`. Here the node `outer` is *around*
+it.
+"""
 
 import asyncio
 import re
@@ -24,8 +31,9 @@ class DrainHandler(BaseCallbackHandler):
     def __init__(self, execution: Execution, contexts: RuntimeContexts, stored_graphs: set[str]) -> None:
         """`stored_graphs` has the namespaces of the graphs that use the run's checkpointer."""
         self._execution, self._contexts, self._stored_graphs = execution, contexts, stored_graphs
-        self._must_finish: dict[str, bool] = {}  # for the namespace of each running node
-        self._namespaces: dict[uuid.UUID, str] = {}
+        # By the namespace of each running node: whether it has called a model or a tool, and so cannot be cut off.
+        self._must_finish: dict[str, bool] = {}
+        self._namespaces: dict[uuid.UUID, str] = {}  # by LangChain's id of the node's execution
 
     async def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         """Holds a new node back during a drain. Otherwise it records that the node runs.
@@ -35,7 +43,8 @@ class DrainHandler(BaseCallbackHandler):
         namespace = node_namespace(details)
         if not namespace or asyncio.get_running_loop() is not self._execution.held_run.loop:
             return
-        is_task = details["metadata"].get("langgraph_path", [None])[-1] is True  # of the functional API
+        # LangGraph ends the path of a `@task` of its functional API with True.
+        is_task = details["metadata"].get("langgraph_path", [None])[-1] is True
         if is_task or namespace.rpartition("|")[0] in self._stored_graphs:
             await self._execution.admit(lambda: self.cut_off(namespace.rpartition("|")[0]))
             self._must_finish[namespace], self._namespaces[run_id] = False, namespace
@@ -43,7 +52,8 @@ class DrainHandler(BaseCallbackHandler):
             self._execution.held_run.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        if namespace := self._namespaces.pop(run_id, None):  # the node goes on until its writes are stored
+        # The probe only informs test tools. The drain still waits until `writes_stored`.
+        if namespace := self._namespaces.pop(run_id, None):
             self._execution.held_run.probe.node("after", namespace)
 
     async def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
@@ -57,27 +67,27 @@ class DrainHandler(BaseCallbackHandler):
 
     def let_finish(self, namespace: str) -> None:
         """Makes a drain wait for the end of the innermost node around a namespace. Any thread may call this."""
-        if around := self._around(namespace):
+        if around := self._nodes_around(namespace):
             self._must_finish[max(around, key=len)] = True
 
     def cut_off(self, namespace: str) -> bool:
         """Tells the drain not to wait for the nodes around a namespace. It returns False if they must finish."""
         if not self.can_cut_off(namespace):
             return False
-        for node in self._around(namespace):
+        for node in self._nodes_around(namespace):
             self._execution.gate.end(node)
         return True
 
     def can_cut_off(self, namespace: str) -> bool:
         """Reports whether a new host can run the nodes around a namespace again without repeating their work."""
-        around = self._around(namespace)
+        around = self._nodes_around(namespace)
         if namespace and not around:  # the namespace is unknown, as in Python 3.10
             return not self._must_finish
         return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
 
     def encloses(self, node: object, namespace: str) -> bool:
-        """Reports whether a running node is around a namespace. Each node can be around an unknown namespace."""
-        return node in (self._around(namespace) or self._must_finish)
+        """Reports whether a running node is around a namespace. For an unknown namespace, every running node counts."""
+        return node in (self._nodes_around(namespace) or self._must_finish)
 
     def writes_stored(self, task_id: str) -> None:
         """Records that the writes of a node are stored. With an empty id, it ends all nodes."""
@@ -91,7 +101,7 @@ class DrainHandler(BaseCallbackHandler):
         self._must_finish.pop(namespace, None)
         self._execution.gate.end(namespace)
 
-    def _around(self, namespace: str) -> list[str]:
+    def _nodes_around(self, namespace: str) -> list[str]:
         """Returns the running nodes around a namespace.
 
         The namespace of a subgraph with `checkpointer=True` lacks the ids of the tasks around it.

@@ -1,7 +1,11 @@
-"""Runs each tool call of a ToolNode as a step. `_tool_node` has the wrapper that calls this.
+"""Runs each tool call of a ToolNode as a durable step. `_tool_node` has the wrapper that calls `ToolCalls.perform`.
 
-A checkpoint alone is not enough: if one of two parallel calls is cut off or pauses, their node runs again as a whole.
-After a pause this happens in the next run, so results are part of the graph's state.
+LangGraph saves a node's results only when the whole node has ended. If one of two parallel tool calls raises an
+interrupt, or its host dies, the node runs again and would repeat the finished call. So each call's result is stored at
+once in the graph's state, where a new host or the next run finds it by the *call key* (see `_call_key`).
+
+A *namespace* is LangGraph's path of a running node, such as `agent:ID|tools:ID`. The part before the last `|` is the
+namespace of the node's graph. An *invocation* is one call of `invoke`.
 """
 
 import asyncio
@@ -63,24 +67,26 @@ Execute = Callable[[ToolCallRequest], Awaitable[Result]]
 
 @dataclass
 class _Call:
-    """One call of a tool."""
+    """One tool call, and how to execute it."""
 
     request: ToolCallRequest
     execute: Execute
     repeat: bool
+    """Whether the tool may run again after a host has died during the call."""
     no_repeat: Collection[str]
-    """The tools that its `durable_tools` protects."""
+    """The option `no_repeat` of the `durable_tools` that wraps this call."""
     edit: JsonObject | None
-    """The `name` and `args` from a reviewer."""
+    """The new `name` and `args`, if a person has edited the call while approving it."""
     namespace: str
     id: str
-    """Its id in the log. Only the messages of the graph have that of the provider."""
+    """The tool call id in the log. It can differ from the provider's id, which the graph's messages have."""
     key: str
-    """Identifies the call in all runs: the namespace, the id, a checksum of name and arguments, and a count."""
+    """The call key, which identifies the call across hosts and runs."""
     task: asyncio.Task[Any]
     is_hidden: bool
-    """Whether it is part of a hidden reply. Readers then get neither the call nor its result."""
+    """Whether the call belongs to a reply that readers do not see. They then get neither the call nor its result."""
     writes: Writes = field(default_factory=list)
+    """What the tool has written directly to the graph's state."""
 
     @property
     def published_id(self) -> str | None:
@@ -101,7 +107,7 @@ class _Call:
 
 
 class _Failure(NamedTuple):
-    """The exception of a call. It is stored only if nothing retries the call."""
+    """The failure record of a tool call that has raised. It is stored at the end, unless the call is retried."""
 
     published_id: str | None
     record: JsonObject
@@ -137,14 +143,14 @@ class ToolCalls(BaseCallbackHandler):
             can_release=lambda: drain.can_cut_off(self._current_namespace()),
         )
         self._fatal: Exception | None = None
-        # These three are keyed by the namespace of a node. A node has a lock for each id of a call, its interrupts by
-        # their ids, and a count of its equal calls.
+        # These three are keyed by the namespace of a node. Each node has a lock per tool call id, its raised interrupts
+        # by id, and a count of identical calls for `_call_key`.
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
-        self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
-        # These two are keyed by the key of a call.
+        self._identical_calls: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        # These two are keyed by call key.
         self._failures: dict[str, _Failure] = {}
-        self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # their tools run, or were cancelled
+        self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # still running, or cancelled
         self._nodes: dict[uuid.UUID, str] = {}  # the namespace of each running node, by LangChain's run id
 
     @contextmanager
@@ -179,12 +185,12 @@ class ToolCalls(BaseCallbackHandler):
         return GraphInterrupt(tuple(interrupts.values())) if interrupts else None
 
     async def perform(self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str]) -> Result:
-        """Returns the stored result of a call, or performs the call."""
+        """Returns the stored result of a tool call, or runs the tool. Identical call ids in a node take turns."""
         namespace = request.runtime.config["configurable"]["checkpoint_ns"]
         call_id = logged_id(request.tool_call["id"] or "")
         edit = edit_of(request, self._store.resume_values())
         name = (edit or request.tool_call)["name"]
-        repeat = name not in no_repeat and not _is_protected_outside(name)
+        repeat = name not in no_repeat and not _is_no_repeat_in_outer_agent(name)
         with self.fatal():
             if not repeat and _may_run_again() and not self._has_checkpoints(request.runtime.config):
                 raise ValueError(
@@ -194,7 +200,7 @@ class ToolCalls(BaseCallbackHandler):
         open_steps, outer = self._execution.open_steps, self._execution.scopes.attempt()
         if rejection := open_steps.rejection(outer):
             await open_steps.reject(rejection)
-        key = self._identify(request.tool_call, edit, namespace)
+        key = self._call_key(request.tool_call, edit, namespace)
         graph = namespace.rpartition("|")[0]
         is_hidden = self._live_events.is_call_hidden(graph, call_id)
         call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
@@ -203,18 +209,20 @@ class ToolCalls(BaseCallbackHandler):
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
                     result = await self._result(call)
         except GraphInterrupt as interrupt:
-            await self._wait(namespace)
+            await self._wait_for_calls(namespace)
             raise self.interrupts_of(namespace) or interrupt from None
         except Exception:
-            self._uses[namespace][call.key.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
+            # Undo the count, so that a retry by middleware gets the same call key.
+            key_without_count = call.key.rpartition(" ")[0]
+            self._identical_calls[namespace][key_without_count] -= 1
             raise
         self._live_events.record_results(graph, results_in(result))
         return result
 
     async def finish(self) -> None:
-        """Waits for all calls. A call whose exception was not retried gets its result now."""
+        """Waits for all tool calls. Then it stores the failures of the calls that nothing has retried."""
         for namespace in [*self._locks]:
-            await self._wait(namespace)
+            await self._wait_for_calls(namespace)
         for call_id, record in self._failures.values():
             await self._execution.store_failure([], record, call_id)
 
@@ -224,8 +232,8 @@ class ToolCalls(BaseCallbackHandler):
         return is_timeout and not has_failed_a_step(error)
 
     async def time_out(self) -> None:
-        """Like `finish`, after a timeout has ended the graph. The calls that it has left without a result time out."""
-        self._fatal = self._fatal or TimeoutError("the graph has timed out")  # a node in a thread can go on
+        """Like `finish`, after a timeout has ended the graph. It cancels unfinished calls, and stores timeouts."""
+        self._fatal = self._fatal or TimeoutError("the graph has timed out")  # a node in a thread may still be running
         for call, attempt in self._unfinished.values():
             if not attempt.is_given_up and not attempt.returned:
                 call.task.cancel()
@@ -239,12 +247,12 @@ class ToolCalls(BaseCallbackHandler):
             self.check()
             self._nodes[run_id] = namespace
             self._interrupts.pop(namespace, None)
-            self._uses.pop(namespace, None)
+            self._identical_calls.pop(namespace, None)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        """Raises the interrupts of a node's calls, and corrects the results of calls that failed runs have begun.
+        """Raises the interrupts of a node's tool calls, and corrects the results of calls that failed runs began.
 
-        With `handle_tool_errors=True`, a ToolNode mistakes an interrupt from its wrapper for an error of the tool.
+        The interrupts are raised again here, because a ToolNode with `handle_tool_errors=True` swallows them as errors.
         """
         if namespace := self._nodes.pop(run_id, None):
             self.check()
@@ -262,8 +270,8 @@ class ToolCalls(BaseCallbackHandler):
 
         An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents.
         """
-        name, around = serialized.get("name", ""), _calls_around.get()
-        if not _may_run_again() or not _is_protected_outside(name):
+        name, around = serialized.get("name", ""), _enclosing_calls.get()
+        if not _may_run_again() or not _is_no_repeat_in_outer_agent(name):
             return
         namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", around[-1].namespace)
         if details.get("tool_call_id") and namespace != around[-1].namespace:
@@ -274,9 +282,9 @@ class ToolCalls(BaseCallbackHandler):
                 )
 
     def _current_namespace(self) -> str:
-        """Returns the scope for the names of steps.
+        """Returns the namespace of the running node, which becomes the prefix of step names.
 
-        That is the current node, because a new host skips finished ones.
+        Steps are numbered per node. A count for the whole graph would differ on a new host, which skips finished nodes.
         """
         try:
             return str(get_config()["configurable"]["checkpoint_ns"])
@@ -286,22 +294,28 @@ class ToolCalls(BaseCallbackHandler):
             return self._store.state.newest_checkpoint(self._execution.held_run.thread_id) or ""
 
     def _has_checkpoints(self, config: RunnableConfig) -> bool:
-        """Without checkpoints, a new host would call the model again, and would get a call with another id."""
+        """Reports whether a node's graph uses the run's checkpointer. If not, a new host gets new tool call ids."""
         is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True  # of the functional API
         graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
-    def _identify(self, tool_call: ToolCall, edit: JsonObject | None, namespace: str) -> str:
-        """Returns the key of a call. A node can use an id twice, or for other arguments next time."""
+    def _call_key(self, tool_call: ToolCall, edit: JsonObject | None, namespace: str) -> str:
+        """Returns the call key: `NAMESPACE CALL_ID CHECKSUM COUNT`. Each call of this method increments the count.
+
+        The id alone is not unique. A node can use it for other arguments (the checksum covers the tool's name and
+        arguments), or twice for the same arguments (the count).
+        """
         state, prefix = self._store.state, f"{namespace} {tool_call['id'] and logged_id(tool_call['id'])}"
         call = f"{prefix} {_checksum(tool_call)}"
-        # An older package can have begun the call without knowing of its edit.
+        # An edited call has the checksum of the edit, unless an older version has stored it under the original
+        # checksum.
         if edit and f"{call} 1" not in {*state.tools_in_progress, *state.tool_results, *state.tool_resume_values}:
             call = f"{prefix} {_checksum(edit)}"
-        self._uses[namespace][call] += 1
-        return f"{call} {self._uses[namespace][call]}"
+        self._identical_calls[namespace][call] += 1
+        return f"{call} {self._identical_calls[namespace][call]}"
 
-    async def _wait(self, namespace: str) -> None:
+    async def _wait_for_calls(self, namespace: str) -> None:
+        """Waits until the tool calls that are running in a node have ended."""
         for lock in [*self._locks[namespace].values()]:
             async with lock:
                 pass
@@ -317,9 +331,10 @@ class ToolCalls(BaseCallbackHandler):
             await self._store_result(call, result, self._result_events(call, result), None)
             return call.replay(result)
         name = self._step_name(call.id)
-        raised_here = self._failures.pop(call.key, None)
+        failed_on_this_host = self._failures.pop(call.key, None)
         self._unfinished.pop(call.key, None)
-        if not call.repeat and call.key in state.tools_in_progress and not raised_here:
+        # A `no_repeat` tool has begun on an earlier host, and has no result. It must not run again.
+        if not call.repeat and call.key in state.tools_in_progress and not failed_on_this_host:
             result = call.error(INTERRUPTED)
             self._earlier.forget(call.id)
             record = {"step": name, "interrupted": True}
@@ -338,7 +353,7 @@ class ToolCalls(BaseCallbackHandler):
     async def _attempt(self, attempt: Attempt, call: _Call) -> Result:
         """Runs the tool once, and stores its result together with its changes of the context."""
         changes: list[Operation] = []
-        around_before = _calls_around.set((*_calls_around.get(), call))
+        around_before = _enclosing_calls.set((*_enclosing_calls.get(), call))
         try:
             with self._contexts.tool(call.request.tool_call["name"], call.id, call.namespace) as changes:
                 result = await self._execute(attempt, call)
@@ -347,7 +362,7 @@ class ToolCalls(BaseCallbackHandler):
                 await self._store.commit(changes)
             raise
         finally:
-            _calls_around.reset(around_before)
+            _enclosing_calls.reset(around_before)
         try:
             await self._store_outcome(attempt, call, result, changes)
         except Exception as error:  # a retry of the node or of the run would repeat the effect
@@ -359,9 +374,10 @@ class ToolCalls(BaseCallbackHandler):
         return result
 
     async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
+        """Stores the result of an attempt, with the step record that says how the attempt has ended."""
         result_events = self._result_events(call, result)
         outcome: JsonObject = {"result": "text"} if result_events else {"value": None}
-        if self._earlier.is_denied(call.key, repeat=call.repeat):  # the node would treat a success as final
+        if self._earlier.is_denied(call.key, repeat=call.repeat):  # a success would prevent a later approval
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
             outcome = timeout_fields(attempt.timeout, repeat=call.repeat)
@@ -370,7 +386,7 @@ class ToolCalls(BaseCallbackHandler):
         await self._store_result(call, result, [*ends, *result_events], record, changes)
 
     async def _begin(self, name: str, call: _Call) -> None:
-        """Stores that a call begins. In a run that resumes interrupts, it first corrects the call's arguments."""
+        """Stores that a tool call begins. After a decision, it first shows readers the arguments that the tool gets."""
         if not call.is_hidden:
             self._execution.begun_calls.add(call.id)
         if self._store.decisions():
@@ -378,12 +394,13 @@ class ToolCalls(BaseCallbackHandler):
             if corrections := self._live_events.of_earlier_call(call.id, call.edit, has_interrupted=has_interrupted):
                 await self._store.commit([], corrections=corrections)
         record, held_run = {"begin": name}, self._execution.held_run
-        if self._store.decisions():  # a run with another decision needs the call and its key
+        if self._store.decisions():  # if this run fails, the next decision must find the call
             record["call"] = call.key
             if held_run.is_retry:
                 record["firstRunId"] = held_run.first_run_id
         operations: list[Operation] = [] if call.repeat else [["tool_begin", call.key]]
         if call.id in self._store.state.effects:
+            # The call runs again, so its outcome from before a rollback no longer counts.
             operations.append(["settle", call.id])
         if operations:
             await self._store.commit(operations, record=self._execution.with_host(record))
@@ -398,9 +415,11 @@ class ToolCalls(BaseCallbackHandler):
         """Runs the tool with its own resume values. It stores the interrupts that the tool raises."""
         earlier = self._store.state.tool_resume_values.get(call.key)
         resume_values = self._saver.load(earlier) if earlier else []
-        if (own_id := interrupt_id(call.key)) in self._decisions:
-            resume_values.append(self._decisions[own_id])
-        number = renumber(call.request.runtime.config, resume_values, first_subgraph=int(own_id[:12], 16))
+        if (call_interrupt_id := interrupt_id(call.key)) in self._decisions:
+            resume_values.append(self._decisions[call_interrupt_id])
+        # Each call numbers its subgraphs from a hash of its key, so that parallel calls never share a subgraph's state.
+        first_subgraph = int(call_interrupt_id[:12], 16)
+        number = renumber(call.request.runtime.config, resume_values, first_subgraph=first_subgraph)
         call.writes = watch_writes(call.request.runtime.config)
         held_run, open_steps = self._execution.held_run, self._execution.open_steps
         try:
@@ -420,11 +439,11 @@ class ToolCalls(BaseCallbackHandler):
                 ]
                 ids = [interrupt.id for interrupt in interrupts]
                 await self._store.commit([["tool_pause", call.key, self._saver.dump(resume_values)], ["ask", ids]])
-                self._decisions.pop(own_id, None)
+                self._decisions.pop(call_interrupt_id, None)
                 self._interrupts[call.namespace].update(zip(ids, interrupts, strict=True))
                 self.interrupt_calls.update(dict.fromkeys(ids, call.published_id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
-                # A call has only one result, and the node's retry policy may still run this one again.
+                # Do not store the failure yet: the node's retry policy may run the call again, and it has one result.
                 fields = error_fields(error, held_run.run_id)
                 record = {"step": attempt.name, **fields, **attempt.measures()}
                 self._failures[call.key] = _Failure(call.published_id, record)
@@ -449,16 +468,17 @@ class ToolCalls(BaseCallbackHandler):
             self._execution.journal.finished[record["step"]] = record
 
     def _step_name(self, call_id: str) -> str:
-        """Returns the first name for this id that no finished step has.
+        """Returns `tool:CALL_ID#N`, with the lowest N that no finished step has.
 
-        A new host skips finished nodes, so it cannot count how often they have used the id.
+        A counter would not work: a new host skips finished nodes, so it does not see their uses of the id.
         """
         names = (f"tool:{escape(call_id)}#{number}" for number in itertools.count(1))
         return next(name for name in names if name not in self._execution.journal.finished)
 
 
 _current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)
-_calls_around: ContextVar[tuple[_Call, ...]] = ContextVar("runlog_calls_around", default=())
+# The tool calls inside which the current code runs, the outermost first. A tool can run an agent with more tools.
+_enclosing_calls: ContextVar[tuple[_Call, ...]] = ContextVar("runlog_calls_around", default=())
 
 
 def _checksum(call: ToolCall | JsonObject) -> str:
@@ -466,16 +486,19 @@ def _checksum(call: ToolCall | JsonObject) -> str:
     return f"{zlib.crc32(content.encode()):x}"
 
 
-def _is_protected_outside(name: str) -> bool:
+def _is_no_repeat_in_outer_agent(name: str) -> bool:
     """Reports whether an outer agent has a tool in its `no_repeat`. That also holds for the agents in its tools."""
-    return any(name in call.no_repeat for call in _calls_around.get())
+    return any(name in call.no_repeat for call in _enclosing_calls.get())
 
 
 def _may_run_again() -> bool:
     """Reports whether the caller is outside all tools of `no_repeat`."""
-    return all(call.repeat for call in _calls_around.get())
+    return all(call.repeat for call in _enclosing_calls.get())
 
 
 def calls_of(config: RunnableConfig) -> ToolCalls | None:
-    """Returns the invocation to which a node belongs. A thread of the user has the config, but not the context."""
+    """Returns the `ToolCalls` of the invocation that runs a node, or None outside `invoke`.
+
+    A thread that the user has started lacks the context variable, so the config's callbacks are the fallback.
+    """
     return _current_calls.get() or next(iter(handlers_in(config.get("callbacks"), ToolCalls)), None)

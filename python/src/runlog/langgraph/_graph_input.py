@@ -1,4 +1,9 @@
-"""Makes the input of a graph from the conversation in the log."""
+"""Makes the input of a graph from the conversation in the log.
+
+The conversation has AG-UI messages, and the graph's state has LangChain messages. The state lasts from run to run, so
+an input must have only what the state lacks. This module selects those messages and converts them. A reply has
+different ids on the two sides, so replies are compared by their text and their tool calls.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import Any
@@ -28,7 +33,7 @@ def human_message(message: JsonObject) -> HumanMessage:
 
 
 def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
-    """Converts the edited content of a user's message back. It keeps the attachments of `before` that are left."""
+    """Converts edited LangChain content back to AG-UI parts. Attachments come from `before`, the original parts."""
     if isinstance(content, str):
         return content
     parts: list[JsonObject] = []
@@ -47,7 +52,8 @@ def new_for_graph(
 ) -> list[JsonObject]:
     """Returns the messages that the graph lacks: new user messages, and replies that it has not written.
 
-    Such replies were imported, or come from another agent. `run_ids` has the runs of the graph.
+    Such replies were imported, or come from another agent. `given` has the ids of the messages that the graph has got
+    as input, and `run_ids` has the runs that have executed the graph.
     """
     last_given = max((at for at, message in enumerate(conversation) if message["id"] in given), default=-1)
     new = []
@@ -72,7 +78,7 @@ def _is_reply(message: JsonObject) -> bool:
 def writing_run_of(message: JsonObject, run_ids: Collection[str]) -> str | None:
     """Returns the run that has written a reply, if it is in `run_ids`.
 
-    The id of a reply begins with that of its run.
+    The id of a reply is the id of its run, followed by two more parts that each begin with `-`.
     """
     run_id = str(message["id"]).rsplit("-", 2)[0]
     return run_id if run_id in run_ids else None
@@ -84,7 +90,7 @@ def from_conversation(messages: Sequence[JsonObject], conversation: Sequence[Jso
 
 
 def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], state: Sequence[BaseMessage]) -> list[Any]:
-    """Converts the messages of `run.messages` in a host's own input, and drops those that the state has.
+    """Converts the items of a user-supplied input that come from `run.messages`, and drops those that the state has.
 
     A reply has another id in the state, so the model would get it twice.
     """
@@ -163,7 +169,7 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
 
 
 def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
-    """Reports whether the newest call with an id has a result, and any call with this id has got `content`."""
+    """Reports whether the newest tool call with an id has a result, and a call with this id has got `content`."""
     results = [one for one in conversation if one["role"] == "tool" and is_call(one["toolCallId"], call_id)]
     newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
     return newest_has_result and any(result["content"] == content for result in results)

@@ -1,4 +1,12 @@
-"""The state of a graph in memory: the result of applying the stored operations of a branch in their order."""
+"""The state of a graph in memory: the result of applying the stored operations of a branch in order.
+
+An operation is a list of a name and arguments. `GraphState.apply` lists them all. The terms of this file:
+
+- A *namespace* names a graph or a node. It is empty for the outermost graph. A *task* is one execution of a node.
+- A *call key* identifies a tool call across runs: `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`.
+- A *rollback* returns the state to an interrupt, because a person has changed the decision after a failed run. An
+  *effect* is a tool call that had begun before the rollback, and that the graph must still learn of.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -9,6 +17,9 @@ from .._errors import RunlogError
 from ._private_api import INTERRUPT, RESUME
 from ._record_format import Operation, StoredValue
 
+_TaskWrites = dict[tuple[str, int], tuple[str, StoredValue]]
+"""The writes after one checkpoint. It maps the task id and the index of a write to its channel and value."""
+
 
 @dataclass(frozen=True)
 class SavedCheckpoint:
@@ -16,32 +27,30 @@ class SavedCheckpoint:
 
     parent_id: str | None
     body: StoredValue
-    """The checkpoint without its values, and its metadata."""
+    """The pair `[checkpoint without its channel values, metadata]`."""
     values: dict[str, StoredValue]
 
 
 class GraphState:
     """The checkpoints of a branch, and what `invoke` and `durable_tools` store beside them.
 
-    A tool call is named by its key (`_durable_tools`), unless a field says otherwise.
+    The fields about tools are keyed by call key, unless they say otherwise.
     """
 
     def __init__(self) -> None:
         self.checkpoints: defaultdict[tuple[str, str], dict[str, SavedCheckpoint]] = defaultdict(dict)
         """By thread and namespace, in the order of the log. Ids contain a time, but the clocks of hosts can differ."""
-        self.writes: defaultdict[tuple[str, str, str], dict[tuple[str, int], tuple[str, StoredValue]]] = defaultdict(
-            dict
-        )
-        """By thread, namespace and checkpoint, and then by task and index: the channel and the value."""
+        self.writes: defaultdict[tuple[str, str, str], _TaskWrites] = defaultdict(dict)
+        """By thread, namespace and checkpoint id."""
         self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
-        """By run and name: the checkpoint that was the newest when the invocation began."""
+        """By run id and the name of a call of `invoke`: the checkpoint that was the newest when that call began."""
         self.deleted_threads: set[str] = set()
         self.given_messages: set[str] = set()
-        """The ids of the user's messages that were part of an input."""
+        """The ids of the conversation's messages that the graph has got as input."""
         self.raised_in: dict[str, str] = {}
         """For each interrupt, the last run that has raised it."""
         self.superseded_interrupts: set[str] = set()
-        """The interrupts after which their node has raised one with another id."""
+        """The interrupts whose node has raised a later interrupt with another id."""
         self.paused_in: dict[tuple[str, str], str] = {}
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.tool_results: dict[str, StoredValue] = {}
@@ -50,19 +59,19 @@ class GraphState:
         self.tool_resume_values: dict[str, StoredValue] = {}
         """For each call that has paused, the resume values that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
-        """The calls that must not run again if they were cut off."""
+        """The `no_repeat` calls that have begun, and have neither a result nor an interrupt."""
         self.tool_interrupts: dict[str, list[str]] = {}
         """For each call that has paused, the ids of its last interrupts."""
         self.node_resume_values: dict[tuple[str, str], StoredValue | None] = {}
         """By checkpoint and task: the resume values that a node had used when it paused for the last time."""
         self.effects: dict[str, JsonObject] = {}
-        """By call id: the fields of a `StartedCall` that was taken back, until the graph has the call's result."""
+        """The effects by tool call id, as the fields of a `StartedCall`. Each stays until the graph has its result."""
         self.taken_back_messages: dict[tuple[str, str], tuple[str, StoredValue]] = {}
-        """By namespace and channel: the id of the last message before the interrupt, and the messages taken back."""
+        """By namespace and channel: the id of the last message before the interrupt, and the rolled-back messages."""
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
         """By the index of a change in the history: the runs of other branches that have republished its messages."""
         self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
-        """By run, invocation and the namespace of the graph that has got the context."""
+        """The changes of runtime contexts: by run, invocation and the namespace of the graph with that context."""
         # An `ask` operation belongs to the `tool_pause` or the `writes` right before it.
         self._paused_call: str | None = None
         self._paused_task: str | None = None
@@ -92,7 +101,7 @@ class GraphState:
             yield from (value for name, value in writes if name == channel)
 
     def apply(self, operation: Operation, run_id: str) -> None:
-        """Applies an operation that is stored in a run. These forms must stay readable for ever."""
+        """Applies an operation that a run has stored. Old logs have these names and shapes, so they cannot change."""
         paused_call, self._paused_call = self._paused_call, None
         paused_task, self._paused_task = self._paused_task, None
         match operation:
@@ -103,7 +112,8 @@ class GraphState:
             case ["writes", thread, namespace, checkpoint_id, task_id, writes]:
                 saved = self.writes[thread, namespace, checkpoint_id]
                 for index, channel, value in writes:
-                    if index < 0 or (task_id, index) not in saved:  # errors and interrupts replace earlier ones
+                    # Errors, interrupts and resume values have a negative index. Only these replace an earlier write.
+                    if index < 0 or (task_id, index) not in saved:
                         saved[task_id, index] = channel, value
                 if any(channel == INTERRUPT for _, channel, _ in writes):
                     self.paused_in[thread, namespace], self._paused_task = run_id, task_id
@@ -136,21 +146,15 @@ class GraphState:
                 self.tools_in_progress.discard(call)
                 self.tool_results[call] = result
                 node = call.rsplit(" ", 3)[0]  # the key of a call begins with the namespace of its node
-                if "|" not in node:
+                if "|" not in node:  # a node of the outermost graph
                     self.results_of_step.append((node, result))
             case ["effects", effects]:
                 self.effects = {**effects}
-            case ["settle", call_id]:  # the call has run again, or the graph has got its result
+            case ["settle", call_id]:  # an effect's tool runs again, or the graph has got its result
                 self.effects.pop(call_id, None)
-            case [
-                "untold",
-                namespace,
-                channel,
-                last_id,
-                messages,
-            ]:  # these messages wait for their return into the state
+            case ["untold", namespace, channel, last_id, messages]:  # a rollback has removed these messages
                 self.taken_back_messages[namespace, channel] = last_id, messages
-            case ["told", namespace, channel]:  # they have returned
+            case ["told", namespace, channel]:  # a checkpoint has those messages again
                 self.taken_back_messages.pop((namespace, channel), None)
             case ["shown", index]:  # this run has published the messages of a change again
                 self.republished_in[index].add(run_id)

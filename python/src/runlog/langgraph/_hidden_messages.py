@@ -1,7 +1,7 @@
 """Records the messages that readers do not see yet, such as drafts and the replies of calls with the tag `nostream`.
 
-Readers get such a message when a node puts it into the chat. That can happen on another host or in a later run, so the
-graph's records have digests of these messages. An id would not do: a node can write a message without one.
+Readers get such a message when a node puts it into the chat. That can happen on another host or in a later run. So the
+step records list the hidden messages, as hashes of their content. Ids would not work, because a message can lack one.
 """
 
 import hashlib
@@ -35,7 +35,7 @@ class HiddenMessages:
         self._digests.update(digests)
 
     def take_unstored(self) -> list[str]:
-        """Returns the digests that the next record must have."""
+        """Returns the new digests, for the next step record. It pops them one by one, as other threads may add more."""
         return [self._unstored.pop(0) for _ in range(len(self._unstored))]
 
 

@@ -1,7 +1,11 @@
 """Translates between the decisions of runlog and those of LangChain's HumanInTheLoopMiddleware.
 
-Older versions write a reviewer's edit into the model's message. Newer ones keep that message, and change the call on
-its way to the tool. Deep Agents put the middleware last, so that happens only inside the tool's step.
+The middleware pauses before tool calls with a *review request*, which covers either all tool calls of a reply or one
+call. A frontend resumes it with a payload like `{"approved": true, "editedArgs": {...}}`. But the middleware expects
+`{"decisions": [{"type": "approve"}, ...]}`, or for one call `{"type": "approve"}`. A payload may have either format.
+
+Older versions of LangChain write a reviewer's edit into the model's message. Newer ones change the call on its way to
+the tool, in Deep Agents only inside the tool's step. So `edit_of` finds the edit before the step begins.
 """
 
 import json
@@ -32,7 +36,7 @@ def edit_of(request: ToolCallRequest, decisions: Decisions) -> JsonObject | None
 
 
 def review_in(interrupt: JsonObject) -> JsonObject | None:
-    """Returns the request if the middleware has raised an interrupt. Its calls are in `message`."""
+    """Returns the review request in an interrupt's `message`, or None if the middleware has not raised it."""
     request = parse_object(str(interrupt.get("message"))) or {}
     return request if _is_about_all_calls(request) or _is_about_one_call(request) else None
 
@@ -51,14 +55,15 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
         if edited is not None and not _has_edit(payload, edited):
             raise _edit_not_supported(interrupt_id, 'but neither the same edit nor only {"approved": true}')
         return payload
-    if _is_about_one_call(review):  # LangGraph checks it against the allowed decisions, which the request lacks
+    if _is_about_one_call(review):
+        # This request does not list the allowed decisions, so LangGraph checks them.
         return payload | _decision(interrupt_id, review, edited)
 
     calls = review["action_requests"]
     try:
         allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
     except (KeyError, TypeError):
-        return payload  # a node of the program has raised it, and only its two fields are those of the middleware
+        return payload  # a user's node has raised a request that only looks like the middleware's
     if edited is not None and len(calls) != 1:
         raise _edit_not_supported(interrupt_id, f"but the interrupt has {len(calls)} calls")
     decisions = [_decision(interrupt_id, call, edited) for call in calls]
@@ -69,11 +74,11 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
             raise _edit_not_supported(interrupt_id, f"but the tool {call['name']} allows no edit")
         cause = f"The tool {call['name']} allows no approval, so no call of the interrupt {interrupt_id} has run."
         raise RunlogError("approval_not_allowed", f"{cause} Send LangChain's decisions, or deny the calls.")
-    return payload | {"decisions": decisions}  # a node with the same form of request can read `approved`
+    return payload | {"decisions": decisions}  # `approved` stays, as a user's node may read it
 
 
 def rejection_for(request: Any, payload: Any) -> Any:
-    """Returns the resume value for a cancel or a denial. The middleware reads only its own forms."""
+    """Converts a cancel or a denial to the middleware's format. For other requests, it returns the payload."""
     if not isinstance(request, dict):
         return payload
     if _is_about_all_calls(request):
@@ -98,7 +103,7 @@ def _has_edit(payload: JsonObject, edited: Any) -> bool:
 
 
 def _are_same_arguments(first: Any, second: Any) -> bool:
-    """A frontend in JavaScript returns 900.0 as 900."""
+    """Compares JSON values, and treats 900.0 as equal to 900, because a JavaScript frontend returns it like that."""
 
     def by_value(digits: str) -> int | float:
         number = float(digits)
@@ -118,6 +123,7 @@ def _check_edit_spelling(interrupt_id: str, payload: JsonObject) -> None:
 
 
 def _decision(interrupt_id: str, call: JsonObject, edited: Any) -> JsonObject:
+    """Returns the middleware's decision for an approved call: `edit` if the arguments differ, else `approve`."""
     if edited is None or _are_same_arguments(edited, call.get("args")):
         return {"type": "approve"}
     if not isinstance(edited, dict):

@@ -119,7 +119,7 @@ async def invoke(
     old_chat = _old_chat_of(run, graph, config, from_checkpointer)
     graphs = _with_subgraphs(graph)
     for one in graphs:
-        _check(one)
+        _check_graph(one)
         if timeout:
             check_durable(one)
     if steer and not stores_its_value(graph.channels.get("messages")):
@@ -147,7 +147,7 @@ def _with_subgraphs(graph: Graph) -> list[Graph]:
     return [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
 
 
-def _check(graph: Graph) -> None:
+def _check_graph(graph: Graph) -> None:
     if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
         raise ValueError("a new host would pass interrupt_before and interrupt_after. Call interrupt() in the node")
     check_names(graph)
@@ -182,16 +182,18 @@ async def _store_of(run: Run[Any]) -> StateStore:
 
 @dataclasses.dataclass
 class _Invocation:
-    """One call of `invoke`."""
+    """One call of `invoke`. It wires the checkpointer and the callback handlers together, and runs the graph."""
 
     _run: Run[Any]
     _graph: Graph
     _config: RunnableConfig | None
     _name: str
+    """The name of this call, which is the same on each host of the run."""
     _steering: SteeringMessages
     _usage: UsageRecorder
     _has_cache: bool
-    _needs: JsonObject
+    _interrupt_metadata: JsonObject
+    """The metadata that each interrupt gets for `approvals_need`."""
     _timeout: float | None
     _streams_custom: bool
 
@@ -223,7 +225,12 @@ class _Invocation:
             self._usage.store_rest()
 
     async def _run_graph(self, host_input: Any, context: Any) -> dict[str, Any]:
-        """Starts the graph, resumes its interrupts, or continues at the checkpoint of an earlier host."""
+        """Starts the graph, resumes its interrupts, or continues at the checkpoint of an earlier host.
+
+        A new host executes the agent from its start, so this call of `invoke` can have begun or finished before.
+        `invocations` has the calls that this run has begun. `reopened` is set if this call resumes interrupts.
+        `host_input` is the `input` that the user's code has passed.
+        """
         name, run_id = self._name, self._run_id
         invocations = self._store.state.invocations[run_id]
         names = [*invocations]
@@ -234,7 +241,7 @@ class _Invocation:
         is_finished = name in names[:-1]  # an earlier host has begun the next invocation
         has_messages = bool(self._run._input.get("messages"))
         if not invocations and not await check_decisions(self._graph, self._store, reopened, has_messages=has_messages):
-            return await self._values(None)
+            return await self._state_at(None)
         if reopened:
             if not is_finished:
                 reopened = await reopened.prepare(self._live_events)
@@ -243,7 +250,7 @@ class _Invocation:
             self._contexts.restore("", context)
             # The final state is the checkpoint at which the next invocation began.
             next_name = names[names.index(name) + 1]
-            return await self._values(invocations[next_name])
+            return await self._state_at(invocations[next_name])
 
         if "messages" in self._graph.channels:
             await self._unsaved_replies.take_over()
@@ -257,14 +264,15 @@ class _Invocation:
                 self._steering.waiting = [message for message in self._new_for_graph() if message["role"] == "user"]
         elif name not in invocations:
             input, given = await self._first_input(host_input)
-        if (name in invocations or reopened) and not self._steering.waiting:  # otherwise a new turn gives the reply
+        # Waiting user messages start a new turn if necessary, so then a removed node does not lose the reply.
+        if (name in invocations or reopened) and not self._steering.waiting:
             await self._check_nodes()
         self._execution.owes_graph = False
         await self._execution.end_check()
         invocations = self._store.state.invocations[run_id]
-        self._saver.invocation = ["invoke", name, invocations.get(name, self._newest())]
+        self._saver.invocation = ["invoke", name, invocations.get(name, self._newest_checkpoint())]
         if name not in invocations:
-            self._store.with_next.append([*self._saver.invocation, given])
+            self._store.deferred_operations.append([*self._saver.invocation, given])
             if reopened:  # later runs find the tools of this run only if it has a state
                 await self._store.commit([])
         open_calls = reopened.calls().open if reopened else {}
@@ -273,22 +281,21 @@ class _Invocation:
             self._saver, self._live_events, self._contexts, self._drain, earlier, decisions, self._timeout
         )
         is_paused = await self._stream(input, calls, context)
-        if (
-            self._steering.waiting and not is_paused
-        ):  # it has not been the model's turn, so the messages start a new one
+        if self._steering.waiting and not is_paused:
+            # User messages came with the decision, but the graph ended without calling the model. Start a new turn.
             self._steering.waiting = []
             input, given = await self._first_input(host_input)
-            self._store.with_next.append([*self._saver.invocation, given])
+            self._store.deferred_operations.append([*self._saver.invocation, given])
             await self._stream(input, calls, context)
         self._saver.limit_counters = None  # the counters are not part of the state
         if corrections := await self._unsaved_replies.finish():
             await self._store.commit([], corrections=corrections)
-        return await self._values(None)
+        return await self._state_at(None)
 
     async def _check_nodes(self) -> None:
-        """Compares the checkpoints at which the run goes on with the graph, and with the subgraphs that are nodes.
+        """Fails the run if the graph, or a subgraph that is a node, lacks a node that its checkpoint needs.
 
-        The checkpointer compares each other subgraph when it is called.
+        The checkpointer checks each other subgraph when that subgraph is called.
         """
         for namespace, saved in self._saver.unfinished():
             if (subgraphs := graphs_down_to(self._graph, namespace)) is not None:
@@ -299,8 +306,8 @@ class _Invocation:
         """Returns the resume values that the graph still needs."""
         decisions: Decisions = {}
         for id, decision in self._store.resume_values().items():
-            # A node can have used this decision and raised its next interrupt, which no person has seen yet. The
-            # decision must not count for that interrupt. It has the same id, or LangGraph accepts the first id for it.
+            # Skip a decision that its node has used before raising another interrupt. LangGraph would apply it to
+            # that next interrupt, which no person has seen yet.
             if id in self._store.state.superseded_interrupts:
                 continue
             interrupted_run = await find_run(
@@ -324,41 +331,48 @@ class _Invocation:
         return new_for_graph(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
-        """Returns the input that starts the graph, and the ids of the conversation's messages that it has got then."""
+        """Returns the input that starts a turn, and the ids of the conversation's messages that are new to the graph.
+
+        The input also repairs what the last run has left: it gets results for unfinished tool calls, and the partial
+        replies of stopped runs.
+        """
         if input is None and "messages" not in self._graph.channels:
             raise ValueError("the graph's state has no `messages`, so invoke needs an input")
         new, conversation = self._new_for_graph(), self._run.messages
         if input is None or _has_messages(input):
-            newest = self._newest()
-            state = await self._values(newest) if newest else {}
+            newest = self._newest_checkpoint()
+            state = await self._state_at(newest) if newest else {}
+            # Without an earlier `invoke`, a state can only have been copied, as `from_checkpointer` does.
             old = state["messages"] if _has_messages(state) else []  # an entrypoint can have any result, or none yet
             is_copied = not any(self._store.state.invocations.values())
             missing = missing_results(old, self._conversation)
             stopped = [] if missing else await stopped_replies(self._store, conversation, old)
-            lacking = {message["id"] for message in (*new, *stopped)}
+            lacking_ids = {message["id"] for message in (*new, *stopped)}
             if is_copied:  # readers may not have the calls of the old chat, so they get no results
-                lacking -= await covered_by_copy(self._saver) if newest else set()
+                lacking_ids -= await covered_by_copy(self._saver) if newest else set()
             else:
                 missing = await self._publish_missing_results(missing)
                 finished = {result.tool_call_id for result in missing if result.status != "error"}
                 await keep_writes(self._saver, self._graph.channels, finished)
             if input is None:
-                missed = [one for one in conversation if one["id"] in lacking]
+                missed = [one for one in conversation if one["id"] in lacking_ids]
                 input, messages = {}, from_conversation(missed, conversation)
             elif replaces_by_id(self._graph.channels.get("messages")):
                 messages = without_known(without_workers(input["messages"], old, is_from_worker), conversation, old)
-            else:  # such a state can forget a worker's reply that has been in the chat
+            else:  # this state may have dropped a subgraph's reply, so only those of subagents are left out
                 messages = without_workers(input["messages"], old, is_from_subagent)
             input = {**input, "messages": [*missing, *self._saver.rejected.replace_in_copy(messages)]}
             await self._close_subgraphs({result.tool_call_id for result in missing})
         if self._store.state.effects:
-            self._store.with_next.append(["effects", {}])
+            # A new turn begins, so forget the tool calls from before a rollback.
+            self._store.deferred_operations.append(["effects", {}])
         return input, [message["id"] for message in new]
 
     async def _close_subgraphs(self, closed: set[str]) -> None:
-        """Adds results for the calls of the subgraphs that were interrupted in the last run, and get no decision.
+        """Gives error results to the tool calls of subgraphs that paused in the last run, and get no decision.
 
-        Readers have seen these calls. A subgraph with `checkpointer=True` also gives them to its model again.
+        Readers have seen these calls. A subgraph with `checkpointer=True` also sends them to its model again.
+        `closed` has the ids of the calls that have a result already, and is updated.
         """
         state, thread_id = self._store.state, self._thread_id
         last_run = [run_id for run_id in self._store.run_ids if run_id not in self._store.own_runs][-1:]
@@ -368,9 +382,9 @@ class _Invocation:
                 continue
             messages = self._saver.load(saved.values["messages"])
             missing = missing_results(messages, self._conversation) if isinstance(messages, list) else []
-            if missing := await self._publish_missing_results(
-                [result for result in missing if result.tool_call_id not in closed]
-            ):
+            missing = [result for result in missing if result.tool_call_id not in closed]
+            missing = await self._publish_missing_results(missing)
+            if missing:
                 for result in missing:
                     result.id = str(uuid.uuid4())
                     closed.add(result.tool_call_id)
@@ -380,7 +394,10 @@ class _Invocation:
                 )
 
     async def _publish_missing_results(self, missing: list[ToolMessage]) -> list[ToolMessage]:
-        """Publishes the results that readers lack. A call that was cut off keeps no result from an earlier decision."""
+        """Publishes the tool results that readers lack, and returns `missing`.
+
+        If a call was started again and cut off, its result from an earlier decision is replaced by INTERRUPTED.
+        """
         execution, events = self._execution, []
         started = (await ReopenedInterrupts.read(self._saver)).calls().open if missing else {}
         calls = [call for message in self._conversation for call in message.get("toolCalls") or ()]
@@ -390,7 +407,7 @@ class _Invocation:
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != MISSING_RESULT:
                 continue
-            is_published = any(is_call(one["id"], call_id) for one in calls)  # that of a hidden reply is not
+            is_published = any(is_call(one["id"], call_id) for one in calls)  # false for a call of a hidden reply
             if is_published and not execution.calls.get(call_id):
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:
@@ -400,7 +417,7 @@ class _Invocation:
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""
         nodes = (self._live_events, calls, self._contexts, self._usage, self._limit_counters, self._saver.write_order)
-        # A node that a drain holds back has not begun for the later handlers.
+        # The drain handler comes first, so that the other handlers do not see a node that it holds back.
         handlers = [self._drain, HandlerGroup(*nodes, StreamEndCheck(self._live_events)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
         modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
@@ -434,7 +451,7 @@ class _Invocation:
             await calls.finish()
             return is_paused
         finally:
-            self._drain.writes_stored("")
+            self._drain.writes_stored("")  # the empty task id ends all nodes
             self._live_events.withdraw()
 
     def _publish_progress(self, value: Any) -> None:
@@ -447,12 +464,12 @@ class _Invocation:
         fields = {"id": interrupt.id, "reason": "input_required", "message": interrupt_text(interrupt.value)}
         if call_id:
             fields["toolCallId"] = call_id
-        self._execution.add_note({"interrupt": with_metadata(fields, self._needs)})
+        self._execution.add_note({"interrupt": with_metadata(fields, self._interrupt_metadata)})
 
-    def _newest(self) -> str | None:
+    def _newest_checkpoint(self) -> str | None:
         return self._store.state.newest_checkpoint(self._thread_id)
 
-    async def _values(self, checkpoint_id: str | None) -> dict[str, Any]:
+    async def _state_at(self, checkpoint_id: str | None) -> dict[str, Any]:
         """Returns the state at a checkpoint, or the newest one."""
         settings = {"thread_id": self._thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
         values: dict[str, Any] = (await self._graph.aget_state({"configurable": settings})).values

@@ -1,7 +1,12 @@
 """Turns the messages of a graph into AG-UI events for the readers of its run.
 
-The text of a model streams at once. Only when its node ends is it known whether that text has become a message, so it
-can be withdrawn until then. Tool calls and corrections are stored with the node's writes.
+A model's text streams to readers at once. But only when its node ends is it known whether the node keeps that text as a
+message. Until then, the text can be withdrawn. Tool calls, results and corrections (edits of published messages) are
+not streamed: the checkpointer stores them with the node's writes.
+
+The *chat* is the `messages` of the outermost graph. A *worker* is a subgraph whose messages are not part of the chat.
+A *hidden* message is one that readers do not get, such as the reply of a model call with the tag `nostream`. A
+*namespace* is LangGraph's path of a node, `outer:TASK_ID|inner:TASK_ID`. Before the last `|` is that of its graph.
 """
 
 import threading
@@ -35,7 +40,7 @@ _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_a
 
 @dataclass
 class ReaderUpdate:
-    """What readers get together with a record."""
+    """The events and corrections that are stored in the same append as a checkpoint or a node's writes."""
 
     events: list[JsonObject] = field(default_factory=list)
     corrections: list[Correction] = field(default_factory=list)
@@ -54,7 +59,7 @@ class _Reply:
 
 
 class LiveEvents(BaseCallbackHandler):
-    """Streams the text of models. All other events are stored with the writes of their node, or never.
+    """The callback handler that streams the text of models. It also computes the events for the checkpointer.
 
     LangChain calls the methods that begin with `on_`, also from the threads of synchronous nodes.
     """
@@ -70,27 +75,26 @@ class LiveEvents(BaseCallbackHandler):
     ) -> None:
         self.published_result_ids: set[str | None] = set()
         """The ids of results that readers have from an earlier run."""
-        self._execution, self._unsaved_replies, self._subgraphs, self._hidden_messages = (
-            execution,
-            unsaved_replies,
-            subgraphs,
-            hidden_messages,
-        )
+        self._execution = execution
+        self._unsaved_replies = unsaved_replies
+        self._subgraphs = subgraphs
+        self._hidden_messages = hidden_messages
         self._lock = threading.RLock()
+        # A UUID is LangChain's `run_id` of a model call, a tool or a node. It is not the id of a runlog run.
         self._replies: dict[uuid.UUID, _Reply] = {}
-        self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph of each model call that readers do not see
-        self._nodes: dict[uuid.UUID, str] = {}
+        self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for each hidden model call
+        self._nodes: dict[uuid.UUID, str] = {}  # the namespace of each running node
         self._in_tools: set[uuid.UUID | None] = set()  # LangChain's runs of tools, and the runs inside them
         self._tracker = MessageTracker(subgraphs, hidden_messages)
         self._node_inputs: dict[str, MessagesByChannel] = {}  # the input of each node, by the id of its task
-        self._middleware_inputs: dict[
-            str, list[tuple[BaseMessage, VisibleMessage]]
-        ] = {}  # the messages that a hook of middleware has got
-        self._has_reply = False
+        # By task id: the messages that a middleware node has got, each with a copy that reveals in-place edits.
+        self._middleware_inputs: dict[str, list[tuple[BaseMessage, VisibleMessage]]] = {}
+        self._has_reply = False  # whether a node has kept a text as a reply
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         metadata = details.get("metadata") or {}
-        is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)  # it summarises, or checks
+        # The model calls of middleware summarize or check messages, so their replies are hidden.
+        is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)
         namespace = metadata.get("langgraph_checkpoint_ns", "")
         if TAG_NOSTREAM in (details.get("tags") or ()) or is_middleware:
             self._hidden_calls[run_id] = namespace.rpartition("|")[0]
@@ -137,11 +141,9 @@ class LiveEvents(BaseCallbackHandler):
             if run_id in self._in_tools:
                 self._subgraphs.record_in_tool(graph)
             state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})
-            with self._lock:
-                self._node_inputs[namespace.rpartition(":")[2]] = self._tracker.record_state(
-                    graph, {**state}, is_checkpoint=False
-                )
             node, _, task_id = namespace.rpartition(":")
+            with self._lock:
+                self._node_inputs[task_id] = self._tracker.record_state(graph, {**state}, is_checkpoint=False)
             if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
                 self._middleware_inputs[task_id] = [
                     (one, visible_form(one)) for one in messages if isinstance(one, BaseMessage)
@@ -154,7 +156,7 @@ class LiveEvents(BaseCallbackHandler):
                 reply.is_output |= reply.namespace == namespace
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
-        """A node that fails or pauses may run again. A ParentCommand only hands its result to the outer graph."""
+        """Withdraws the text of a node that fails or pauses, as it may run again. A ParentCommand is no failure."""
         if (namespace := self._nodes.pop(run_id, None)) and not isinstance(error, ParentCommand):
             self.withdraw(namespace)
 
@@ -177,7 +179,7 @@ class LiveEvents(BaseCallbackHandler):
             self._tracker.record_state(namespace, values, is_checkpoint=True)
 
     def record_results(self, namespace: str, results: list[ToolMessage]) -> None:
-        """Records the results of a tool, before its node writes them to any key."""
+        """Records the results of a tool as known, before its node writes them to a channel."""
         with self._lock:
             self._tracker.record_state(namespace, {"": results}, is_checkpoint=False)
 
@@ -207,7 +209,8 @@ class LiveEvents(BaseCallbackHandler):
         if task_path.endswith(START):  # the input of a graph
             self.record_writes(namespace, writes)
             return ReaderUpdate()
-        for _, value in writes:  # an earlier message can have results with the old ids
+        # Only the last message gets new tool call ids. Results can already refer to the ids of an earlier message.
+        for _, value in writes:
             last = value[-1] if isinstance(value, list) and value else value
             if isinstance(last, AIMessage):
                 ensure_call_ids(last)
@@ -228,9 +231,8 @@ class LiveEvents(BaseCallbackHandler):
         text, old = _newest_call(self._execution.branch["messages"], call_id)
         if not correction or not old:
             return []
-        if (
-            has_interrupted
-        ):  # it may raise an interrupt again, so its message must be found even if a snapshot has changed the text
+        if has_interrupted:
+            # The tool may interrupt again. Messages are found by their text, so use the transcript's current text.
             visible = correction.before._replace(text=text)
             correction = correction._replace(before=visible, after=visible)
         [call] = correction.before.calls
@@ -270,10 +272,10 @@ class LiveEvents(BaseCallbackHandler):
                 self._tracker.record_state(namespace, {"": reply}, is_checkpoint=False)
 
     def _mark_intermediate_replies(self, new: _Reply) -> None:
-        """Marks the replies that must not stay if the run stops, when another model call begins.
+        """When a model call begins, marks the replies that are intermediate work, and must go if the run stops.
 
-        The earlier texts of a node can be private. Parallel calls of one node, also through `Send`, are intermediate
-        work.
+        These are the finished replies of the same node, which can be private, and all replies of parallel calls of one
+        node, also through `Send`.
         """
         for other in self._replies.values():
             if other.namespace == new.namespace and other.graph_id:
@@ -283,9 +285,10 @@ class LiveEvents(BaseCallbackHandler):
         self._update_provisional()
 
     def _update_provisional(self) -> None:
-        """Updates the provisional texts, which are withdrawn if the run stops.
+        """Updates the set of provisional messages, which are withdrawn if the run stops.
 
-        A cancelled node never says which of its texts are messages. A chat keeps at most one of them.
+        A cancelled node never says which of its texts it would have kept. So in a chat, a text stays only if it is the
+        single candidate.
         """
         with self._lock:
             texts = [reply for reply in self._replies.values() if reply.message.started]
@@ -327,9 +330,11 @@ class LiveEvents(BaseCallbackHandler):
         return ReaderUpdate(events, changes.corrections)
 
     def _is_for_readers(self, namespace: str, written: WrittenMessage, *, is_streamed: bool) -> bool:
-        """Outside the chat, readers get the calls that are not hidden, and the streamed texts of a worker's model.
+        """Reports whether readers get an assistant message that a node has written.
 
-        Any other text can be the copy of a hidden reply. A streamed one under another key would look like a reply.
+        They get every message of the chat. Outside the chat, they get tool calls that are not hidden, and the streamed
+        texts of workers. A text that was not streamed could be the copy of a hidden reply. A streamed text in another
+        channel than `messages` would be mistaken for the reply.
         """
         visible = visible_form(written.message)
         if written.is_in_chat:
@@ -357,6 +362,7 @@ class LiveEvents(BaseCallbackHandler):
         return live.end(metadata) + [of_subagent(event, subagent) for event in events]
 
     def _take_replies(self, part_of_namespace: str) -> list[_Reply]:
+        """Removes and returns the replies whose namespace contains a string, such as a task id. "" matches all."""
         with self._lock:
             taken = [id for id, reply in self._replies.items() if part_of_namespace in reply.namespace]
             return [self._replies.pop(id) for id in taken]

@@ -1,7 +1,8 @@
 """Corrects messages that readers have got already, after a node has edited or removed them.
 
-The graph and the transcript have different ids for a reply, so a message is found by its old content. Withdrawals and
-calls that start again can change only the newest things. Every other change needs a MESSAGES_SNAPSHOT.
+A published event cannot change, so a correction adds events. The graph and the transcript have different ids for a
+reply, so the message is found by its old content. Small events can withdraw a text or a tool call, or send it again,
+but only near the end of the transcript. Every other change needs a MESSAGES_SNAPSHOT with the whole transcript.
 """
 
 from collections.abc import Sequence
@@ -23,14 +24,15 @@ class Correction(NamedTuple):
     """Its id in the graph."""
     before: VisibleMessage
     later: int
-    """The number of equal messages after it."""
+    """How many messages with the same content follow it. This tells equal messages apart."""
     after: VisibleMessage | None
+    """None if the message was removed."""
     content: Any = None
     """The new content, in LangChain's form."""
     started_calls: frozenset[str] = frozenset()
     """The calls that a failed run has begun. They keep the arguments that their tools got."""
     is_of_subagent: bool = False
-    """Whether it concerns only a subagent's message in this run. That of an earlier run is not worth a snapshot."""
+    """Whether to search only the subagent messages of this run. One of an earlier run would need a snapshot."""
 
 
 def correction_events(corrections: Sequence[Correction], transcript: list[JsonObject], run_id: str) -> list[JsonObject]:
@@ -43,6 +45,7 @@ def correction_events(corrections: Sequence[Correction], transcript: list[JsonOb
 
 
 def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> JsonObject | None:
+    """Returns the message of the transcript to which a correction applies."""
     before = correction.before
     if before.role == "user":
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
@@ -91,7 +94,8 @@ class _Edit:
         if not self._needs_snapshot:
             return self._events + self._new_calls
         messages = self._transcript
-        if len(to_bytes(messages)) > _MAX_SNAPSHOT_BYTES:  # runlog keeps a message that has the mark of an envelope
+        if len(to_bytes(messages)) > _MAX_SNAPSHOT_BYTES:
+            # Send placeholders for the unchanged messages. For this metadata, the server keeps the stored message.
             mark = {"role": "user", "content": "", "metadata": {"runlog.envelope": 1}}
             messages = [one if one["id"] in self._changed else {"id": one["id"], **mark} for one in messages]
         return [*self._events, {"type": "MESSAGES_SNAPSHOT", "messages": messages}, *self._new_calls]
@@ -114,7 +118,7 @@ class _Edit:
         if function == found["function"]:
             return
         results = [one for one in self._transcript if one.get("toolCallId") == found["id"]]
-        if results:  # a START would begin another call
+        if results:  # after a result, TOOL_CALL_START would add a call instead of replacing it
             self._needs_snapshot = True
         elif call:
             self._events += call.events(message["id"])
@@ -145,6 +149,7 @@ class _Edit:
             self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]
 
     def _remove(self, message: JsonObject) -> bool:
+        """Removes a message, and returns whether the transcript still had it."""
         count = len(self._transcript)
         self._transcript = [one for one in self._transcript if one is not message]
         return len(self._transcript) < count

@@ -1,6 +1,10 @@
 """Finds the new messages in the writes of a node, and the messages that it has edited or removed.
 
-A node often returns old messages together with new ones, and subgraphs copy them. Readers must get each only once.
+A node often returns old messages together with new ones, and subgraphs copy them. Readers must get each message only
+once. So `MessageTracker` keeps a copy of every message that it has seen, and compares each write with these copies.
+
+A *channel* is a key of a graph's state. The *chat* is the channel `messages` of the outermost graph. A *hidden* message
+is one that readers have not got, such as a draft. A `Correction` edits or removes a message that readers have.
 """
 
 import dataclasses
@@ -24,7 +28,7 @@ from ._message_corrections import Correction
 from ._subagents import Subgraphs
 
 Key = str | int
-"""The id of a message, or the identity of a dictionary or tuple that has none."""
+"""The id of a message. For a dictionary or tuple without an id, it is Python's `id()` of that object."""
 
 MessagesByChannel = dict[str, dict[Key, VisibleMessage]]
 """The messages of a state, by channel."""
@@ -40,7 +44,7 @@ class _Entry:
     namespace: str
     channel: str
     is_in_chat: bool
-    item: object = None  # keeps an identity in use
+    item: object = None  # keeps the object alive whose `id()` is the key
 
     @property
     def graph(self) -> str:
@@ -78,7 +82,7 @@ class MessageTracker:
     def __init__(self, subgraphs: Subgraphs, hidden_messages: HiddenMessages) -> None:
         self._subgraphs, self._hidden_messages = subgraphs, hidden_messages
         self._entries: dict[Key, _Entry] = {}
-        self._converted: set[Key] = set()
+        self._converted: set[Key] = set()  # messages without an id whose converted copy was found
 
     def __contains__(self, message: object) -> bool:
         return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
@@ -104,9 +108,10 @@ class MessageTracker:
     def write(
         self, namespace: str, writes: Sequence[tuple[str, Any]], read: MessagesByChannel, reply_ids: set[Any]
     ) -> Changes:
-        """Records the writes of a node that has `read` some messages, and returns what they change for readers.
+        """Records the writes of a node, and returns what they change for readers.
 
-        `reply_ids` has the ids of its models' replies. These messages are new, even if a provider reuses an id.
+        `read` has the messages in the node's input. `reply_ids` has the ids of the replies of its model calls. These
+        replies always count as new, because a provider can reuse an id.
         """
         changes, graph = Changes(), _graph(namespace)
         updates: dict[Key, _Entry] = {}
@@ -128,12 +133,13 @@ class MessageTracker:
                 elif is_chat and (self._is_hidden(old) or (is_subagents_text and key == last)):
                     # The node moves a hidden message, or the final text of a subagent, into the chat.
                     changes.new.append(WrittenMessage(message, channel, is_chat))
-                    if _is_text(old.visible):  # it has become a reply
+                    if _is_text(old.visible):  # remove the subagent's copy of the text
                         changes.corrections.append(Correction(str(key), old.visible, 0, None, is_of_subagent=True))
                 elif self._is_hidden(old) or (is_subagents_text and not (is_chat or subagent)):
-                    self._hidden_messages.add(entry.visible)  # the chat lacks it
+                    self._hidden_messages.add(entry.visible)  # it stays outside the chat
                 else:
                     entry.is_in_chat = old.is_in_chat = old.is_in_chat or is_chat
+                    # Readers have this message. Check whether the node has edited it.
                     # A node that returns what it has read does not undo the edit of a parallel node.
                     if before.get(key) == entry.visible or not old.belongs_to(graph, channel):
                         continue
@@ -159,7 +165,7 @@ class MessageTracker:
         return self.write(namespace, [*values.items()], {}, set())
 
     def replaced_result(self, namespace: str, result: BaseMessage) -> Correction | None:
-        """Returns the correction if middleware has made another message for the result that a tool has returned."""
+        """Returns a correction if middleware has replaced the published result of a tool with `result`."""
         visible, graph = visible_form(result), _graph(namespace)
         for key, entry in reversed(self._entries.items()):
             if any(call.id == visible.call_id for call in entry.visible.calls):
@@ -169,7 +175,7 @@ class MessageTracker:
         return None
 
     def current_call(self, call_id: str, edit: JsonObject | None) -> Correction | None:
-        """Returns the correction that shows the last call with an id as the graph has it, or with a reviewer's edit."""
+        """Returns a correction that sets the newest tool call with an id to the graph's version, or to `edit`."""
         for entry in reversed(self._entries.values()):
             if call := next((call for call in entry.visible.calls if call.id == call_id), None):
                 if self._is_hidden(entry):
@@ -195,6 +201,7 @@ class MessageTracker:
         return not entry.is_in_chat and _is_text(entry.visible) and bool(self._subgraphs.subagent_at(entry.namespace))
 
     def _without_id(self, visible: VisibleMessage) -> Key | None:
+        """Returns the key of a known message without an id that equals `visible`, and has no converted copy yet."""
         keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.visible == visible)
         return next((key for key in keys if key not in self._converted), None)
 
@@ -208,10 +215,12 @@ class MessageTracker:
         return Correction(str(key), before, later, visible_form(message), message.content)
 
     def _retracted(self, before: list[Key], value: Any, written: Collection[Key]) -> list[Key]:
-        """Returns the messages that a write takes back, as a guardrail does.
+        """Returns the removed messages that readers must lose, too, such as a reply that a guardrail has blocked.
 
-        Most removals only shorten the prompt, and readers keep these messages. Two kinds count as taken back: the end
-        of the last turn if all messages before it stay, and a text of the last turn if its user message stays.
+        Most removals only shorten the prompt, and readers keep those messages. There are two exceptions:
+
+        - The write removes the end of the last turn, and keeps all messages before that end.
+        - The write removes an assistant text of the last turn, and keeps the user message of that turn.
         """
         removed = {item.id for item in _items(value) if isinstance(item, RemoveMessage)}
         if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):
@@ -221,7 +230,8 @@ class MessageTracker:
         roles = [self._entries[key].visible.role for key in before]
         turn_start = max((n for n, role in enumerate(roles) if role == "user"), default=0)
         first = min(before.index(key) for key in gone)
-        if first >= turn_start and gone == set(before[first:]) and set(roles[:first]) - {"system"}:
+        removes_only_end = first >= turn_start and gone == set(before[first:])
+        if removes_only_end and any(role != "system" for role in roles[:first]):
             return before[first:]
         if before[turn_start] in gone:
             return []
@@ -251,7 +261,7 @@ class MessageTracker:
 
 @functools.lru_cache
 def _is_message(cls: type) -> bool:
-    """Each node gets all messages, and `isinstance` is slow for the classes of pydantic."""
+    """Reports whether a class is a real message. It is cached, because `isinstance` is slow for pydantic's classes."""
     return issubclass(cls, BaseMessage) and not issubclass(cls, RemoveMessage)
 
 
@@ -271,7 +281,7 @@ def _items(value: Any) -> list[Any]:
 
 
 def _converted(item: Any) -> list[BaseMessage]:
-    """Nodes may return `{"role": …}` or `(role, text)` instead of a message."""
+    """Converts `{"role": …}` or `(role, text)` to a list with one message. For other values, the list is empty."""
     try:
         return [message for message in convert_to_messages([item]) if not isinstance(message, RemoveMessage)]
     except (ValueError, KeyError, TypeError, NotImplementedError):

@@ -24,7 +24,7 @@ async def stopped_replies(
     execution = store.execution
     replies = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
     found: list[JsonObject] = []
-    parallel: dict[str, set[str]] = {}  # by run
+    parallel: dict[str, set[str]] = {}  # the result of `_parallel_texts` for each run
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
             break
@@ -45,14 +45,17 @@ async def stopped_replies(
 
 
 async def _parallel_texts(store: StateStore, run_id: str) -> set[str]:
-    """Returns the ids of the texts that the cluster has closed, if there are several. None of them is the reply then.
+    """Returns the ids of the texts that were still streaming when a run stopped, if there are several.
 
-    A living host withdraws such texts. The END of a finished text has a step record behind it.
+    None of several parallel texts counts as the reply. A live host withdraws them. If the host has died, the cluster
+    ends them. Those END events are at the very end of the log, whereas a step record follows the END of a finished
+    text.
     """
     envelopes, offset = await read_other_events(store.execution.nodes, run_id)
     closed = set()
     for stored in reversed(envelopes):
         event, offset = stored["event"], offset - 1
+        # Stop at a gap in the offsets, or at a step record, which is a RAW event.
         if stored["offset"] != offset or event["type"] == "RAW":
             break
         if event["type"] == "TEXT_MESSAGE_END" and event.get("metadata") != WITHDRAWN and "subagentRunId" not in event:

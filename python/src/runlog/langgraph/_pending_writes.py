@@ -1,7 +1,8 @@
 """Keeps the writes of finished tools if a new turn begins before their superstep of the graph has ended.
 
-LangGraph drops all writes of such a superstep. But the model gets the results of these tools, and a result can say that
-a file exists.
+A superstep is one round of parallel nodes. If it does not end, for example because a user sends a message instead of an
+approval, LangGraph drops all its writes. But the model still gets the results of the finished tools. A result could say
+that a file was written while the state lacks that file. So this module stores those writes again.
 """
 
 import copy
@@ -19,7 +20,7 @@ from ._private_api import MISSING, NO_TASK
 
 
 async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Collection[str]) -> None:
-    """Lets the outer graph apply the writes of some calls before its next input. A second call changes nothing."""
+    """Makes the outer graph apply the writes of some tool calls before its next input. It is idempotent."""
     thread_id = saver.store.execution.held_run.thread_id
     if not call_ids or not (saved := await saver.aget_tuple({"configurable": {"thread_id": thread_id}})):
         return
@@ -55,13 +56,13 @@ def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:
 def _is_data(name: str) -> bool:
     """Reports whether a channel has the app's data.
 
-    The input brings the results for `messages`. The other excluded names are those of LangGraph's edges and tasks.
+    `messages` is excluded because the next input has the tool results. The other excluded names are LangGraph's own.
     """
     return name != "messages" and ":" not in name and not name.startswith("__")
 
 
 def _accepts(channel: object, value: Any, updates: list[Any]) -> bool:
-    """Tries updates on a copy of a channel. They can have failed the superstep, and would fail each later turn."""
+    """Reports whether a copy of a channel accepts the updates. Updates that raise would fail each later turn."""
     if not isinstance(channel, BaseChannel):
         return False
     try:

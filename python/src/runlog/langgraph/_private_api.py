@@ -1,4 +1,7 @@
-"""All private names of LangGraph and LangChain that this package uses. The import fails if one of them is missing."""
+"""Isolates all uses of private names of LangGraph and LangChain, including the monkey-patches of their classes.
+
+The `require` calls check these names during the import, so that an incompatible version fails early and clearly.
+"""
 
 import copy
 import dataclasses
@@ -129,7 +132,7 @@ def writer_in(config: RunnableConfig) -> Any:
 
 
 def set_writer(config: RunnableConfig, writer: Any) -> None:
-    """Replaces that function for the code that gets a config."""
+    """Replaces the function of `writer_in` in a config."""
     config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SEND: writer}
 
 
@@ -181,16 +184,17 @@ def continue_at_checkpoints(
     is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
     check_nodes: Callable[[Any, CheckpointTuple, Collection[str], Collection[str]], None],
 ) -> None:
-    """Makes the graphs with a class of checkpointers go on at their checkpoints as if the host had not changed.
+    """Patches LangGraph's loop, so that a graph continues at its checkpoint as if the host had not changed.
 
-    LangGraph would run the finished nodes of a subgraph and a finished `error_handler` again, and readers would get
-    their messages twice. It would also begin to count `recursion_limit` again. It has no hook for any of this.
-    `first_step` gets the checkpointer and a namespace, and returns the step at which that count has begun.
+    The patch applies to graphs whose checkpointer is an instance of `saver`. It prevents three problems:
 
-    A subgraph with `checkpointer=True` that has not begun would resume its previous call, and so ignore its input.
-    `is_new_call` gets the checkpointer, the subgraph's config and the metadata of its newest checkpoint.
+    - The finished nodes of a subgraph, and a finished `error_handler`, would run again and repeat their messages.
+    - `recursion_limit` would count from zero again. `first_step(checkpointer, namespace)` returns the superstep at
+      which the count has begun.
+    - A subgraph with `checkpointer=True` that has not begun would resume its previous call, and ignore its input.
+      `is_new_call(checkpointer, config, metadata of the newest checkpoint)` detects that case.
 
-    `check_nodes` gets the checkpointer, the checkpoint at which a subgraph goes on, and its nodes and channels.
+    `check_nodes(checkpointer, checkpoint, nodes, channels)` raises if a subgraph lacks a node that it needs.
     """
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:

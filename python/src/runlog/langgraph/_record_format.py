@@ -1,10 +1,15 @@
 """How operations on a graph's state are written into step records.
 
-The text in a record is the Base64 of a raw DEFLATE stream. Its preset dictionary is the last 32 KiB of the inflated
-texts before it, because checkpoints differ little. So the texts of a branch can only be read in their order.
+An operation, such as `["checkpoint", ...]`, is a list with serialized values in it. Checkpoints differ little, so they
+are made small in two stages:
 
-The inflated text is a line of JSON, `[pieces, operations]`, and then the bytes of the new pieces. In `pieces`, a number
-is the length of a piece of bytes, and an array is a group. In `operations`, a value is `[type, number of its piece]`.
+1. `Pieces` deduplicates the values. It cuts them into numbered *pieces*: bytes, or groups of other pieces. In an
+   operation, a value becomes `[type, number of its piece]`.
+2. The operations and the new pieces of a record are compressed into one *text*: the Base64 of a raw DEFLATE stream. Its
+   preset dictionary is the last 32 KiB of the inflated texts before it. So texts can only be read in order.
+
+An inflated text is a line of JSON, `[pieces, operations]`, and then the bytes of the new pieces. In `pieces`, a number
+is the length of a piece of bytes, and an array is a group.
 """
 
 import base64
@@ -22,6 +27,7 @@ StoredValue = list[Any]
 """A value in an operation that was read: its type for LangGraph's serializer, and the number of its piece."""
 
 _WINDOW = 1 << 15
+_BYTES_PER_NUMBER = 8  # an estimate for a piece's number in JSON
 _LAST_BLOCK = b"\x03\x00"  # an empty block that ends a DEFLATE stream
 _MEMORY_LEVEL = 5  # a deflater then has 150 KB
 _PIECE_BYTES_PER_RECORD = 1 << 19  # an append has room for a record of this size beside a large tool result
@@ -72,7 +78,7 @@ class RecordFormat:
         pieces = self._pieces.all[self._stored_pieces : self._next_pieces()]
         shapes = self._splitter.encode([len(piece) if isinstance(piece, bytes) else piece for piece in pieces])
         plain = b"".join([f"[{shapes},{operations}]\n".encode(), *(one for one in pieces if isinstance(one, bytes))])
-        # To read a dictionary costs far more than to compress a text. So one deflater goes on from text to text.
+        # Loading a dictionary costs far more than compressing a text, so the deflater is reused if possible.
         deflater = self._deflater or zlib.compressobj(wbits=-15, memLevel=_MEMORY_LEVEL, zdict=self._window)
         deflated = deflater.compress(plain) + deflater.flush(zlib.Z_SYNC_FLUSH) + _LAST_BLOCK
         self._deflater, self._encoded = None, _Encoded(base64.b64encode(deflated).decode(), plain, deflater)
@@ -106,7 +112,7 @@ class RecordFormat:
         pieces, size = self._pieces.all, 0
         for number in range(self._stored_pieces, len(pieces)):
             piece = pieces[number]
-            size += len(piece) if isinstance(piece, bytes) else 8 * len(piece)
+            size += len(piece) if isinstance(piece, bytes) else _BYTES_PER_NUMBER * len(piece)
             if size > _PIECE_BYTES_PER_RECORD:
                 return number
         return len(pieces)

@@ -1,4 +1,4 @@
-"""Notices that a deploy has removed or renamed a node with which a run must go on.
+"""Notices that a deploy has removed or renamed a node with which a run must continue.
 
 LangGraph ignores such a node. The run would complete without the rest of its work.
 """
@@ -15,7 +15,7 @@ from ._private_api import TASKS
 
 
 def divergence(saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> RunlogError | None:
-    """Returns the error for a graph that cannot go on from a checkpoint."""
+    """Returns the error `steps_diverged` if a checkpoint needs a node or an edge that the graph lacks."""
     pending = [*saved.checkpoint["channel_values"].items()]
     pending += [(channel, value) for _, channel, value in saved.pending_writes or ()]
     for lacking in _lacking(pending, nodes, channels):
@@ -43,5 +43,5 @@ def _lacking(pending: list[tuple[str, Any]], nodes: Collection[str], channels: C
 
 
 def _has_finished_source(value: Any) -> bool:
-    """A write has one name, and a checkpoint a set of names. The edge to a deferred node has a flag beside that set."""
+    """Reports whether a source of a join has finished. `value` is a name, a set of names, or `(set, flag)`."""
     return bool(value[0] if isinstance(value, list | tuple) and value else value)

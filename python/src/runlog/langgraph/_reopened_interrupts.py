@@ -1,8 +1,9 @@
 """Handles an interrupt that is open again, because the run that resumed it has failed, was cancelled or was lost.
 
-With the same decisions, the graph continues where that run has stopped. With other decisions, the state is taken back
-to the interrupt. What tools have done since then cannot be undone. The state keeps it as `effects` until the graph has
-the results of these calls.
+Example: a person approves a tool call, the run fails, and the person decides again. With the same decisions, the graph
+continues where the failed run has stopped. With other decisions, the state is rolled back to the interrupt (the
+operation `take_back`). What tools have done since then cannot be undone. The state keeps these tool calls as *effects*
+until the graph has their results. Here, a *failed* run is also one that was cancelled or lost.
 
 A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled interrupt, `"reject"`, `{"type":
 "reject"}`, or an `approved` that is `false`, `null`, `0` or `""`. For a tool that is not in `no_repeat`, `false`,
@@ -37,8 +38,11 @@ class ReopenedInterrupts:
         self.run_ids = [*self._decisions]
         """The runs since the interrupt, up to this one."""
         history = self._store.history
-        self._start = next((n for n, change in enumerate(history) if change.run_id in self._decisions), len(history))
-        self._state_at_interrupt = self._store.state_before(self._start)
+        # The index of the first change after the interrupt.
+        self._first_after_interrupt = next(
+            (n for n, change in enumerate(history) if change.run_id in self._decisions), len(history)
+        )
+        self._state_at_interrupt = self._store.state_before(self._first_after_interrupt)
         self.checkpoint_id = self._state_at_interrupt.newest_checkpoint(self._execution.held_run.thread_id)
         """The checkpoint of the outer graph at the interrupt."""
 
@@ -51,9 +55,9 @@ class ReopenedInterrupts:
         return cls(saver, await store.lineage.failed_at_end(run_ids, store.state.raised_in))
 
     async def prepare(self, live_events: LiveEvents) -> "ReopenedInterrupts":
-        """Stores what the state and the readers need before the graph continues. It returns the new comparison."""
+        """Rolls back or restores the state if the decisions require it. It returns an object for the new state."""
         store = self._store
-        if self._is_changed() and (run_id := await self._run_with_same_decisions()):
+        if self._decisions_differ() and (run_id := await self._run_with_same_decisions()):
             await store.commit([["bring_back", run_id]])
             return await (await ReopenedInterrupts.read(self._saver))._continue_or_take_back(live_events)
         return await self._continue_or_take_back(live_events)
@@ -62,33 +66,38 @@ class ReopenedInterrupts:
         """Returns the calls that have begun since the interrupt."""
         calls = StartedCalls(self._state_at_interrupt.effects, self._values_at_interrupt(), self._saver.load)
         held_run = self._execution.held_run
-        for change in self._store.history[self._start :]:
+        for change in self._store.history[self._first_after_interrupt :]:
             decisions, own = self._decisions[change.run_id], change.run_id == held_run.run_id
             calls.read(change._replace(run_id=held_run.first_run_id) if own else change, decisions, own=own)
         return calls
 
     def is_overtaken(self, interrupt_id: str) -> bool:
         """Returns whether the graph has had another turn, without a decision, since it raised an interrupt."""
-        is_about_call = interrupt_id in self._store.about_calls
+        is_about_call = interrupt_id in self._store.tool_call_interrupts
         if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
             return True  # the interrupted run can have invoked the graph again
-        last_turn = self._store.history[self._start - 1].run_id
+        last_turn = self._store.history[self._first_after_interrupt - 1].run_id
         return self._store.state.raised_in[interrupt_id] not in (last_turn, *self.run_ids)
 
-    def _is_changed(self) -> bool:
+    def _decisions_differ(self) -> bool:
         return not all(are_equal(decisions, self._store.decisions()) for decisions in self._failed.values())
 
     async def _run_with_same_decisions(self) -> str | None:
-        """Returns a run with the decisions of this one that was taken back, unless a tool has begun since then.
+        """Returns a rolled-back run with the same decisions as this run, unless a tool has begun since the rollback.
 
-        Nodes get new ids after the graph has gone back. Only in that run's state do their steps have the same names.
+        Restoring that run's state lets this run reuse its steps. After a rollback, nodes get new task ids, and so their
+        steps get other names.
         """
         store = self._store
         assert store.lineage is not None
-        later, interrupt_change = store.history, store.history[self._start - 1]
-        for run_id, history in reversed([*store.taken_back.items()]):
-            has_tools = any("begin" in change.record for change in later[self._start :])
-            if has_tools or len(history) <= self._start or history[self._start - 1] is not interrupt_change:
+        later, interrupt_change = store.history, store.history[self._first_after_interrupt - 1]
+        for run_id, history in reversed([*store.histories_before_rollback.items()]):
+            has_tools = any("begin" in change.record for change in later[self._first_after_interrupt :])
+            if (
+                has_tools
+                or len(history) <= self._first_after_interrupt
+                or history[self._first_after_interrupt - 1] is not interrupt_change
+            ):
                 break
             if are_equal(await store.lineage.failed_decisions(run_id, store.state.raised_in), store.decisions()):
                 return run_id
@@ -99,12 +108,12 @@ class ReopenedInterrupts:
         """Takes the state back to the interrupt if the decisions have changed. Otherwise the graph continues."""
         store = self._store
         is_new = not store.state.invocations.get(self._execution.held_run.run_id)
-        unrecorded = dict(self._unrecorded()) if is_new else {}
-        if self._is_changed():
+        unrecorded = dict(self._effects_outside_state()) if is_new else {}
+        if self._decisions_differ():
             effects = unrecorded | {
                 call_id: asdict(started) for call_id, started in self.calls().before_interrupt.items()
             }
-            interrupted_run_id = store.history[self._start - 1].run_id
+            interrupted_run_id = store.history[self._first_after_interrupt - 1].run_id
             await store.commit(
                 [["take_back", interrupted_run_id], ["effects", effects], *self._keep_taken_back_messages()]
             )
@@ -132,7 +141,7 @@ class ReopenedInterrupts:
             if not isinstance(values.get("messages"), list):
                 yield from map(load, self._state_at_interrupt.written(thread, namespace, "messages"))
 
-    def _unrecorded(self) -> Iterator[tuple[str, JsonObject]]:
+    def _effects_outside_state(self) -> Iterator[tuple[str, JsonObject]]:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
         for step in self._execution.journal.earlier.tools:
             if step.run_id not in self._store.run_ids and (outcome := step.outcome):
@@ -142,9 +151,9 @@ class ReopenedInterrupts:
                 yield call_id, effect | {"error": outcome.get("error")}
 
     def _keep_taken_back_messages(self) -> Iterator[Operation]:
-        """Yields operations that keep the messages that readers have got since the interrupt.
+        """Yields `untold` operations, which save the messages that readers have got since the interrupt.
 
-        These messages can describe further effects.
+        The checkpointer inserts them again after the rollback, because they can tell the model of further effects.
         """
         state, thread = self._store.state, self._execution.held_run.thread_id
         if [*self._failed][-1] not in self._execution.branch["runIds"]:
@@ -175,21 +184,25 @@ class ReopenedInterrupts:
         return added
 
     async def _publish_sibling_changes(self, live_events: LiveEvents) -> None:
-        """Publishes the messages that the state has from failed runs of other branches."""
+        """Publishes the messages that the state has from failed runs of other branches, which readers here lack.
+
+        The operation `shown` records that a change was published, so that it is published only once in a branch.
+        """
         branch, republished_in = set(self._execution.branch["runIds"]), self._store.state.republished_in
         if branch.issuperset(self._failed):
             return
         for namespace, values in self._paused(self._state_at_interrupt):
             live_events.record_state(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
-        for index, change in [*enumerate(self._store.history)][self._start :]:
+        for index, change in [*enumerate(self._store.history)][self._first_after_interrupt :]:
             is_published = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())})
-            whole = ReaderUpdate()
+            update = ReaderUpdate()
             for operation in change.operations:
                 match operation:
                     case ["writes", _, namespace, _, task_id, writes]:
                         written = [(channel, self._saver.load(value)) for _, channel, value in writes]
                     case ["tool_result", call, result]:
-                        namespace, task_id = call.partition(" ")[0].rpartition("|")[0], ""
+                        node_namespace = call.partition(" ")[0]  # the first part of the call's key
+                        namespace, task_id = node_namespace.rpartition("|")[0], ""
                         written = [("messages", results_in(self._saver.load(result)))]
                     case _:
                         continue
@@ -197,9 +210,9 @@ class ReopenedInterrupts:
                     live_events.record_writes(namespace, written)
                 else:
                     output = live_events.of_writes(namespace, written, task_id)
-                    whole = ReaderUpdate(whole.events + output.events, whole.corrections + output.corrections)
-            if whole.events or whole.corrections:
-                await self._store.commit([["shown", index]], whole.events, corrections=whole.corrections)
+                    update = ReaderUpdate(update.events + output.events, update.corrections + output.corrections)
+            if update.events or update.corrections:
+                await self._store.commit([["shown", index]], update.events, corrections=update.corrections)
 
 
 def _is_conversation(value: Any) -> bool:

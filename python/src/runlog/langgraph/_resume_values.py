@@ -1,6 +1,7 @@
 """Reads the decisions with which a run resumes the interrupts of a graph, and tells approvals from denials.
 
-If an older interrupt gets a payload that is no clear yes or no, the run fails only if it brings nothing else.
+A decision can be any JSON value, so `consent_in` recognizes the usual forms of yes and no. If a decision for an
+outdated interrupt is neither, the run fails only if it brings nothing else.
 """
 
 import json
@@ -22,7 +23,7 @@ def decisions_in(input: object) -> Decisions:
 
 
 def are_equal(first: Any, second: Any) -> bool:
-    """Compares JSON values. Python's `==` takes `true` for 1."""
+    """Compares JSON values strictly. Python's `==` would treat `true` and 1 as equal."""
     return json.dumps(first, sort_keys=True) == json.dumps(second, sort_keys=True)
 
 
@@ -51,10 +52,10 @@ def consent_in(payload: Any) -> bool | None:
 
 
 def forbids_effect(payload: Any, *, repeat: bool) -> bool:
-    """Returns whether a tool that has got this payload counts as one that has done nothing.
+    """Returns whether a payload is so clear a denial that its tool can be assumed to have done nothing.
 
-    A plain `false` can also choose between two actions, so it is not enough for a tool that must not run twice.
-    Nor is `{"approved": "false"}`, which a tool with `if payload["approved"]` treats as a yes.
+    A tool that must not run twice (`repeat` is false) needs an explicit denial. A plain `false` is not enough, as it
+    can choose between two actions. Nor is `{"approved": "false"}`, which `if payload["approved"]` treats as a yes.
     """
     is_explicit = payload.get("approved") != "false" if isinstance(payload, dict) else payload in (None, *_NO)
     return consent_in(payload) is False and (repeat or is_explicit)

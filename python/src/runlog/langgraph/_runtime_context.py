@@ -1,8 +1,11 @@
-"""Keeps what nodes and tools write into the runtime context, because a new host skips those that have finished.
+"""Stores what nodes and tools write into LangGraph's runtime context, the `context` object of `invoke`.
 
-The changes are operations of the graph's state, and a new host applies them in their order. If several nodes or tools
-run at the same time, nobody knows which one has written. A stored change is then incomplete until all have ended,
-because the one that runs again would make its part twice.
+Checkpoints do not contain that object, and a new host skips finished nodes and tools, so their changes would be lost.
+This module compares snapshots of the object, stores the differences, and applies them again on a new host.
+
+A stored entry is JSON: `{"by": its node or tool, "beside": [others that may have written], "changes": [...]}`. If the
+changes cannot be stored, `"lost"` has the reason instead. When several nodes or tools run at once, nobody knows which
+one has written. So the run fails if the last entry has a `beside`: that node would run again, and write twice.
 """
 
 import json
@@ -42,6 +45,7 @@ class _Work:
 
     title: str
     outer: "list[_Work]"
+    """The nodes and tools inside which it runs."""
     call_id: str | None = None
 
 
@@ -99,10 +103,10 @@ class RuntimeContexts(BaseCallbackHandler):
             changes = self._saver.store.state.context_changes
             stored = [one for run_id in self.run_ids for one in changes.get((run_id, self._invocation, namespace), ())]
             self._apply(context, stored)
-            self._watches[namespace] = _Watch(context, self._around(f"{namespace}|"))
+            self._watches[namespace] = _Watch(context, self._enclosing_work(f"{namespace}|"))
 
     def apply_to_root(self, stored: Sequence[Any]) -> None:
-        """Applies the changes of a tool that was taken back. They count as changes of the caller."""
+        """Applies to the outer graph's context the changes of a rolled-back tool. They are then stored as new ones."""
         with self._lock:
             if watch := self._watches.get(""):
                 self._apply(watch.context, stored)
@@ -110,7 +114,7 @@ class RuntimeContexts(BaseCallbackHandler):
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
             with self._lock:
-                work = _Work(f"node {details['name']}", self._around(namespace))
+                work = _Work(f"node {details['name']}", self._enclosing_work(namespace))
                 self._begin(self._nodes.setdefault(namespace, work))
 
     def end_node(self, task_id: str, writes: Sequence[tuple[str, Any]]) -> list[Operation]:
@@ -140,16 +144,16 @@ class RuntimeContexts(BaseCallbackHandler):
         """Watches a tool. After its end, the list has operations that must be stored next, also after an exception."""
         operations: list[Operation] = []
         with self._lock:
-            work = _Work(f"tool {name}", self._around(f"{namespace}|"), call_id)
+            work = _Work(f"tool {name}", self._enclosing_work(f"{namespace}|"), call_id)
             self._begin(work)
-        token, cut_off = _tools.set((*_tools.get(), work)), False
+        token, cut_off = _enclosing_tools.set((*_enclosing_tools.get(), work)), False
         try:
             yield operations
         except BaseException as error:
             cut_off = isinstance(error, GraphInterrupt) or not isinstance(error, Exception)
             raise
         finally:
-            _tools.reset(token)
+            _enclosing_tools.reset(token)
             with self._lock:
                 operations += self._end(work, cut_off=cut_off)
 
@@ -169,14 +173,19 @@ class RuntimeContexts(BaseCallbackHandler):
         except Exception as error:
             raise self._saver.store.execution.fail(context_lost(entry.get("by"), error)) from error
 
-    def _around(self, namespace: str) -> list[_Work]:
-        return [*_tools.get(), *(work for outer, work in self._nodes.items() if namespace.startswith(f"{outer}|"))]
+    def _enclosing_work(self, namespace: str) -> list[_Work]:
+        """Returns the running tools and nodes that enclose a namespace."""
+        return [
+            *_enclosing_tools.get(),
+            *(work for outer, work in self._nodes.items() if namespace.startswith(f"{outer}|")),
+        ]
 
     def _begin(self, work: _Work) -> None:
         self._check_for_changes()
         self._running.add(work)
 
     def _check_for_changes(self) -> None:
+        """Attributes new changes to the innermost running work. Work that waits for inner work does not write."""
         waiting = {outer for work in self._running for outer in work.outer}
         for watch in self._watches.values():
             watch.check_for_changes(self._running - waiting)
@@ -197,4 +206,5 @@ class RuntimeContexts(BaseCallbackHandler):
         return operations
 
 
-_tools: ContextVar[tuple[_Work, ...]] = ContextVar("runlog_context_tools", default=())
+# The tools inside which the current code runs, the outermost first.
+_enclosing_tools: ContextVar[tuple[_Work, ...]] = ContextVar("runlog_context_tools", default=())

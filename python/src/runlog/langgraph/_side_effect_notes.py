@@ -1,7 +1,9 @@
 """Gives the model the results of the tools that ran before a decision was changed.
 
-The graph's state is then taken back to the interrupt (see `_reopened_interrupts`), but the effects of the tools stay.
-The model must learn of them, or it could repeat them.
+Example: a person approves a payment, the tool pays, the run fails, and the person now denies it. The graph's state is
+rolled back to the interrupt (see `_reopened_interrupts`), but the payment stays. The model must learn of it, or it
+could pay again. Such a tool call is an *effect*: a dictionary with the fields of `StartedCall`. The effect is
+*settled*, and forgotten, when a node writes the message with its result.
 """
 
 from collections.abc import Iterable
@@ -18,7 +20,7 @@ from ._record_format import Operation
 
 
 def message_id_of(call_id: str, effect: JsonObject) -> str:
-    """Returns the id of the message with an effect's result. The effect is settled when a node writes that message."""
+    """Returns the id of the message with an effect's result. `settle_operations` recognizes the message by this id."""
     return f"{effect['run_id']}-{logged_id(call_id)}-effect"
 
 
@@ -35,7 +37,7 @@ def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[
 
 
 def overwrite(rejection: BaseMessage | JsonObject, result: ToolMessage) -> None:
-    """Changes a message in place, because its node has given it to the graph already."""
+    """Replaces a node's rejection of a tool call with the real result, in place: the graph has the object already."""
     for name in ("id", "content", "status", "artifact"):
         if isinstance(rejection, dict):
             rejection[name] = getattr(result, name)
@@ -44,16 +46,16 @@ def overwrite(rejection: BaseMessage | JsonObject, result: ToolMessage) -> None:
 
 
 def settle_operations(written: Iterable[Any], effects: dict[str, JsonObject]) -> list[Operation]:
-    """Returns a `settle` operation for each effect whose result a node writes. LangGraph has the writes in a deque."""
+    """Returns a `settle` operation for each effect whose result is among the writes of a node."""
     ids = {field_of(message, "id") for message in messages_in([*written])} if effects else set()
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 
 def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: list[BaseMessage]) -> bool:
-    """Inserts messages in place, after the last message before the interrupt and its results.
+    """Inserts rolled-back messages in place, after `last_id` (the last message before the interrupt) and its results.
 
-    It returns False if that is too early. Until the graph has added a message, a node may still treat the last one as
-    the subject of the interrupt.
+    It returns False if that is too early: `last_id` is still the last message, or its tool calls lack results. A node
+    may then still treat the last message as the subject of the interrupt.
     """
     ids = [field_of(message, "id") for message in messages]
     if last_id not in ids[:-1]:
@@ -69,7 +71,8 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
     if open_calls:
         return False
     new = [message for message in taken_back_messages if message.id is None or message.id not in ids]
-    while at == len(messages) and new and new[-1].type == "ai":  # a model must not get its own text as the last one
+    # A model's prompt must not end with an assistant message.
+    while at == len(messages) and new and new[-1].type == "ai":
         new.pop()
     messages[at:at] = new
     return True

@@ -1,7 +1,8 @@
-"""Rejects decisions for which a graph does not wait. LangGraph would ignore them without an error.
+"""Rejects decisions on interrupts for which the graph no longer waits. LangGraph would silently ignore them.
 
-A graph that waits gives its tool the call from the checkpoint of the interrupted run, whatever the conversation says
-now.
+A person could then believe that an approved tool call has run. An interrupt is stale if the graph has had another turn
+since then (it is *overtaken*), or if another branch has raised it. The conversation's version of the call does not
+matter: a graph that still waits gives its tool the call from the checkpoint.
 """
 
 from typing import Any
@@ -17,7 +18,7 @@ from ._state_store import StateStore
 async def check_decisions(
     graph: Pregel[Any, Any, Any, Any], store: StateStore, reopened: ReopenedInterrupts | None, *, has_messages: bool
 ) -> bool:
-    """Raises if the graph would ignore an approval, or all that the run brings. It stores nothing.
+    """Raises if the graph would ignore an approval, or an unclear decision that is all the run brings.
 
     It returns False if the run only closes older interrupts. The graph must not run then, because it would raise its
     open interrupts again.
@@ -26,10 +27,10 @@ async def check_decisions(
     decisions = store.decisions()
     overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}
     open_ids: set[str] = set()
-    if overtaken or store.replaced:
+    if overtaken or store.other_branch_decisions:
         state = await graph.aget_state({"configurable": thread})
         open_ids = {one.id for one in state.interrupts}
-    ignored = {id: overtaken[id] for id in overtaken if id not in open_ids} | store.replaced
+    ignored = {id: overtaken[id] for id in overtaken if id not in open_ids} | store.other_branch_decisions
     brings_more = has_messages or bool(decisions.keys() - ignored.keys())
     for id, decision in ignored.items():
         if consent := consent_in(decision):
@@ -38,7 +39,10 @@ async def check_decisions(
             raise outdated_error(id)
     store.resume_values()  # it raises for an approval that the middleware cannot take
 
-    approved = [id for id in decisions if id in store.about_calls and id not in ignored and consent_in(decisions[id])]
+    # An approved tool call needs a paused node. There is none if this is another graph, or if the node was renamed.
+    approved = [
+        id for id in decisions if id in store.tool_call_interrupts and id not in ignored and consent_in(decisions[id])
+    ]
     if reopened and approved:
         paused = await graph.aget_state({"configurable": thread | {"checkpoint_id": reopened.checkpoint_id}})
         if not paused.tasks:

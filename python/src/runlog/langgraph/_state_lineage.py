@@ -1,4 +1,9 @@
-"""Finds the chain of earlier runs whose step records make up the graph's state of a run."""
+"""Finds the chain of earlier runs whose step records make up the graph's state of a run.
+
+Each run stores only its changes of the state, as encoded operations in step records. The first such record of a run
+has the field `after`, which links to the run on which it builds. Following these links gives a *chain* of runs, and
+shows if one of them was deleted.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection
@@ -16,20 +21,16 @@ Chain = dict[str, list[JsonObject]]
 """The records of graphs and of tools by run, the oldest run first."""
 
 RunLink = list[Any]
-"""The field `after` of a record: the id of the run on which a run builds, and the number of texts of that run."""
+"""The field `after`: `[id of the previous run, how many of its records with operations count]`."""
 
 
 def encoded_operations(record: JsonObject) -> str:
-    """Returns the text of `Format` in a record, or an empty string."""
+    """Returns the compressed operations in a record (see `RecordFormat`), or an empty string."""
     return str(record["value"] if record.get("step", "").startswith(f"{GRAPH_STEP}#") else record.get("graph", ""))
 
 
 class StateLineage:
-    """The runs of a thread that have a graph's state.
-
-    The first text of a run has `after`: the run on which it builds, and the number of texts of that run. So a missing
-    run is noticed, and has a name.
-    """
+    """The runs of a thread that have stored a graph's state, in all branches."""
 
     def __init__(self, execution: Execution, runs: Chain) -> None:
         self._execution, self._runs = execution, runs
@@ -105,11 +106,14 @@ class StateLineage:
         while link:
             run_id, count = link
             records = [] if run_id in chain else self._runs.get(run_id, [])
-            texts = [index for index, record in enumerate(records) if encoded_operations(record)]
-            if len(texts) < (count or 1):
+            with_operations = [index for index, record in enumerate(records) if encoded_operations(record)]
+            if len(with_operations) < (count or 1):
                 raise _missing(run_id)
-            chain[run_id] = records[: texts[count]] if count and count < len(texts) else records
-            link = records[texts[0]].get("after")
+            if count and count < len(with_operations):  # the next run does not build on the later records
+                chain[run_id] = records[: with_operations[count]]
+            else:
+                chain[run_id] = records
+            link = records[with_operations[0]].get("after")
         return dict(reversed(chain.items()))
 
 

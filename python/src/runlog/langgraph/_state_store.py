@@ -1,4 +1,12 @@
-"""Reads the state of a graph from the step records of a branch, and adds to it."""
+"""Loads the state of a graph from the log, and appends changes to it.
+
+The state is stored as *operations*, such as `["checkpoint", ...]` or `["tool_result", ...]`, in step records. Loading
+applies the operations of all runs of the branch in order. A commit appends new operations, and then applies them.
+
+The operations of one record are compressed into one string (see `RecordFormat`). That string is the `value` of a record
+named `%graph#N`, or the field `graph` of a tool's record. It can be decoded only after all earlier strings, so appends
+happen one at a time. Commits that arrive during an append are batched into the next append.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -19,19 +27,23 @@ from ._record_format import Operation, RecordFormat
 from ._resume_values import Decisions, decisions_in
 from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
 
-_JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
-_MODEL_CALLS = 200  # and for this many outcomes of model calls
-# Between the last writes of a step and its checkpoint, LangGraph waits for no I/O. It needs fewer turns of the event
-# loop than these. The wait must have a limit, because LangGraph does not say when it makes no checkpoint.
+# These limits keep an append below the cluster's maximum, even if it also has the largest possible record.
+_MAX_BATCH_EVENTS = 500
+_MAX_BATCH_BYTES = 1 << 17
+_MAX_MODEL_CALLS_PER_APPEND = 200
+
+# For how many turns of the event loop the last writes of a superstep wait for its checkpoint, to share its append.
+# LangGraph does no I/O between the two, and needs fewer turns. It does not say when no checkpoint follows, so the wait
+# needs a limit.
 _TURNS_TO_CHECKPOINT = 12
 
 
 CounterUpdate = list[Any]
-"""An entry of a record's `counters`: the invocation, the namespace of a graph, and the counters by their names."""
+"""The counters of LangChain's call limit middleware: `[invocation name, graph namespace, {counter name: value}]`."""
 
 
 class Change(NamedTuple):
-    """A record of a graph or of a tool, and the operations in it."""
+    """One entry of the history: a step record, and the decoded operations in it."""
 
     run_id: str
     record: JsonObject
@@ -42,11 +54,14 @@ class Change(NamedTuple):
 class _Commit:
     """The content of one append."""
 
-    operations: list[Operation]
-    events: list[JsonObject]
-    record: JsonObject | None
-    corrections: Sequence[Correction]
-    counters: list[CounterUpdate]
+    operations: list[Operation] = field(default_factory=list)
+    events: list[JsonObject] = field(default_factory=list)
+    """The AG-UI events that readers get together with the operations."""
+    record: JsonObject | None = None
+    """The step record of a tool that carries the operations. Without it, they get a `%graph` record."""
+    corrections: Sequence[Correction] = ()
+    """Edits of messages that readers have already."""
+    counters: list[CounterUpdate] = field(default_factory=list)
     expects_checkpoint: bool = False
     stored: "asyncio.Task[None]" = field(init=False)
 
@@ -54,8 +69,14 @@ class _Commit:
         self._size = sum(len(to_bytes(event)) for event in self.events)
 
     def join(self, other: "_Commit") -> bool:
-        """Adds the next commit if that is possible. A tool has its own record, and a correction reads the run."""
-        is_full = len(self.events) + len(other.events) > _JOINED_EVENTS or self._size + other._size > _JOINED_BYTES
+        """Merges the next commit into this one, and returns whether that was possible.
+
+        A commit with a tool's record is never merged, because an append has one record for its operations. Corrections
+        are computed from the stored transcript, so they must wait until the events of this commit are stored.
+        """
+        is_full = (
+            len(self.events) + len(other.events) > _MAX_BATCH_EVENTS or self._size + other._size > _MAX_BATCH_BYTES
+        )
         if is_full or self.record or other.record or other.corrections:
             return False
         self.operations += other.operations
@@ -67,46 +88,55 @@ class _Commit:
 
 
 class StateStore:
-    """The graph's state in one run.
-
-    A text of `RecordFormat` is the `value` of a step record of its own, or the field `graph` of a tool's record.
-    """
+    """The graph's state as one run sees it. All calls of `invoke` and `checkpointer` in the run share one store."""
 
     def __init__(self, execution: Execution) -> None:
         self.execution = execution
+        self.invoking = False
+        """Whether `invoke` is running a graph. A run may invoke only one graph at a time."""
+
+        # The state, and the records from which it was computed.
         self.state = GraphState()
         self.history: list[Change] = []
-        """What the state is made of. The operation `take_back` removes the changes after a run."""
-        self.taken_back: dict[str, list[Change]] = {}
-        """Each history before a `take_back`, by its last run. The operation `bring_back` returns to it."""
+        """The records that make up the state, the oldest first."""
+        self.histories_before_rollback: dict[str, list[Change]] = {}
+        """The histories that were rolled back or replaced, by the id of their last run. See `_apply`."""
         self.format = RecordFormat()
-        self.with_next: list[Operation] = []
-        """Operations that are stored together with the next ones."""
-        self.model_calls: list[JsonObject] = []
-        """The outcomes of model calls that are stored with the next record. Any thread may add to the list."""
         self.hidden_messages = HiddenMessages()
-        self.own_runs = {execution.held_run.run_id}
-        """This run, and the failed runs that it retries. The history and the state have them all as this run."""
-        self.about_calls: set[str] = set()
-        """The interrupts in the run's `resume` that are about tool calls."""
-        self.replaced: Decisions = {}
-        """The decisions to those that another branch has raised. The graph does not get them."""
-        self.invoking = False
-        self.run_ids: list[str] = []
-        """The runs on which the state builds."""
+        """The messages of the state that readers have not got, such as drafts."""
+
+        # The runs that have written those records.
         self.lineage: StateLineage | None = None
-        # The requests of HumanInTheLoopMiddleware, by the ids of their interrupts.
-        self._reviews: dict[str, JsonObject] = {}
-        self._lock = asyncio.Lock()
-        self._waiting: _Commit | None = None  # the newest commit, until its append begins
-        self._after: RunLink | None = None
-        self._count = 0  # of the texts in this run
+        """None until `load` has finished."""
+        self.run_ids: list[str] = []
+        """The runs whose records were loaded, the oldest first."""
+        self.own_runs = {execution.held_run.run_id}
+        """This run, and the failed runs that it retries. The history attributes all their records to this run."""
+
+        # The interrupts that this run resumes, by their ids.
+        self.tool_call_interrupts: set[str] = set()
+        """The interrupts that concern a tool call, for example to approve it."""
+        self.other_branch_decisions: Decisions = {}
+        """The decisions on tool call interrupts that another branch has raised. The graph does not get them."""
+        self._reviews: dict[str, JsonObject] = {}  # the review requests of HumanInTheLoopMiddleware
+
+        # What the next append will store.
+        self.deferred_operations: list[Operation] = []
+        """Operations that need no append of their own. They go in front of the operations of the next commit."""
+        self.model_calls: list[JsonObject] = []
+        """Step records of finished model calls, with their token usage. Any thread may add to the list."""
+        self._open_batch: _Commit | None = None  # the newest commit, until its append begins
+        self._lock = asyncio.Lock()  # held during the load and during each append
+
+        # The first record of this run links to the previous run, so that a reader notices a missing run.
+        self._previous_run: RunLink | None = None
+        self._record_count = 0  # how many records with operations this run has stored
 
     async def load(self) -> None:
-        """Reads the branch, if this has not happened yet.
+        """Computes the state from the records of the branch. Only the first call does anything.
 
-        A run that decides on an interrupt again builds on the run with the last decision, even if that run is in
-        another branch.
+        An interrupt is open again if the run that resumed it has failed. That run can be in a sibling branch. This run
+        then loads the records of that run, because it must know which tools have run there.
         """
         async with self._lock:
             if self.lineage:
@@ -117,22 +147,26 @@ class StateStore:
             self.own_runs = lineage.own_runs
             chain = lineage.of_branch()
             self._build(chain)
-            may_decide_again = self.own_runs.isdisjoint(chain) and self.decisions()
-            if may_decide_again and (other := await lineage.of_sibling_run(chain, self.state.raised_in)):
-                self._build(other)
+            has_stored_nothing = self.own_runs.isdisjoint(chain)
+            if has_stored_nothing and self.decisions():
+                sibling_chain = await lineage.of_sibling_run(chain, self.state.raised_in)
+                if sibling_chain:
+                    self._build(sibling_chain)
             self.lineage = lineage
 
     def decisions(self) -> Decisions:
-        """Returns the decisions that this run brings for the graph."""
+        """Returns the decisions in this run's input that are for interrupts of the graph in this branch."""
         decisions = decisions_in((self.execution.journal.started or {}).get("input"))
         return {
-            id: decision for id, decision in decisions.items() if id in self.state.raised_in and id not in self.replaced
+            id: decision
+            for id, decision in decisions.items()
+            if id in self.state.raised_in and id not in self.other_branch_decisions
         }
 
     def resume_values(self) -> Decisions:
-        """Returns `decisions` with approvals in the form that the graph reads.
+        """Returns `decisions` with approvals converted to the format of HumanInTheLoopMiddleware.
 
-        The run fails if one has no such form.
+        The run fails if an approval cannot be converted.
         """
         try:
             return {
@@ -143,7 +177,7 @@ class StateStore:
             raise self.execution.fail(error) from None
 
     def state_before(self, index: int) -> GraphState:
-        """Returns the state before a change of the history."""
+        """Computes the state as it was before `history[index]`."""
         state = GraphState()
         for change in self.history[:index]:
             for operation in change.operations:
@@ -160,63 +194,66 @@ class StateStore:
         counters: Sequence[CounterUpdate] = (),
         expects_checkpoint: bool = False,
     ) -> None:
-        """Stores operations in one append with events, and applies them. They become part of `record` if it is given.
+        """Stores operations and events in one append, and applies the operations. `_Commit` explains the arguments.
 
-        Nodes that finish during an append share the next one. With `expects_checkpoint`, so does a checkpoint that
-        follows at once. The append goes on if the caller is cancelled, because the next text can only be read after
-        this one.
+        With `expects_checkpoint`, the append waits briefly so that the next checkpoint can share it. The append
+        continues if the caller is cancelled, because later records could not be decoded without this one.
         """
         commit = _Commit(
-            [*self.with_next, *operations], [*events], record, corrections, [*counters], expects_checkpoint
+            [*self.deferred_operations, *operations], [*events], record, corrections, [*counters], expects_checkpoint
         )
-        self.with_next = []
-        if not (self._waiting and self._waiting.join(commit)):
+        self.deferred_operations = []
+        if not (self._open_batch and self._open_batch.join(commit)):
             commit.stored = asyncio.create_task(self._commit(commit))
-            self._waiting = commit
-        await asyncio.shield(self._waiting.stored)
+            self._open_batch = commit
+        await asyncio.shield(self._open_batch.stored)
 
     async def flush(self) -> None:
         """Returns when the earlier commits have ended."""
-        await asyncio.sleep(0)  # their tasks wait for the lock
+        await asyncio.sleep(0)  # lets their tasks start, and queue for the lock before this one
         async with self._lock:
             pass
 
     async def _read_decisions(self) -> None:
+        """Looks up the interrupts that this run resumes, and classifies them."""
         decisions, _ = await read_decisions(self.execution)
         self._reviews = {one.id: review for one in decisions if (review := review_in(one.interrupt))}
-        about_calls = [one for one in decisions if one.call_id or not one.entry or one.id in self._reviews]
-        self.about_calls = {one.id for one in about_calls}
-        self.replaced = {one.id: one.payload for one in about_calls if not one.is_in_branch}
+        on_tool_calls = [one for one in decisions if one.call_id or not one.entry or one.id in self._reviews]
+        self.tool_call_interrupts = {one.id for one in on_tool_calls}
+        self.other_branch_decisions = {one.id: one.payload for one in on_tool_calls if not one.is_in_branch}
 
     async def _commit(self, commit: _Commit) -> None:
+        """Waits for the earlier appends and for an expected checkpoint. Then it closes the batch and appends it."""
         async with self._lock:
             for _ in range(_TURNS_TO_CHECKPOINT):
-                if self._waiting is not commit or not commit.expects_checkpoint:
+                if self._open_batch is not commit or not commit.expects_checkpoint:
                     break
                 await asyncio.sleep(0)
-            if self._waiting is commit:
-                self._waiting = None
+            if self._open_batch is commit:
+                self._open_batch = None
             operations = self.format.split(commit.operations)
             while not self.format.fits():
-                # Pieces that do not fit into one record go ahead, in records without operations.
-                await self._append(_Commit([], [], None, (), []), self.format.split([]))
+                # The values are too large for one record. Store a part of their bytes first, without operations.
+                await self._append(_Commit(), self.format.split([]))
             await self._append(commit, operations)
 
     async def _append(self, commit: _Commit, operations: str) -> None:
-        text, run_id = self.format.encode(operations), self.execution.held_run.run_id
+        """Makes one append. `operations` is the JSON that `RecordFormat.split` has returned."""
+        encoded = self.format.encode(operations)
+        run_id = self.execution.held_run.run_id
         record: JsonObject
         if commit.record:
-            record = {**commit.record, "graph": text}
+            record = {**commit.record, "graph": encoded}
         else:
-            record = {"step": f"{GRAPH_STEP}#{self._count + 1}", "value": text}
+            record = {"step": f"{GRAPH_STEP}#{self._record_count + 1}", "value": encoded}
         optional_fields = {
-            "after": self._count == 0 and self._after,
+            "after": self._previous_run if self._record_count == 0 else None,
             "counters": commit.counters,
-            "withheld": self.hidden_messages.take_unstored(),
+            "withheld": self.hidden_messages.take_unstored(),  # digests of new hidden messages
         }
         record |= {name: value for name, value in optional_fields.items() if value}
 
-        async def corrections() -> list[JsonObject]:
+        async def events_for_corrections() -> list[JsonObject]:
             branch = await self.execution.nodes.read(
                 run_path(run_id, "/transcript"), scope="branch", retry_timeout=self.execution.held_run.retry_timeout
             )
@@ -225,45 +262,55 @@ class StateStore:
             return events
 
         events = [*self._take_model_calls(), *commit.events]
-        await self.execution.commit(events, record, corrections if commit.corrections else None)
-        self._count += 1
+        await self.execution.commit(events, record, events_for_corrections if commit.corrections else None)
+        self._record_count += 1
         self._apply(record, run_id)
 
     def _take_model_calls(self) -> list[JsonObject]:
+        """Removes as many entries from `model_calls` as fit into one append, and returns them as events."""
         events: list[JsonObject] = []
         size = 0
-        while self.model_calls and len(events) < _MODEL_CALLS and size < _JOINED_BYTES:
+        while self.model_calls and len(events) < _MAX_MODEL_CALLS_PER_APPEND and size < _MAX_BATCH_BYTES:
             events.append(step_record(self.model_calls.pop(0)))
             size += len(to_bytes(events[-1]))
         return events
 
     def _build(self, chain: Chain) -> None:
-        """Computes the state from the records of a chain."""
+        """Resets the state, and applies the records of each run in `chain`."""
         self.state, self.format, self.run_ids = GraphState(), RecordFormat(), [*chain]
-        self.history, self.taken_back = [], {}
+        self.history, self.histories_before_rollback = [], {}
         for run_id, records in chain.items():
             for record in records:
                 self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
             count = sum(1 for record in records if encoded_operations(record))
             if run_id == self.execution.held_run.run_id:
-                self._count = count
+                self._record_count = count
             else:
-                self._after = [run_id, count]
+                self._previous_run = [run_id, count]
 
     def _apply(self, record: JsonObject, run_id: str) -> None:
-        """Applies a record. Its first operation can take the history back to a run, or bring an old one back."""
-        operations = self.format.decode(text) if (text := encoded_operations(record)) else []
+        """Adds a stored record to the history, and applies its operations to the state.
+
+        Two operations change the history itself. They are used if a person changes a decision after a failed run:
+
+        - `take_back` rolls the history back to the end of a run.
+        - `bring_back` undoes a rollback: it restores the history that ended with a run.
+        """
+        encoded = encoded_operations(record)
+        operations = self.format.decode(encoded) if encoded else []
         match operations:
             case [["take_back", last_run], *operations]:
                 end = max(index for index, change in enumerate(self.history) if change.run_id == last_run) + 1
                 self._replace_history(self.history[:end])
             case [["bring_back", last_run], *operations]:
-                self._replace_history(self.taken_back.pop(last_run))
+                self._replace_history(self.histories_before_rollback.pop(last_run))
         self.history.append(Change(run_id, record, operations))
         self.hidden_messages.read(record.get("withheld", ()))
         for operation in operations:
             self.state.apply(operation, run_id)
 
     def _replace_history(self, history: list[Change]) -> None:
-        self.taken_back[self.history[-1].run_id], self.history = self.history, history
+        """Switches to another history, and keeps the current one for a later `bring_back`."""
+        self.histories_before_rollback[self.history[-1].run_id] = self.history
+        self.history = history
         self.state = self.state_before(len(history))

@@ -1,4 +1,8 @@
-"""Gives a running graph the user messages that come with a decision, or through the inbox (the option `steer`)."""
+"""Gives a running graph new user messages: those sent with a decision, and with the option `steer` those of the inbox.
+
+A user message must not come between a tool call and its result. So the messages wait until it is the model's turn, and
+are then appended to `messages` in the checkpoint that is being saved.
+"""
 
 from typing import Any
 
@@ -27,7 +31,7 @@ class SteeringMessages:
     async def add(self, namespace: str, parent_id: str, checkpoint: Checkpoint) -> list[str]:
         """Changes the checkpoint's list in place, so the next node gets it. It returns the ids of the new messages."""
         messages = checkpoint["channel_values"].get("messages", [])
-        if not (self.waiting or self._steer) or not _is_models_turn(messages) or not _goes_on(checkpoint):
+        if not (self.waiting or self._steer) or not _is_models_turn(messages) or not _has_next_node(checkpoint):
             return []
         if namespace and not self._is_in_conversation(messages):
             return []
@@ -53,7 +57,7 @@ class SteeringMessages:
 
 
 def _is_models_turn(messages: Any) -> bool:
-    """Reports whether a conversation ends with a message of the user, or with the results of all calls."""
+    """Reports whether a conversation ends with a user message, or with the results of all tool calls."""
     with_result = set()
     for message in reversed(messages) if isinstance(messages, list) else ():
         if call_id := field_of(message, "tool_call_id"):
@@ -65,7 +69,7 @@ def _is_models_turn(messages: Any) -> bool:
     return False
 
 
-def _goes_on(checkpoint: Checkpoint) -> bool:
+def _has_next_node(checkpoint: Checkpoint) -> bool:
     """Reports whether a node follows that reads the state. A `Send` has its own input."""
     triggers = (name for name in checkpoint.get("updated_channels") or () if name.startswith(("branch:to:", "join:")))
     return any(not name.endswith(".after_agent") for name in triggers)

@@ -5,9 +5,11 @@ The chat is the key `messages` of the outermost graph.
 A subgraph that is a node, and has `messages` in its output, shares that key. Each other subgraph is a worker. Readers
 see its messages, but the graph's next input gets none of them:
 
-- If a node calls a worker with the user's message, it often returns the worker's reply. So these messages look like
-  those of the chat, and have only a mark.
-- Each other worker is a subagent of AG-UI.
+- A node that calls a worker with the user's message often returns the worker's reply. So the messages of such a worker
+  are shown like those of the chat, and differ only by `WORKER_METADATA`.
+- Each other worker is shown as an AG-UI subagent.
+
+A *namespace* is LangGraph's path of the nodes around a graph, such as `outer:TASK_ID|inner:TASK_ID`.
 """
 
 import hashlib
@@ -27,7 +29,7 @@ _MARK = "langgraph.worker"
 WORKER_METADATA = {_MARK: True}
 """The metadata of a text or a call outside the chat. A subagent's message needs none."""
 
-_NAME_CHARACTERS = 50  # an id has at most 256 bytes
+_NAME_CHARACTERS = 50  # keeps a `subagentRunId` below the limit of 256 bytes
 
 
 class Subgraphs:
@@ -60,6 +62,7 @@ class Subgraphs:
         self._in_tools.add(namespace)
 
     def _may_write_reply(self, namespace: str) -> bool:
+        """Reports whether the code of a node has called this graph with the user's message."""
         is_called_by_node = namespace not in self._in_tools and graphs_down_to(self._graph, namespace) is None
         return is_called_by_node and namespace in self._with_user_message
 
@@ -69,7 +72,7 @@ class Subgraphs:
 
 
 def node_names(namespace: str) -> list[str]:
-    """Returns the names of the nodes in a namespace, the outermost first. A part without a name counts subgraphs."""
+    """Returns the names of the nodes in a namespace, the outermost first. It skips LangGraph's numeric counters."""
     return [part.partition(":")[0] for part in namespace.split("|") if part and not part.isdigit()]
 
 
@@ -91,7 +94,7 @@ def is_from_worker(message: JsonObject) -> bool:
 
 
 def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[JsonObject], bool]) -> list[Any]:
-    """Drops some replies and their results from a host's copy of `run.messages`, unless the state has them."""
+    """Drops the replies that `is_work` selects, and their tool results, from an input. Replies in the state stay."""
     replies = [one for one in state if isinstance(one, BaseMessage)]
     ids = {one.get("id") for one in dicts_in(state)}
 

@@ -1,4 +1,8 @@
-"""Records each model call with its tokens, also those that readers do not see."""
+"""Records each model call of a graph as a step with its token usage, including calls that readers do not see.
+
+These step records serve only for usage reports and the tree of steps. A new host never replays them, because it gets
+the replies from the graph's state.
+"""
 
 import itertools
 import json
@@ -20,33 +24,36 @@ from ._state_lineage import GRAPH_STEP
 from ._state_store import StateStore
 from ._subagents import node_names
 
-# Model calls have a scope of their own. In the scope of a tool, the server would treat them as steps that have built on
-# the tool's failure.
+# The prefix of the step names of all model calls. A model call inside a tool does not get the tool's prefix, because
+# the server would then treat the call as a step that has built on the tool's failure.
 _SCOPE = f"{GRAPH_STEP}:models#1/"
-_NODE_CHARS = 200
+_NODE_CHARS = 200  # how much of the node path a step name keeps
 _PREVIEW_CHARS = 2001  # one more than the server shows, so that it marks the cut
 _PREVIEW_CALLS = 20
 
 
-class _Call(NamedTuple):
+class _ModelCall(NamedTuple):
+    """A running model call."""
+
     name: str
     settings: JsonObject
     began: float
     mark: JsonObject
+    """Fields for the record, by which later runs learn which attachments the model has accepted or rejected."""
 
 
 class UsageRecorder(BaseCallbackHandler):
-    """The model calls of one invocation. No host gets a result from their records: that is in the graph's state.
+    """The callback handler that records the model calls of one call of `invoke`.
 
-    An outcome is stored with the graph's next record. By itself it would count as progress, and a node that kills each
-    host after its model call would run for ever.
+    The record of a finished call waits for the graph's next append. Stored at once, it would count as progress of the
+    run, and a node that crashes each host after its model call would be retried for ever.
     """
 
     run_inline = True
 
     def __init__(self, store: StateStore, *, stores_instructions: bool) -> None:
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
-        self._calls: dict[uuid.UUID, _Call] = {}
+        self._calls: dict[uuid.UUID, _ModelCall] = {}
         earlier_calls = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
         self._numbers = self._execution.integrations.setdefault(UsageRecorder, itertools.count(earlier_calls + 1))
 
@@ -56,7 +63,7 @@ class UsageRecorder(BaseCallbackHandler):
         name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
         user_messages = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
-        self._calls[run_id] = _Call(name, settings, time.monotonic(), mark)
+        self._calls[run_id] = _ModelCall(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]
@@ -65,14 +72,15 @@ class UsageRecorder(BaseCallbackHandler):
             self._execution.store_instructions(name, request)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
-        if isinstance(error, Exception) or not self._execution.held_run.has_stopped:  # otherwise it is cut off
+        # A call that is cancelled because the run has stopped is not a failure, and gets no record.
+        if isinstance(error, Exception) or not self._execution.held_run.has_stopped:
             self._end(run_id, details.get("response"), attempt_fields(error) | {"cause": _cause_of(error)})
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         self._end(run_id, response, {"value": None})
 
     def store_rest(self) -> None:
-        """Stores the outcomes that no record of the graph has followed, also if somebody has cancelled the run."""
+        """Stores the records that still wait for an append of the graph, even if the run was cancelled."""
         writer, outcomes = self._execution.writer, self._store.model_calls
         while outcomes:
             append = writer.add_after_stop if writer.held_run.has_stopped else writer.stream
@@ -97,7 +105,10 @@ class UsageRecorder(BaseCallbackHandler):
 
 
 def _cause_of(error: BaseException) -> JsonObject:
-    """Later runs find a rejected attachment by the status. Some models wrap the error of the provider's client."""
+    """Returns the `cause` of a failed call. Later runs recognize a rejected attachment by its HTTP status.
+
+    Some models wrap the error of the provider's client, so the status can also come from the wrapped error.
+    """
     status = cause_of(error.__cause__).get("status") if error.__cause__ else None
     return ({"status": status} if status else {}) | cause_of(error)
 
@@ -107,7 +118,7 @@ def _is_instruction(message: BaseMessage) -> bool:
 
 
 def _preview_of(reply: AIMessage) -> JsonObject:
-    """Returns as much of a reply as the tree of steps shows. It shares an append with the graph's record."""
+    """Returns as much of a reply as the tree of steps shows. More might not fit into the graph's append."""
     calls = [
         {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_PREVIEW_CHARS]}}
         for call in reply.tool_calls[:_PREVIEW_CALLS]

@@ -1,4 +1,12 @@
-"""Continues the tool calls that failed runs have begun, or gives the graph their outcome."""
+"""Continues the tool calls that failed runs have begun, or gives the graph their outcome.
+
+A run fails after an approval, and a person decides again. If the decision has changed, the graph is rolled back to the
+interrupt, and reaches the same tool calls again. A call that had begun before the rollback is an *effect*. If it may
+run again, it continues its old step, with the same idempotency key. Otherwise the graph gets its old outcome.
+
+A tool call has three names here: `graph_id` is the provider's id in the graph's messages, `call_id` is its id in the
+log, and `call_key` identifies it in the graph's stored state.
+"""
 
 from typing import Any
 
@@ -25,13 +33,13 @@ class EarlierCalls:
         self._store, self._execution = saver.store, saver.store.execution
         self._before_edits: dict[str | None, Any] = {}  # the content of results, by the ids of their messages
 
-    def outcome(self, graph_id: str, call: str, *, repeat: bool, is_edited: bool) -> Any:
+    def outcome(self, graph_id: str, call_key: str, *, repeat: bool, is_edited: bool) -> Any:
         """Returns the result of a call that was taken back and must not run again. Otherwise it returns None."""
         call_id = logged_id(graph_id)
         if not (effect := self._store.state.effects.get(call_id)):
             return None
-        interrupt_ids = self._store.state.tool_interrupts.get(call, ())
-        may_run = StartedCall(**effect).may_run_again(call, interrupt_ids, self._store.decisions(), repeat=repeat)
+        interrupt_ids = self._store.state.tool_interrupts.get(call_key, ())
+        may_run = StartedCall(**effect).may_run_again(call_key, interrupt_ids, self._store.decisions(), repeat=repeat)
         if may_run and not self._execution.calls.get(call_id):
             return None
         result = self._result(graph_id)
@@ -46,7 +54,10 @@ class EarlierCalls:
         """
         for message in results_in(outputs) if self._before_edits else ():
             content = self._before_edits.pop(message.id, None)
-            if content is not None and message.content[len(message.content) - len(content) :] == content:
+            if content is None:
+                continue
+            notice_length = len(message.content) - len(content)
+            if message.content[notice_length:] == content:
                 message.content = content
 
     def replace_rejections(self, outputs: Any) -> None:
@@ -59,10 +70,10 @@ class EarlierCalls:
                         overwrite(message, result)
 
     def continue_as(self, name: str, call_id: str) -> None:
-        """Gives a step the key, the attempts and the inner steps that its call has."""
+        """Makes the step `name` continue an earlier call, with its idempotency key, attempts and inner steps."""
         journal = self._execution.journal
         if step := journal.earlier.tool(call_id):
-            step.result = None  # it is out of date, also if the tool only pauses
+            step.result = None  # the old result no longer counts, even if this attempt only pauses
         if started := self._started.pop(call_id, None):
             journal.continue_tool(name, started.as_step(call_id))
         elif step and step.run_id not in self._store.run_ids:
@@ -72,10 +83,10 @@ class EarlierCalls:
         """Records that a call has got its result. The next call with this id is a new one."""
         self._started.pop(call_id, None)
 
-    def is_denied(self, call: str, *, repeat: bool) -> bool:
+    def is_denied(self, call_key: str, *, repeat: bool) -> bool:
         """Reports whether this run's decisions forbid the effect of a tool that has raised an interrupt."""
         decisions = self._store.decisions()
-        given = [decisions[id] for id in self._store.state.tool_interrupts.get(call, ()) if id in decisions]
+        given = [decisions[id] for id in self._store.state.tool_interrupts.get(call_key, ()) if id in decisions]
         return bool(given) and all(forbids_effect(decision, repeat=repeat) for decision in given)
 
     def _result(self, graph_id: str) -> Any:
@@ -88,7 +99,8 @@ class EarlierCalls:
         result = result_of(graph_id, effect, stored, conversation)
         step = self._execution.journal.earlier.tool(call_id)
         for message in results_in(result):
-            # If the model has used the id again, a second event would replace the result of that other call.
+            # Do not publish a result twice. If the model has reused the id, the event would replace another call's
+            # result.
             if not (step and step.result) and has_result(conversation, message.tool_call_id, text_of(message.content)):
                 self._live_events.published_result_ids.add(message.id)
         return result

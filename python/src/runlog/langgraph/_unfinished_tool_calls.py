@@ -1,6 +1,11 @@
 """Finds the tool calls that runs have started after a decision, before they failed.
 
-The next decision must know them. Each either runs again with the same key, or only gives the graph its outcome.
+After such a failure, a person can decide on the interrupt again. The next run must then know which tools have begun.
+Each such call either runs again with the same idempotency key, or only gives the graph its old outcome. This module
+reads these facts from the step records after the interrupt.
+
+A tool's step is named `tool:CALL_ID#N`, and a step inside it `tool:CALL_ID#N/INNER`. A *call key* identifies a tool
+call in the graph's state: `NAMESPACE CALL_ID CHECKSUM COUNT`.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,22 +24,23 @@ from ._record_format import StoredValue
 from ._resume_values import Decisions, are_equal, consent_in, forbids_effect
 from ._state_store import Change
 
+# The fields of a step record that are left out of `StartedCall.records`.
 _GRAPH_FIELDS = ("graph", "after", "call", "usage", "firstRunId", "withheld")
 
 
 @dataclass
 class StartedCall:
-    """What became of a call. The operation `effects` stores these fields, so their names must stay."""
+    """What became of a tool call. The operation `effects` stores these fields, so their names must stay."""
 
     run_id: str
     name: str
-    """The step with which the call first began. The key comes from it."""
+    """The name of the step with which the call first began. The idempotency key is derived from it."""
     records: list[JsonObject] = field(default_factory=list)
     """Its attempts, and the records of the steps inside it."""
     answers: Decisions | None = None
     """The decisions of the run with the last attempt, if they are known."""
     call: str | None = None
-    """The call's key in the graph's state during the last attempt. Older versions have not stored it."""
+    """The call key during the last attempt. Older versions have not stored it."""
     result: StoredValue | None = None
     error: str | None = None
     has_graph: bool = False
@@ -43,7 +49,10 @@ class StartedCall:
     """How its attempts have changed the context."""
 
     def as_step(self, call_id: str) -> EarlierStep:
-        """Returns the step that a new attempt continues. A failure to which no code has reacted does not count."""
+        """Returns the step that a new attempt continues.
+
+        It leaves out each failure after which nothing has begun in the same scope, so that such a step is tried again.
+        """
         last_begins = {scope_of(record["begin"]): n for n, record in enumerate(self.records) if "begin" in record}
         records = [
             {"event": record}
@@ -53,7 +62,10 @@ class StartedCall:
         return EarlierStep({"toolCallId": call_id, "runId": self.run_id, "name": self.name, "records": records})
 
     def may_run_again(self, call: str, interrupt_ids: Sequence[str], decisions: Decisions, *, repeat: bool) -> bool:
-        """Returns whether the tool may run again after a changed decision. `interrupt_ids` are the tool's own."""
+        """Returns whether the tool may run again after a changed decision.
+
+        `call` is its call key now. `interrupt_ids` are the interrupts that were raised inside the tool.
+        """
         if self.answers is None:
             return False
         before = [self.answers[id] for id in interrupt_ids if id in self.answers]
@@ -85,7 +97,8 @@ class StartedCall:
     def _for_next_attempt(self) -> list[JsonObject]:
         """Returns the records that a new attempt continues.
 
-        A finished tool runs again only after a denial. Its steps for that case must not count after an approval.
+        A tool with a result runs again only if it was denied. Its inner steps from then must not count after an
+        approval.
         """
         return [record for record in self.records if not self.result or name_of(record) == self.name]
 
@@ -103,12 +116,12 @@ class StartedCalls:
         """The newest call for each id, unless the graph has got its result."""
         self._load = load
         self._known_ids = {field_of(message, "id") for message in messages_in([*values_at_interrupt])} - {None}
-        self._made: set[str] = set()  # the ids of the calls that the model has made since the interrupt
+        self._made_since_interrupt: set[str] = set()  # the ids of the calls that the model has made since the interrupt
         self._running: set[str] = set()
         self._start_with(effects)
 
     def read(self, change: Change, decisions: Decisions, *, own: bool) -> None:
-        """Reads the next change. The journal has the attempts of the run's `own` changes already."""
+        """Reads the next change. `own` means that this run has stored it, so the journal has its attempts already."""
         if (name := name_of(change.record)).startswith("tool:"):
             self._read_step(change, name, decisions, own)
         for operation in change.operations:
@@ -120,14 +133,16 @@ class StartedCalls:
                         started = self.open[call_id]
                         node = (started.call or "").rpartition(f" {call_id} ")[0]
                         started.has_graph |= namespace.startswith(f"{node}|")
-                case ["context", _, "", call_id, stored] if call_id in self.before_interrupt.keys() - self._made:
+                case ["context", _, "", call_id, stored] if (
+                    call_id in self.before_interrupt.keys() - self._made_since_interrupt
+                ):
                     self.before_interrupt[call_id].context = [*self.before_interrupt[call_id].context, stored]
                 case ["writes", *_, writes]:
                     self._read_messages([self._load(value) for _, channel, value in writes if channel != ERROR])
 
     def _start_with(self, effects: Mapping[str, JsonObject]) -> None:
         self.before_interrupt |= {call_id: StartedCall(**fields) for call_id, fields in effects.items()}
-        self.open, self._made, self._running = {**self.before_interrupt}, set(), set()
+        self.open, self._made_since_interrupt, self._running = {**self.before_interrupt}, set(), set()
 
     def _read_step(self, change: Change, name: str, decisions: Decisions, own: bool) -> None:
         """Reads the record of a tool's step, or of a step inside it. Only the name of an inner step has a slash."""
@@ -135,35 +150,40 @@ class StartedCalls:
         tool, slash, inner = name.partition("/")
         call_id = unquote(tool.removeprefix("tool:").rpartition("#")[0])
         if not slash and "begin" in record:
+            # An attempt of the tool begins.
             if call_id not in self.open:
                 self.open[call_id] = StartedCall(record.get("firstRunId", change.run_id), tool)
-                if call_id not in self._made:
+                if call_id not in self._made_since_interrupt:
                     self.before_interrupt.setdefault(call_id, self.open[call_id])
             self.open[call_id].begin(record, decisions)
             self._running.add(call_id)
         if not (started := self.open.get(call_id)):
             return
         if "begin" in record or slash:
+            # Keep the record for the next attempt, under the name of the call's first step.
             if not own and "result" not in record:  # the value of such a record is in another event
                 kept = {key: value for key, value in record.items() if key not in _GRAPH_FIELDS}
                 kept["begin" if "begin" in record else "step"] = started.name + slash + inner
                 started.records = [*started.records, kept]
         elif "error" in record and "graph" not in record:
+            # The tool has raised, and the graph has got no result.
             started.error = record["error"]
         else:
+            # The tool has ended, and the graph has got its result.
             del self.open[call_id]
             if not record.get("interrupted"):
                 started.result = next((one[2] for one in change.operations if one[0] == "tool_result"), None)
 
     def _read_messages(self, values: list[Any]) -> None:
+        """Records the tool calls of new messages. A new call replaces an open one with the same id."""
         for message in messages_in(values):
             if (id := field_of(message, "id")) not in self._known_ids:
                 self._known_ids |= {id} - {None}
                 for call_id in (logged_id(one) for one in calls_in(message) if one):
-                    self._made.add(call_id)
+                    self._made_since_interrupt.add(call_id)
                     self.open.pop(call_id, None)
 
 
 def _arguments_of(call: str | None) -> str | None:
-    """Returns the checksum of a call's name and arguments."""
+    """Returns the checksum of the tool's name and arguments from a call key."""
     return call and call.split(" ")[-2]

@@ -1,9 +1,10 @@
 """Handles the texts of models that their nodes have not saved in a message, such as the output of a guardrail.
 
-Readers have got such a text while it streamed. It stays only if the graph finishes without another reply, because it
-can then be the graph's result.
+Readers have got such an *unsaved reply* while it streamed. It may be internal, but it may also be the graph's result.
+So it is ended with a mark in its metadata, and withdrawn as soon as the graph has a real reply. Otherwise it stays.
 
 It also stays if its node returns nothing, or if the run ends without a host. A stopped node keeps its newest text.
+In this file, a *text* is an assistant message with content.
 """
 
 from collections import defaultdict
@@ -35,11 +36,11 @@ class UnsavedReplies:
     def __init__(self, execution: Execution, own_runs: Collection[str]) -> None:
         """`own_runs` has the run, and the failed runs that it retries."""
         self._execution, self._own_runs = execution, own_runs
-        self._published_ids: list[str] = []  # the ids of those that this run has not withdrawn yet
+        self._published_ids: list[str] = []  # the unsaved replies that this run has not withdrawn yet
         self._has_any = False
 
     async def take_over(self) -> None:
-        """Continues with the unsaved replies of earlier hosts. A retry republishes those that the failure withdrew."""
+        """Loads the unsaved replies of earlier hosts. A retry republishes the ones that the failure has withdrawn."""
         held_run = self._execution.held_run
         if held_run.lease_number == 1 and not held_run.is_retry:
             return
@@ -69,15 +70,16 @@ class UnsavedReplies:
         )
 
     def withdrawals(self) -> list[JsonObject]:
-        """Returns the events to store with a reply."""
-        ids, self._published_ids = (
-            self._published_ids[:_WITHDRAWALS_PER_RECORD],
-            self._published_ids[_WITHDRAWALS_PER_RECORD:],
-        )
+        """Returns the events that withdraw the next batch of unsaved replies. Store them with a real reply."""
+        ids = self._published_ids[:_WITHDRAWALS_PER_RECORD]
+        self._published_ids = self._published_ids[_WITHDRAWALS_PER_RECORD:]
         return [event for id in ids for event in withdrawal_events(id)]
 
     async def finish(self) -> list[Correction]:
-        """Withdraws the rest if the graph has a reply. It returns the corrections for those of earlier runs."""
+        """At the graph's end, withdraws the remaining unsaved replies if there is a real reply.
+
+        A reply of an earlier run cannot be withdrawn, so this returns corrections that remove those.
+        """
         execution, corrections = self._execution, []
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)
@@ -97,7 +99,7 @@ class UnsavedReplies:
         self._execution.provisional.ids.add(message_id)
 
     async def _publish_again(self, published: set[str]) -> None:
-        """A retry skips the nodes that have finished, so it would lose a text that is the graph's result."""
+        """Republishes the unsaved replies of the retried runs. A retry skips finished nodes, and would lose them."""
         execution = self._execution
         for run_id in execution.branch["runIds"]:
             if run_id not in self._own_runs or run_id == execution.held_run.run_id:
@@ -133,6 +135,7 @@ class UnsavedReplies:
 
 
 def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
+    """Returns the correction that removes a reply from the transcript."""
     equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
     later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
     return Correction("", VisibleMessage("assistant", reply["content"]), later, None)

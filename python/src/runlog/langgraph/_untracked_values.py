@@ -30,7 +30,7 @@ class LimitCounters(BaseCallbackHandler):
         self._invocation = invocation
         self._nodes: dict[uuid.UUID, str] = {}
         self._unstored: dict[str, JsonObject] = {}  # by the id of the task
-        self._earlier: dict[str, JsonObject] = {}
+        self._earlier: dict[str, JsonObject] = {}  # the counters that earlier hosts have stored, by namespace
         for change in store.history:
             for name, namespace, counters in change.record.get("counters", ()):
                 if name == invocation and change.run_id == store.execution.held_run.run_id:
@@ -57,7 +57,7 @@ class LimitCounters(BaseCallbackHandler):
 
 
 def without_shell(value: Any) -> Any:
-    """Removes the process of ShellToolMiddleware from the state in a `Send`. LangGraph overlooks it there."""
+    """Removes the shell process of ShellToolMiddleware from a `Send`, where LangGraph would try to serialize it."""
     if isinstance(value, list):
         return [without_shell(item) for item in value]
     if isinstance(value, Send) and isinstance(value.arg, dict) and isinstance(state := value.arg.get("state"), dict):

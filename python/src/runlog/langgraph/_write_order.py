@@ -1,9 +1,10 @@
 """Lets the writes of a node reach the log before the checkpoint that contains them.
 
-A synchronous graph stores each from another thread. If the checkpoint came first, its messages would count as old, and
-readers would never get them.
+A synchronous graph saves writes and checkpoints from different threads. If the checkpoint came first, its messages
+would count as old, and readers would never get them. So the checkpoint waits for the writes of its step (a round of
+nodes).
 
-The writes of the last node of a step share one append with that checkpoint.
+This module also tells which node ends a step, so that the node's writes can share one append with the checkpoint.
 """
 
 import threading
