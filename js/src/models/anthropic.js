@@ -1,12 +1,16 @@
-// Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined
-// deltas.
+// The wire format of Anthropic's Messages API: how to read its requests and replies, and how to store and rebuild its
+// streams. `Format` in wire.js describes each function.
+//
+// A reply is a list of content blocks. A stream sends each block as a start event, many deltas and a stop event. These
+// are stored as one "block frame", `{ index, content_block, deltas }`, with the deltas concatenated. The other events,
+// such as `message_start`, are stored as they came. A block frame is the only frame without a `type`.
 import { tryParseJson } from "../json.js";
 import { isBuiltInBlock } from "./built-in-tools.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The deltas that continue a text, with the field that has it. */
+/** For each type of delta that continues a text: the field with that text. */
 const textFields = new Map([
   ["text_delta", "text"],
   ["thinking_delta", "thinking"],
@@ -17,6 +21,7 @@ const textFields = new Map([
 export const anthropic = {
   name: "anthropic",
   provider: "anthropic",
+  // Anthropic's path, Vertex AI's `:rawPredict` and `:streamRawPredict`, and Bedrock's `/model/…/invoke`.
   path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict|\/model\/.+\/invoke)$/,
   accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
   inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
@@ -39,12 +44,10 @@ export const anthropic = {
   bodyOf(frames) {
     const usage = emptyObject();
     for (const frame of frames) overlay(usage, frame.message?.usage ?? frame.usage ?? {});
-    const message = frames[0]?.message; // it has the content if code at the provider calls a tool
-    return {
-      ...message,
-      content: [...objectsIn(message?.content), ...frames.filter(({ type }) => !type).map(blockOf)],
-      usage,
-    };
+    // The first event has content of its own if code that runs at the provider calls a tool.
+    const message = frames[0]?.message;
+    const blocks = frames.filter(({ type }) => !type).map(blockOf);
+    return { ...message, content: [...objectsIn(message?.content), ...blocks], usage };
   },
   isReply: ({ content }) => Array.isArray(content),
   piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
@@ -52,19 +55,22 @@ export const anthropic = {
     objectsIn(content)
       .filter(({ type }) => type === "tool_use")
       .map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
-  // Compaction and advisors are only in the iterations.
-  usageOf: ({ model, usage }) =>
-    objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]).map((used, at, { length }) => ({
-      model: used.model ?? model,
-      inputTokens: sum(used.input_tokens, used.cache_read_input_tokens, used.cache_creation_input_tokens),
-      outputTokens: used.output_tokens,
-      reasoningTokens: at === length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
-      cachedInputTokens: used.cache_read_input_tokens,
-      cacheWriteInputTokens: used.cache_creation_input_tokens,
-    })),
+  usageOf({ model, usage }) {
+    // A reply can take several passes of a model, such as a compaction. Only `iterations` has the tokens of them all.
+    const passes = objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]);
+    return passes.map((pass, index) => ({
+      model: pass.model ?? model,
+      inputTokens: sum(pass.input_tokens, pass.cache_read_input_tokens, pass.cache_creation_input_tokens),
+      outputTokens: pass.output_tokens,
+      reasoningTokens: index === passes.length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
+      cachedInputTokens: pass.cache_read_input_tokens,
+      cacheWriteInputTokens: pass.cache_creation_input_tokens,
+    }));
+  },
 };
 
 /**
+ * Reads a message of a request. Anthropic sends tool results inside user messages.
  * @param {Json} message
  * @returns {import("./wire.js").Input[]}
  */
@@ -82,23 +88,29 @@ function inputsIn({ role, content }) {
 }
 
 /**
- * Applies the deltas of a stored block. `json` is the input of a call as the model has written it.
+ * Returns the content block of a block frame, with its deltas applied. A tool call also gets the field `json`: its
+ * input as the model has written it.
  * @param {Json} frame
  */
 function blockOf({ content_block, deltas }) {
   const block = { ...content_block };
   for (const { type, ...delta } of objectsIn(deltas)) {
     const field = textFields.get(type);
-    const name = field === "partial_json" ? "json" : field;
-    if (field && name) block[name] = (block[name] ?? "") + delta[field];
-    else if (delta.citation) block.citations = [...objectsIn(block.citations), delta.citation];
-    else for (const [other, value] of Object.entries(delta)) if (value !== null) block[other] = value;
+    if (field) {
+      const blockField = field === "partial_json" ? "json" : field;
+      block[blockField] = (block[blockField] ?? "") + delta[field];
+    } else if (delta.citation) {
+      block.citations = [...objectsIn(block.citations), delta.citation];
+    } else {
+      for (const [name, value] of Object.entries(delta)) if (value !== null) block[name] = value;
+    }
   }
   return block.json ? { ...block, input: tryParseJson(block.json) } : block;
 }
 
 /**
- * Reads a block or a delta. Citations cut a text into several blocks, so these stay one message.
+ * Returns what readers see live of a block or a delta. A text piece names no block: citations cut one text into
+ * several blocks, which should stay one message.
  * @param {Json} block
  * @param {number} index
  * @returns {Piece[]}
@@ -117,13 +129,16 @@ class EventJoiner {
   /** @type {Json[]} */
   frames = [];
   /**
-   * The deltas of each block.
+   * The deltas of each content block, by its index. The block frames share these lists.
    * @type {Map<number, Json[]>}
    */
   #deltas = new Map();
   isOver = false;
 
-  /** @param {Json} event */
+  /**
+   * Adds an event, and returns what readers see live of it.
+   * @param {Json} event
+   */
   add(event) {
     const { type, ...fields } = event;
     const { index } = fields;

@@ -1,5 +1,8 @@
-// With `background: true`, OpenAI first responds with "queued". The program then retrieves the response until it has
-// ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
+// With `background: true`, OpenAI's Responses API does not return the reply, but an id and the status "queued". The
+// program then polls `GET /responses/ID` until the reply is there. Such a poll is called a retrieval.
+//
+// This file recognises retrievals, so that the durable fetch can make steps of them, as it does of other model calls.
+// The first retrieval that finds the finished reply puts it into the conversation.
 import { perObject } from "../platform/per-object-cache.js";
 import { earlierReplies } from "./step-names.js";
 import { addressOf } from "./request.js";
@@ -7,8 +10,11 @@ import { responses } from "./openai-responses.js";
 /** @import { Json, ModelRequest, Steps } from "../types.js" */
 
 /**
- * @typedef {{ id: string, model?: string, isSilent: boolean, hasEnded?: boolean }} Background a response that a run has
- *   asked for
+ * @typedef {Object} Background a background response that this run has begun
+ * @property {string} id
+ * @property {string} [model]
+ * @property {boolean} isSilent whether its reply stays out of the conversation
+ * @property {boolean} [hasEnded] whether a retrieval has found the finished reply
  */
 
 /** Returns the background responses of a run that this host knows, by their ids. */
@@ -22,15 +28,16 @@ export const isUnfinished = (request, body) =>
   Boolean(request.body.background) && ["queued", "in_progress"].includes(body?.status);
 
 /**
- * Reports whether a retrieval becomes a step only if it finds the end. Each attempt of a step around it would otherwise
- * get the stored "in_progress" again.
+ * Reports whether a retrieval is a poll inside the function of another step (`outer`). Such a poll is not stored while
+ * the response is unfinished. Otherwise each retry of the outer step would get the stored "in_progress" again.
  * @type {(scope: import("../types.js").Scope, request: ModelRequest) => boolean}
  */
 export const isPlainPoll = ({ outer }, { retrieves, streams }) =>
   Boolean(outer && retrieves && !retrieves.hasEnded && !streams);
 
 /**
- * Returns the request, if a call of `fetch` retrieves a response that this run has begun in the background.
+ * Reads the arguments of `fetch` as a retrieval. It returns undefined unless they retrieve a background response that
+ * this run has begun, on this host or an earlier one.
  * @param {Steps} steps
  * @param {any} input
  * @param {RequestInit} [init]
@@ -39,11 +46,13 @@ export const isPlainPoll = ({ outer }, { retrieves, streams }) =>
 export function readRetrieval(steps, input, init) {
   const { url } = addressOf(input);
   const id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
-  if (!url || !id || (init?.method ?? input.method ?? "GET").toUpperCase() !== "GET") return undefined;
-  const retrieves = [
-    ...earlierReplies(steps).map(({ background }) => background),
-    ...backgroundsOf(steps).values(),
-  ].findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
+  if (!url || !id) return undefined;
+  const method = init?.method ?? input.method ?? "GET";
+  if (method.toUpperCase() !== "GET") return undefined;
+  const ofEarlierHosts = earlierReplies(steps).map(({ background }) => background);
+  const retrieves = [...ofEarlierHosts, ...backgroundsOf(steps).values()].findLast(
+    (background) => background && [background.id, encodeURIComponent(background.id)].includes(id),
+  );
   if (!retrieves) return undefined;
   backgroundsOf(steps).set(retrieves.id, retrieves);
   const { model } = retrieves;
@@ -52,6 +61,7 @@ export function readRetrieval(steps, input, init) {
   return {
     format: responses,
     url,
+    // A GET has no body. This one stands in for it, so that the step gets a name like that of other model calls.
     body: { model, previous_response_id: id, background: true },
     model,
     text: id,

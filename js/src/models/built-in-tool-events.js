@@ -1,6 +1,9 @@
-// Writes the extras of a reply (built-in tools, sources and files) to the log. An append has room for only one large
-// event, and that is the step record. So pictures and other large extras follow it, each in its own append. After a
-// crash, the next host stores those that are missing.
+// Writes the "extras" of a model's reply to the log: the calls and results of built-in tools (which the provider
+// defines, such as web search), cited sources, and generated files.
+//
+// Small extras go into the same append as the step record that stores the reply. But an append has room for only one
+// large event, and that is the record. So large extras, such as images, are "late": each follows in its own append. The
+// record lists them, so that after a crash the next host can append the missing ones.
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
@@ -12,52 +15,62 @@ import { earlierReplies } from "./step-names.js";
 /** @import { Reply } from "./reply-record.js" */
 
 /**
- * @typedef {{ at: number, messageId?: string, callId?: string }} ExtraIds the index of an extra, and its ids in the
- *   conversation
+ * @typedef {Object} ExtraIds the ids that an extra has in the conversation
+ * @property {number} at its index among the extras of the reply
+ * @property {string} [messageId] missing for the result of a tool call from an earlier reply
+ * @property {string} [callId]
  */
 
-/** The most characters and events of extras that join the append of a record. */
+/** The limits for the extras that share an append with the step record. */
 const maxInlineChars = 100_000;
 const maxInlineEvents = 300;
+/** A provider's id is kept if it has 1 to 200 visible ASCII characters. */
+const validCallId = /^[!-~]{1,200}$/;
+
+/** The item types with which a request completes a built-in tool call: `shell_call_output`, `mcp_approval_response`. */
+const builtInResultType = /(?<!(function|custom_tool)_call)_(output|response)$/;
 
 /**
- * The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation.
+ * Returns the built-in tool calls of a run that have no result yet, as a map from the provider's id to the id in the
+ * conversation.
  */
 const openCallsOf = perObject(
   (/** @type {Steps} */ steps) => new Map(earlierReplies(steps).flatMap(({ openCalls = [] }) => openCalls)),
 );
 
 /**
- * Adds the extras of a reply to its attempt. It returns what the reply must store for `finishExtras`.
+ * Emits the small extras of a reply with the attempt of its step. It returns the fields that the stored reply needs for
+ * `finishExtras`: the late extras, and the built-in tool calls without a result.
  * @param {{ steps: Steps, attempt: Attempt, liveEvents: import("./live-events.js").LiveEvents }} writer
  * @param {ModelRequest} request
  * @param {Json} body
- * @param {string[]} callIds of the reply's other calls
+ * @param {string[]} callIds the ids of the reply's calls of the program's tools
  * @returns {Pick<Reply, "late" | "openCalls">}
  */
 export function emitExtras({ steps, attempt, liveEvents }, request, body, callIds) {
   const late = [];
   const openCalls = /** @type {Array<[unknown, string]>} */ ([]);
-  const taken = new Set(callIds);
+  const takenCallIds = new Set(callIds);
   let chars = 0;
   let count = 0;
   for (const [at, extra] of extrasOf(request, body).entries()) {
     const { activity, id, name } = extra;
     const ids = /** @type {ExtraIds} */ ({ at });
     if (name) {
-      const isFree = typeof id === "string" && /^[!-~]{1,200}$/.test(id) && !taken.has(id) && !steps.hasCall(id);
+      const isFree = typeof id === "string" && validCallId.test(id) && !takenCallIds.has(id) && !steps.hasCall(id);
       ids.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`;
-      taken.add(ids.callId);
+      takenCallIds.add(ids.callId);
       if (extra.result === undefined) openCalls.push([id, ids.callId]);
     } else if (!activity) {
       ids.callId = openCallsOf(steps).get(id) ?? String(id); // the result of an earlier call
     }
-    if (activity) ids.messageId = liveEvents.nextId();
-    else if (name) ids.messageId = liveEvents.parentOfBuiltIn();
+    if (activity) ids.messageId = liveEvents.newMessageId();
+    else if (name) ids.messageId = liveEvents.takeParentIdForBuiltInCall();
     const events = eventsOf(extra, ids);
     chars += JSON.stringify(events).length;
     count += events.length;
-    // The log can refuse a result without its call. So that goes into its own append, and cannot lose the reply.
+    // A result whose call is in an earlier reply has no message id. The log may reject it, and would then reject the
+    // record in the same append, too. So such a result is late as well.
     if (chars > maxInlineChars || count > maxInlineEvents || !ids.messageId) late.push(ids);
     else attempt.emit(...events);
   }
@@ -68,7 +81,8 @@ export function emitExtras({ steps, attempt, liveEvents }, request, body, callId
 }
 
 /**
- * Stores the extras that follow the record of a reply. Each host calls it before the library gets that reply.
+ * Appends the late extras of a stored reply, unless the log has them, and registers its open built-in tool calls. Each
+ * host calls it before the provider's library gets that reply.
  * @param {Steps} steps
  * @param {ModelRequest} request
  * @param {Reply} reply
@@ -82,25 +96,31 @@ export async function finishExtras(steps, request, reply) {
 }
 
 /**
- * Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
- * A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result for it.
+ * Returns result events for the built-in tools that the program runs itself, such as a shell. The program sends these
+ * results in its next request to the Responses API.
+ *
+ * A tool call of an earlier run gets a result only if the provider keeps the conversation. If the request carries the
+ * whole history instead, the result there is only a placeholder.
  * @param {Steps} steps
  * @param {Json} request
  */
 export async function builtInResults(steps, { input, previous_response_id, conversation }) {
-  const items = objectsIn(input).filter(({ type }) => /(?<!(function|custom_tool)_call)_(output|response)$/.test(type));
-  const earlier = items.length > 0 && (previous_response_id || conversation) ? await earlierCallsOf(steps) : [];
+  const items = objectsIn(input).filter(({ type }) => builtInResultType.test(type));
+  const providerKeepsConversation = previous_response_id || conversation;
+  const earlier = items.length > 0 && providerKeepsConversation ? await earlierCallsOf(steps) : [];
   const itemsByCall = new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]));
   const events = [];
   for (const [sentId, item] of itemsByCall) {
     const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
     openCallsOf(steps).delete(sentId);
+    // `toolPlaces` has the tool calls that get their result from a step.
     if (id && !steps.toolPlaces.has(id)) events.push(resultEvent(id, JSON.stringify(item), { providerTool: true }));
   }
   return events;
 }
 
 /**
+ * Returns the AG-UI events of an extra.
  * @param {import("./built-in-tools.js").Extra} extra
  * @param {ExtraIds} ids
  */
@@ -113,7 +133,7 @@ function eventsOf({ activity, id, name, args, result, failed }, { messageId = ""
   if (result === undefined) return call;
   return [
     ...call,
-    resultEvent(callId, typeof result === "string" ? result : JSON.stringify(result, readable), {
+    resultEvent(callId, typeof result === "string" ? result : JSON.stringify(result, omitUnreadable), {
       providerTool: true,
       failed: failed || undefined,
     }),
@@ -121,11 +141,11 @@ function eventsOf({ activity, id, name, args, result, failed }, { messageId = ""
 }
 
 /**
- * Leaves out what only the provider can read. The record has it.
+ * A replacer for JSON.stringify. It leaves out encrypted and binary data, which only the step record needs.
  * @this {Json}
  * @param {string} name
  * @param {unknown} value
  */
-function readable(name, value) {
+function omitUnreadable(name, value) {
   return name.startsWith("encrypted_") || (name === "data" && this.type === "base64") ? undefined : value;
 }

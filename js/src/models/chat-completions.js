@@ -1,10 +1,14 @@
-// Chat Completions, from OpenAI and from the many servers that copy it. A stream is joined into one chunk.
+// The wire format of Chat Completions, of OpenAI and of the many servers that copy it: how to read requests and
+// replies, and how to store and rebuild streams. `Format` in wire.js describes each function.
+//
+// A stream sends many chunks, each with a small `delta` of the reply. They are merged into one chunk, which is stored.
+// Servers differ in how they split a reply, so much of this file deals with their habits.
 import { isObject, tryParseJson } from "../json.js";
-import { emptyObject, objectsIn, outputOf, overlay, textIn } from "./wire.js";
+import { emptyObject, objectsIn, outputTokensOf, overlay, textIn } from "./wire.js";
 import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The fields of a delta that come in pieces. */
+/** The fields of a delta whose strings are concatenated. */
 const textFields = new Set([
   "content",
   "refusal",
@@ -19,10 +23,10 @@ const textFields = new Set([
   "summary",
   "thinking",
 ]);
-/** The fields that some servers repeat in each chunk. */
+/** The fields that some servers repeat in each chunk. Their newest value counts. */
 const labelFields = new Set(["role", "id", "type", "name", "format", "channel"]);
-/** The types of the items of a list that continue the item before them. */
-const continued = new Set(["reasoning.text", "reasoning.summary", "text", "thinking"]);
+/** The types of the list items whose text can continue in the next item. */
+const continuableTypes = new Set(["reasoning.text", "reasoning.summary", "text", "thinking"]);
 
 /** @type {Format} */
 export const chat = {
@@ -33,6 +37,8 @@ export const chat = {
   inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
   deltas: {
+    // Paths such as `.choices.delta.content`, `.choices.delta.reasoning` and
+    // `.choices.delta.tool_calls.function.arguments`.
     grows:
       /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
     counts: /^\.(obfuscation|p|created|usage)$/,
@@ -42,18 +48,18 @@ export const chat = {
   eventsOf: (stream) => [...stream, done].map(dataEvent),
 
   *streamOf([{ choices, usage, ...head }], request) {
-    // A program that has not asked for the chunk with the usage does not expect one without choices.
-    const isApart = Boolean(request.stream_options?.include_usage);
+    // With `include_usage`, the usage has a last chunk without choices. Other programs do not expect such a chunk.
+    const hasUsageChunk = Boolean(request.stream_options?.include_usage);
     for (const [at, { index, delta, logprobs, ...end }] of choices.entries()) {
-      for (const [n, part] of deltasOf(delta).entries())
+      for (const [n, part] of splitDelta(delta).entries())
         yield { ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] };
       yield {
         ...head,
         choices: [{ index, delta: {}, ...end }],
-        usage: usage && (isApart || at < choices.length - 1) ? undefined : usage,
+        usage: usage && (hasUsageChunk || at < choices.length - 1) ? undefined : usage,
       };
     }
-    if (usage && isApart) yield { ...head, choices: [], usage };
+    if (usage && hasUsageChunk) yield { ...head, choices: [], usage };
   },
 
   bodyOf: ([chunk]) => ({ ...chunk, choices: objectsIn(chunk.choices).map(({ delta }) => ({ message: delta })) }),
@@ -69,7 +75,7 @@ export const chat = {
       {
         model,
         inputTokens: input,
-        outputTokens: outputOf(input, output, total),
+        outputTokens: outputTokensOf(input, output, total),
         totalTokens: total,
         reasoningTokens: used.completion_tokens_details?.reasoning_tokens,
         cachedInputTokens:
@@ -81,7 +87,8 @@ export const chat = {
 };
 
 /**
- * Snowflake sends an empty `custom` beside each `function`.
+ * Reads a call of a function or of a custom tool. `custom` alone does not decide that, because Snowflake sends an empty
+ * one beside each `function`.
  * @param {Json} call
  */
 const callOf = ({ id, type, function: called, custom }) =>
@@ -90,6 +97,7 @@ const callOf = ({ id, type, function: called, custom }) =>
     : { id, name: called?.name, args: called?.arguments };
 
 /**
+ * Reads a message of a request.
  * @param {Json} message
  * @returns {import("./wire.js").Input[]}
  */
@@ -103,15 +111,15 @@ function inputsIn({ role, content, tool_calls, tool_call_id }) {
  * Splits a joined delta, because programs expect one kind of content in a chunk, and at most one call.
  * @param {Json} delta
  */
-function deltasOf({ content, tool_calls, ...rest }) {
-  const thinks = content && Object.keys(rest).some((name) => name.startsWith("reasoning") && rest[name]);
-  return [
-    ...(thinks ? [rest, { content }] : [{ ...rest, content }]),
-    ...objectsIn(tool_calls).map((call) => ({ tool_calls: [call] })),
-  ];
+function splitDelta({ content, tool_calls, ...rest }) {
+  const hasTextAndReasoning = content && Object.keys(rest).some((name) => name.startsWith("reasoning") && rest[name]);
+  const textDeltas = hasTextAndReasoning ? [rest, { content }] : [{ ...rest, content }];
+  const callDeltas = objectsIn(tool_calls).map((call) => ({ tool_calls: [call] }));
+  return [...textDeltas, ...callDeltas];
 }
 
 /**
+ * Returns what readers see live of a message. Each server has its own field for reasoning.
  * @param {Json | undefined} message or a delta
  * @returns {Piece[]}
  */
@@ -133,14 +141,21 @@ function piecesIn(message) {
 
 /** Joins the chunks of a stream into one chunk. */
 class ChunkJoiner {
+  /** The fields of the chunks beside `choices`, such as `id`, `model` and `usage`. */
   #head = emptyObject();
-  /** @type {Map<number, { choice: Json, delta: Json, calls: Json[] }>} */
+  /**
+   * The merged choices by index: the fields beside the delta, the delta without its tool calls, and these calls.
+   * @type {Map<number, { choice: Json, delta: Json, calls: Json[] }>}
+   */
   #choices = new Map();
 
-  /** @param {Json} chunk */
+  /**
+   * Merges a chunk, and returns what readers see live of it. They see only the first choice.
+   * @param {Json} chunk
+   */
   add({ choices, ...head }) {
-    delete head.obfuscation;
-    // Azure sends the results of its filters in chunks whose other fields are empty.
+    delete head.obfuscation; // OpenAI's random padding
+    // Azure sends the results of its content filters in chunks with an empty id and model. Keep the earlier values.
     for (const name of ["id", "object", "model", "created"]) if (!head[name] && name in this.#head) delete head[name];
     overlay(this.#head, head);
     return objectsIn(choices).flatMap(({ index = 0, delta, logprobs, finish_reason, ...rest }) => {
@@ -148,9 +163,9 @@ class ChunkJoiner {
       this.#choices.set(index, joined);
       const { tool_calls, ...output } = delta ?? {};
       overlay(joined.choice, { index, ...rest, finish_reason: finish_reason || null });
-      join(joined.choice, { logprobs });
-      join(joined.delta, output);
-      for (const part of objectsIn(tool_calls)) join(callFor(joined.calls, part), part);
+      mergeDelta(joined.choice, { logprobs });
+      mergeDelta(joined.delta, output);
+      for (const part of objectsIn(tool_calls)) mergeDelta(findOrAddCall(joined.calls, part), part);
       return index === 0 ? piecesIn(output) : [];
     });
   }
@@ -169,50 +184,54 @@ class ChunkJoiner {
   }
 
   /**
-   * Some servers send no finish_reason. A gateway can add `[DONE]` to half a reply, but not the usage that the
-   * request asks for.
+   * Reports whether the whole reply has arrived. Usually each choice then has a `finish_reason`, but some servers send
+   * only `[DONE]`. A gateway can also add `[DONE]` to half a reply. So it counts only if all tool arguments are valid
+   * JSON, and the requested usage has come.
    * @type {import("./wire.js").Joiner["isComplete"]}
    */
   isComplete(request, isDone) {
-    const isCut = [...this.#choices.values()].some(({ calls }) =>
+    const hasTruncatedArguments = [...this.#choices.values()].some(({ calls }) =>
       calls.some((call) => tryParseJson(textIn(call.function?.arguments) || "{}") === undefined),
     );
     if (this.#choices.size === 0) return false;
     const hasUsageIfRequested = this.#head.usage || !request.stream_options?.include_usage;
-    if (isDone && !isCut && hasUsageIfRequested) return true;
+    if (isDone && !hasTruncatedArguments && hasUsageIfRequested) return true;
     return [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at);
   }
 }
 
 /**
- * Returns the call that a part belongs to. Some servers give all calls the same index, or none.
+ * Returns the tool call that a fragment continues, or adds a new call. Some servers give all calls the same index, or
+ * none. So a fragment with a tool name also begins a new call if it has another id, or neither an id nor an index.
  * @param {Json[]} calls
  * @param {Json} part
  */
-function callFor(calls, { index, id, function: called }) {
-  const last = calls.findLast((call) => typeof index !== "number" || call.index === index);
-  const isNext = called?.name && last?.function?.name && (id ? id !== last.id : typeof index !== "number");
-  if (last && !isNext) return last;
+function findOrAddCall(calls, { index, id, function: called }) {
+  const hasIndex = typeof index === "number";
+  const last = calls.findLast((call) => !hasIndex || call.index === index);
+  const bothHaveNames = called?.name && last?.function?.name;
+  const beginsNewCall = bothHaveNames && (id ? id !== last.id : !hasIndex);
+  if (last && !beginsNewCall) return last;
   const call = emptyObject();
   calls.push(call);
   return call;
 }
 
 /**
- * Adds a delta to those before it.
+ * Merges a delta into an object, recursively. Texts and lists are concatenated, and other values are replaced.
  * @param {Json} into
  * @param {Json} delta
  */
-function join(into, delta) {
+function mergeDelta(into, delta) {
   for (const [name, value] of Object.entries(delta)) {
     const before = into[name];
     if (value === null || value === undefined) {
       if (before === undefined) into[name] = value;
     } else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before))) {
-      into[name] = joinLists(listOf(before), listOf(value));
+      into[name] = mergeLists(listOf(before), listOf(value));
     } else if (isObject(value)) {
       if (!isObject(before)) into[name] = emptyObject();
-      join(into[name], value);
+      mergeDelta(into[name], value);
     } else if (typeof value !== "string" || typeof before !== "string") {
       into[name] = value;
     } else if (labelFields.has(name)) {
@@ -225,7 +244,7 @@ function join(into, delta) {
 }
 
 /**
- * Mistral sends the content as a list while it thinks, and as a text afterwards.
+ * Returns content as a list of parts. Mistral sends a list while the model thinks, and a string afterwards.
  * @param {unknown} value
  * @returns {any[]}
  */
@@ -237,15 +256,16 @@ function listOf(value) {
 }
 
 /**
+ * Appends items to a list. An item that continues the text of the last one is merged into it, unless that is signed.
  * @param {any[]} list
  * @param {any[]} items
  */
-function joinLists(list, items) {
+function mergeLists(list, items) {
   for (const item of items) {
     const last = list.at(-1);
-    if (!continued.has(item?.type)) list.push(item);
-    else if (last?.type === item.type && last.index === item.index && !last.signature) join(last, item);
-    else list.push(join(emptyObject(), item));
+    if (!continuableTypes.has(item?.type)) list.push(item);
+    else if (last?.type === item.type && last.index === item.index && !last.signature) mergeDelta(last, item);
+    else list.push(mergeDelta(emptyObject(), item));
   }
   return list;
 }

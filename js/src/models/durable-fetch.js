@@ -1,5 +1,8 @@
-// The durable fetch is a `fetch` for the libraries of model providers. It turns each request to a model into a step of
-// the current run, so a new host gets the stored reply. All other requests pass through.
+// The durable fetch is a `fetch` that a program gives to the library of a model provider. It turns each request to a
+// model into a step of the current run, so a new host gets the stored reply. All other requests pass through.
+//
+// This file decides which requests become steps. model-call.js performs the step. A misuse is reported as an HTTP 400
+// response, because libraries take an exception for a network error, and retry.
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { turn } from "../platform/timers.js";
@@ -8,10 +11,10 @@ import { beforeAgents } from "../runtime/running-agents.js";
 import { stepOptionsOf } from "../steps/argument-checks.js";
 import { warnOnce } from "../warnings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
-import { bound, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
+import { bindToMarks, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
 import { usageErrorResponse, runEndedResponse } from "./failures.js";
 import { ModelCall } from "./model-call.js";
-import { followQueues } from "./p-queue.js";
+import { patchQueues } from "./p-queue.js";
 import { addressOf, readRequest } from "./request.js";
 import { withoutStaleThinking } from "./signed-thinking.js";
 import { fetchUseOf } from "./unused-fetch.js";
@@ -19,32 +22,39 @@ import { fetchUseOf } from "./unused-fetch.js";
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
 /**
- * A program can make a durable fetch the global one. This property of `init` then says that a request has been here
- * already.
+ * Marks the `init` of a request that a durable fetch has handled. If a program makes a durable fetch the global one,
+ * the request comes back here when it is sent. The mark prevents an endless recursion.
  */
-const passed = Symbol("passed");
+const alreadyHandled = Symbol("passed");
 const originalFetch = globalThis.fetch;
 
-/** @type {typeof import("../../models.js").fetchFor} */
+/**
+ * Returns a durable fetch that is bound to a run or a step, whatever the async context says.
+ * @type {typeof import("../../models.js").fetchFor}
+ */
 export function fetchFor(owner, options) {
   const marks = marksOf("the first argument of fetchFor", owner);
-  const durable = bound(marks, fetchWith("fetchFor", options));
+  const durable = bindToMarks(marks, buildFetch("fetchFor", options));
   const steps = marks[0]?.run.steps.deref();
-  if (steps) fetchUseOf(steps);
+  if (steps) fetchUseOf(steps); // from now on, the run warns if it ends without a model request
   return durable;
 }
 
-/** @type {typeof import("../../models.js").createDurableFetch} */
+/**
+ * Returns a durable fetch that takes its run from the async context.
+ * @type {typeof import("../../models.js").createDurableFetch}
+ */
 export function createDurableFetch(options) {
-  beforeAgents.add(followQueues);
-  return fetchWith("createDurableFetch", options);
+  beforeAgents.add(patchQueues);
+  return buildFetch("createDurableFetch", options);
 }
 
 /**
+ * Checks the options, and builds the fetch.
  * @type {(functionName: "fetchFor" | "createDurableFetch", options?: import("../../models.js").DurableFetchOptions) =>
  *   import("../../models.js").Fetch}
  */
-function fetchWith(functionName, options) {
+function buildFetch(functionName, options) {
   const {
     fetch: customFetch,
     retry,
@@ -65,22 +75,25 @@ function fetchWith(functionName, options) {
   if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
 
   return async (input, given) => {
-    if (given && passed in given) return (customFetch ?? originalFetch)(input, given);
+    if (given && alreadyHandled in given) return (customFetch ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) =>
-      (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [passed]: true }));
+      (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [alreadyHandled]: true }));
     if (!followsAwait && !isBound())
       warnOnce(
         "durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)",
       );
+    // Outside a live run, nothing can be stored.
     const caller = callerOf();
     if (caller === "ended")
       return readRequest(input, given).then(({ request, init }) =>
         request ? turn().then(() => usageErrorResponse(endedText)) : send(init),
       );
     if (caller && addressOf(input).format) fetchUseOf(caller.steps).hasRequest = true;
+    // An adapter of a framework has made a step of this model call already.
     if (caller?.scope.outer?.isModelCall) return send(given);
     if (addressOf(input).format) warnIfUnbound(caller);
     if (!caller) return send(given);
+    // Only a request in a known format can become a step.
     const { steps, scope } = caller;
     const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer)
@@ -89,8 +102,10 @@ function fetchWith(functionName, options) {
       );
     if (isUnread) fetchUseOf(steps).hasRequest = true;
     if (!request) return send(init);
-    if (steps.globalHooks && functionName !== "fetchFor") followQueues(); // the agent can have imported one
+    // The agent can have imported p-queue since it began, so patch that again.
+    if (steps.globalHooks && functionName !== "fetchFor") patchQueues();
     if (steps.isClosed && !scope.isStopped) return runEndedResponse(scope);
+    // A poll for a background response is stored only when that response has finished.
     if (isPlainPoll(scope, request)) {
       const response = await send(init);
       if (!response.ok || isUnfinished(request, await response.clone().json())) return response;

@@ -1,6 +1,13 @@
-// `durableTool` makes a step of a tool whose library knows nothing of runlog. The result of that step belongs to one
-// call of the model. Not all libraries tell a tool the id of its call, so most of this file finds the call by name and
-// arguments.
+// `durableTool` wraps the function of a tool, so that each invocation is a step. It is for libraries that know nothing
+// of runlog. The result of the step must be stored as the result of one tool call of the model. But not all libraries
+// tell a tool which call it serves, so most of this file matches an invocation to a tool call. It tries, in this order:
+//
+//   1. a tool call of an earlier run, by the id that the library has passed. That run usually ended to get an approval
+//   2. a tool call of this run, by id, or by name and arguments
+//   3. a tool call of an earlier run, by name and arguments
+//
+// Without a match, the invocation is a standalone step, whose result is not part of the conversation. A scope is the
+// agent, or the function of one step. `steps.toolPlaces` maps each matched tool call to the scope that runs its tool.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { approves, denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
@@ -23,33 +30,43 @@ import { durableNames, pairingOf } from "./result-pairing.js";
 /** @import { EarlierCall } from "./pending-tool-calls.js" */
 
 /**
- * @typedef {Object} Call
+ * @typedef {Object} Call a tool call in a reply of the model
  * @property {string} id in the conversation
  * @property {string} [sentId] the id that the library knows
  * @property {string} name
  * @property {unknown} args
- * @property {boolean} isSilent whether the conversation lacks it
- * @typedef {Call & { reply: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has
- *   taken. `at`: when the library has got the reply
- * @typedef {{ name: string, args: unknown, id?: string, ownStep: string }} Use one call of a tool's function. `ownStep`
- *   is the name of its step if it belongs to no call of the model
- * @typedef {{ callId: string, isRefused?: boolean } | { step: string }} Choice the call whose result a use stores, or
- *   else the name of its step
+ * @property {boolean} isSilent whether its reply stays out of the conversation
+ *
+ * @typedef {Object} DeliveredReply
+ * @property {number} at the time at which the library has got the reply
+ * @property {Call[]} calls
+ *
+ * @typedef {Call & { reply: DeliveredReply, mayHaveRun?: boolean }} ExpectedCall a tool call that still waits for its
+ *   invocation. `mayHaveRun` is set if an ambiguous invocation may have been for this call
+ *
+ * @typedef {Object} Invocation one invocation of a tool's function
+ * @property {string} name
+ * @property {unknown} args
+ * @property {string} [id] of the tool call, if the library has passed it
+ * @property {string} ownStep the name of its step if no tool call matches
+ *
+ * @typedef {{ callId: string, isRefused?: boolean } | { step: string }} Choice how an invocation is stored: as the
+ *   result of a tool call, or as a standalone step with this name. `isRefused`: a person has denied the call
  */
 
 /** How long the tools of a reply have to begin, before the library gets another reply with an equal call. */
 const headStartMs = 3000;
 
 /**
- * The calls of each scope, those of the newest reply first. Other scopes do not see them, because a new host skips
- * finished steps, and would find other calls.
- * @type {(scope: Scope) => { expected: Expected[], begun: Set<string> }}
+ * Returns the tool calls of a scope: those that wait for their invocation, newest reply first, and the ids of those
+ * whose tool has begun. Scopes do not share them, because a new host skips finished steps, and would match differently.
+ * @type {(scope: Scope) => { expected: ExpectedCall[], begun: Set<string> }}
  */
 const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
 
 /**
- * Records the calls of a reply, and resolves when the library may get the reply. The tools of parallel agents could not
- * tell equal calls apart, so the earlier call must begin first.
+ * Registers the tool calls of a reply, and resolves when the library may get the reply. If parallel agents get equal
+ * calls, their tools cannot tell them apart. So this waits a while for the tool of the earlier call to begin.
  * @param {Scope} scope
  * @param {Call[]} made
  */
@@ -57,7 +74,7 @@ export async function expectCalls(scope, made) {
   const calls = callsOf(scope);
   const reply = { at: 0, calls: made };
   const newCalls = made.map((call) => ({ ...call, reply }));
-  const isAhead = (/** @type {Expected} */ other) =>
+  const isAhead = (/** @type {ExpectedCall} */ other) =>
     durableNames.has(other.name) &&
     performance.now() < other.reply.at + headStartMs &&
     newCalls.some(({ name, args }) => name === other.name && canonicalJson(args) === canonicalJson(other.args));
@@ -67,7 +84,7 @@ export async function expectCalls(scope, made) {
 }
 
 /**
- * Drops the calls whose results a request has.
+ * Stops expecting some tool calls, because a request to the model has their results already.
  * @param {Scope} scope
  * @param {Array<string | undefined>} ids
  */
@@ -78,7 +95,8 @@ export function closeCalls(scope, ids) {
 }
 
 /**
- * A summary counts as a tool, because its calls do not belong to the conversation either.
+ * Reports whether a scope is inside a tool, where model calls stay out of the conversation. The step that summarises a
+ * history counts as a tool for the same reason. `prefix` has the names of the enclosing steps, as in `tool:ID#1/`.
  * @param {Scope} scope
  */
 export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|execute|call):/.test(prefix);
@@ -93,22 +111,24 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
     warnIfUnbound(caller);
+    // Outside all runs, the function just runs, with a stand-in for the step.
     if (!caller)
       return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markSymbol]: null });
     const runner = caller.scope.forUsers();
     const id = context.map(idIn).find((found) => typeof found === "string");
     const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonicalJson(args))).slice(0, 8)}` };
-    const isOwn =
+    const mayBeOfThisRun =
       id === undefined ||
       caller.steps.hasCall(id) ||
       callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
     /** @type {Choice | undefined} */
-    let choice = isOwn ? undefined : await takeEarlierById(caller, id, use);
-    choice ??= takeCall(caller, use);
-    choice ??= await takeEarlierByArguments(caller, use);
+    let choice = mayBeOfThisRun ? undefined : await matchEarlierById(caller, id, use);
+    choice ??= matchCallOfThisRun(caller, use);
+    choice ??= await matchEarlierByArguments(caller, use);
     choice ??= { step: use.ownStep };
     if ("step" in choice) return runner.step(choice.step, work, options).catch(asToolResult);
-    const settings = choice.isRefused ? { ...options, repeat: false } : options; // it has begun, and must not run again
+    // A denied call gets here only if its tool has begun in an earlier run. It must not run a second time.
+    const settings = choice.isRefused ? { ...options, repeat: false } : options;
     return runner
       .tool(choice.callId, work, settings)
       .finally(() => pairingOf(caller.steps).callsWithoutResult.delete(choice.callId));
@@ -116,16 +136,20 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
 };
 
 /**
+ * Reports whether an earlier host has begun the next step with this name.
  * @param {Scope} scope
  * @param {string} step
  */
 const isRecorded = (scope, step) => scope.past.attemptsOf(scope.nextName(step)) > 0;
 
-/** @param {Call} call */
-const stepOf = ({ id, isSilent }) => `${isSilent ? "call" : "tool"}:${id}`;
+/**
+ * Returns the name of the step that runs the tool of a call.
+ * @param {Call} call
+ */
+const stepNameOf = ({ id, isSilent }) => `${isSilent ? "call" : "tool"}:${id}`;
 
 /**
- * Finds the id of the call in what a library passes beside the arguments.
+ * Finds the id of the tool call in what a library passes beside the arguments. Each library has its own field for it.
  * @param {any} context
  */
 const idIn = (context) =>
@@ -138,32 +162,38 @@ const idIn = (context) =>
   context?.toolUseBlock?.id;
 
 /**
- * Chooses among the calls of this run.
+ * Matches an invocation to a tool call of this run. It returns undefined if none fits.
  * @param {Caller} caller
- * @param {Use} use
+ * @param {Invocation} use
  * @returns {Choice | undefined}
  */
-function takeCall({ steps, scope }, { name, args, id, ownStep }) {
+function matchCallOfThisRun({ steps, scope }, { name, args, id, ownStep }) {
   const calls = callsOf(scope);
   const named = calls.expected.filter((call) => call.name === name);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
-  const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
+  // The run knows the id, but this scope does not expect it: the call is of another scope, or was matched before.
+  const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id);
   if (isElsewhere && pairingOf(steps).hasResultFromRequest(id) && !isRecorded(scope, `tool:${id}`))
     return { step: ownStep };
   if (isElsewhere && !calls.begun.has(id) && !isInTool(scope))
     withId.push({ id, name, args, isSilent: false, reply: { at: 0, calls: [] } });
   const candidates = named.filter((call) => withId.length === 0 || withId.includes(call));
-  const best = withId.length === 1 ? withId : bestFor(args, candidates);
+  const best = withId.length === 1 ? withId : closestCalls(args, candidates);
   if (best.length === 0) return undefined;
+  // Among equally good calls, prefer the choice of an earlier host, and then a call that has certainly not run.
   const call =
-    best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
-  if (steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
+    best.find((candidate) => isRecorded(scope, stepNameOf(candidate))) ??
+    best.find(({ mayHaveRun }) => !mayHaveRun) ??
+    best[0];
+  if (steps.asksAbout(call.sentId || call.id)) throw notApprovedError(call.id, "pending");
 
+  // An ambiguous match becomes a standalone step, so that no call gets a wrong result. If an earlier host has decided
+  // whether the match is ambiguous, its decision stays.
   const step = `${ownStep}:unsure`;
-  const isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
-  const wasSure = isRecorded(scope, stepOf(call));
-  const wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
-  // An older host has misread the name of the call.
+  const isSure = withId.length === 1 || (!isElsewhere && identifiesCall(args, best));
+  const wasSure = isRecorded(scope, stepNameOf(call));
+  const wasUnsure = isRecorded(scope, step);
+  // An older version of this package found no match here, and ran a standalone step. The replay must do the same.
   if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined;
   const earlierHostHasChosen = wasSure !== wasUnsure;
   const isUnsure = earlierHostHasChosen ? wasUnsure : !isSure;
@@ -174,17 +204,17 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
   }
   calls.expected = calls.expected.filter((expected) => expected !== call);
   calls.begun.add(call.id);
-  return call.isSilent ? { step: stepOf(call) } : { callId: call.id };
+  return call.isSilent ? { step: stepNameOf(call) } : { callId: call.id };
 }
 
 /**
- * Reports whether the arguments of a tool identify one call. Calls that are taken count, too, because a program can run
- * a tool twice.
+ * Reports whether the arguments of an invocation identify its tool call: the best calls are of one reply, and no call
+ * of that reply with other arguments fits as well. Matched calls compete too, because a program can run a tool twice.
  * @param {unknown} given
- * @param {Expected[]} best
+ * @param {ExpectedCall[]} best
  */
-function showsCall(given, [{ name, args, reply }, ...others]) {
-  const competing = bestFor(
+function identifiesCall(given, [{ name, args, reply }, ...others]) {
+  const competing = closestCalls(
     given,
     reply.calls.filter((call) => call.name === name),
   );
@@ -202,45 +232,46 @@ const earlierCallsFor = async ({ steps, scope }) =>
   isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
- * Reports whether no tool has taken an earlier call, also in a scope that this host has skipped.
+ * Reports whether no invocation has been matched to a call of an earlier run, also in a scope that this host has
+ * skipped.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
-const isFree = ({ steps, scope }, { id }) =>
+const isUnmatched = ({ steps, scope }, { id }) =>
   (steps.toolPlaces.get(id) ?? scope.prefix) === scope.prefix &&
   !callsOf(scope).begun.has(id) &&
   scope.countOf(`tool:${id}`) === 0;
 
 /**
- * Chooses the call of an earlier run by the id that the library has passed.
+ * Matches an invocation to a tool call of an earlier run, by the id that the library has passed.
  * @param {Caller} caller
  * @param {string} sentId
- * @param {Use} use
+ * @param {Invocation} use
  */
-async function takeEarlierById(caller, sentId, { ownStep }) {
+async function matchEarlierById(caller, sentId, { ownStep }) {
   const calls = await earlierCallsFor(caller);
   const id = (await shortIdOf(sentId)) ?? sentId;
   const call = calls.find((one) => one.id === id || asSent(one.id) === id);
-  if (call && !isFree(caller, call))
+  if (call && !isUnmatched(caller, call))
     throw new RunlogError(
       "invalid_event",
       `This run has called the tool of ${call.id} already. To try again, use the option retry.`,
     );
-  if (call) return takeEarlier(caller, call, ownStep);
+  if (call) return assignEarlierCall(caller, call, ownStep);
   const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.steps, id));
-  if (state) throw notApproved(id, state);
+  if (state) throw notApprovedError(id, state);
 }
 
 /**
- * Chooses the call of an earlier run by its arguments. All of them must agree, because a program can also call a tool
- * by itself.
+ * Matches an invocation to a tool call of an earlier run, by its arguments. The invocation must have all arguments of
+ * the call, because the program can also invoke a tool without the model.
  * @param {Caller} caller
- * @param {Use} use
+ * @param {Invocation} use
  */
-async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
+async function matchEarlierByArguments(caller, { name, args: given, ownStep }) {
   const calls = await earlierCallsFor(caller);
-  const [call, ...others] = likeliest(
-    calls.filter((one) => one.name === name && isFree(caller, one)),
+  const [call, ...others] = likeliestCalls(
+    calls.filter((one) => one.name === name && isUnmatched(caller, one)),
     given,
   );
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
@@ -252,21 +283,22 @@ async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
   }
   if (!call) return undefined;
   const isTied = others.some(({ args }) => canonicalJson(args) !== canonicalJson(call.args));
-  return takeEarlier(caller, call, ownStep, isTied);
+  return assignEarlierCall(caller, call, ownStep, isTied);
 }
 
 /**
- * Takes the call of an earlier run. It throws if the call lacks its approval, because the run that gets the approval
- * would have the effect again.
+ * Assigns a tool call of an earlier run to an invocation. It throws if the call lacks its approval, because the run
+ * that gets the approval would run the tool a second time.
  * @param {Caller} caller
  * @param {EarlierCall} call
- * @param {string} ownStep an older version (commit 55acc7f4) ran the tool as this step, which must keep its key
- * @param {boolean} [isTied] with a different call
+ * @param {string} ownStep the name of the standalone step. An older version (commit 55acc7f4) ran the tool under this
+ *   name. If it has done so, nothing is assigned, so that the step keeps its idempotency key
+ * @param {boolean} [isTied] whether a call with other arguments fits equally well
  */
-function takeEarlier({ steps, scope }, { id, hasBegun, payloads, interruptState = "approved" }, ownStep, isTied) {
+function assignEarlierCall({ steps, scope }, { id, hasBegun, payloads, interruptState = "approved" }, ownStep, isTied) {
   const isNew = !hasBegun && !steps.toolPlaces.has(id);
   if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
-  if (!hasBegun && interruptState !== "approved") throw notApproved(id, interruptState);
+  if (!hasBegun && interruptState !== "approved") throw notApprovedError(id, interruptState);
   if (isNew && isTied) return undefined;
   if (isNew && !payloads.every(approves))
     warnOnce(
@@ -281,30 +313,31 @@ function takeEarlier({ steps, scope }, { id, hasBegun, payloads, interruptState 
  * @param {string} id of a call
  * @param {unknown} state
  */
-const notApproved = (id, state) =>
+const notApprovedError = (id, state) =>
   new RunlogError(
     "not_approved",
     `The question about the call ${id} is ${state}. Call its tool only in the run that has the approval.`,
   );
 
 /**
- * Returns the earlier calls that fit equally well to the arguments of a tool.
+ * Returns the calls of earlier runs that fit the arguments of an invocation best. Approved calls come first, then calls
+ * that need no approval, then calls that lack their approval.
  * @param {EarlierCall[]} calls
  * @param {unknown} given
  */
-function likeliest(calls, given) {
-  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args));
-  const groups = [
-    fitting.filter(({ interruptState }) => interruptState === "approved"),
-    fitting.filter(({ interruptState, isDue, hasBegun }) => !interruptState && (isDue || hasBegun)),
-    fitting.filter(
-      ({ interruptState, args }) =>
-        interruptState &&
-        interruptState !== "closed" &&
-        (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0),
-    ),
-  ];
-  const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
+function likeliestCalls(calls, given) {
+  const fitting = calls.filter(({ args }) => countEqualValues(args, argumentsOf(given)) === countValues(args));
+  const approved = fitting.filter(({ interruptState }) => interruptState === "approved");
+  const withoutInterrupt = fitting.filter(
+    ({ interruptState, isDue, hasBegun }) => !interruptState && (isDue || hasBegun),
+  );
+  const unapproved = fitting.filter(({ interruptState, args }) => {
+    if (!interruptState || interruptState === "closed") return false;
+    // A call without arguments fits every invocation. It counts only for an invocation without arguments.
+    return countValues(args) > 0 || countValues(argumentsOf(given) ?? {}) === 0;
+  });
+  const groups = [approved, withoutInterrupt, unapproved];
+  const best = closestCalls(given, groups.find(({ length }) => length > 0) ?? []);
   if (best.length === 0 && calls.some(({ interruptState }) => interruptState === "approved")) {
     warnOnce(
       "a tool has other arguments than its approved call, so that call gets no result. To give it the result, pass { toolCallId } after the arguments",
@@ -313,19 +346,23 @@ function likeliest(calls, given) {
   return best;
 }
 
-/** @param {unknown} given */
+/**
+ * Parses the arguments if a library passes them as JSON text.
+ * @param {unknown} given
+ */
 const argumentsOf = (given) => (typeof given === "string" ? (tryParseJson(given) ?? given) : given);
 
 /**
- * Returns the calls whose arguments agree best. The schema of a tool can add, drop and change fields.
+ * Returns the calls whose arguments are most like the given ones. They need not be equal, because the schema of a tool
+ * can add, drop and change fields.
  * @template {{ args: unknown }} T
  * @param {unknown} given
  * @param {T[]} calls
  */
-function bestFor(given, calls) {
+function closestCalls(given, calls) {
   const args = argumentsOf(given);
   const scores = calls.map((call) =>
-    canonicalJson(call.args) === canonicalJson(args) ? Infinity : agreement(call.args, args),
+    canonicalJson(call.args) === canonicalJson(args) ? Infinity : countEqualValues(call.args, args),
   );
   return calls.filter((_, at) => scores[at] === Math.max(...scores));
 }
@@ -334,7 +371,7 @@ function bestFor(given, calls) {
  * Counts the scalar values in arguments.
  * @param {unknown} args
  */
-const valuesIn = (args) => agreement(args, args);
+const countValues = (args) => countEqualValues(args, args);
 
 /**
  * Counts the scalar values that are equal and have the same path.
@@ -342,13 +379,13 @@ const valuesIn = (args) => agreement(args, args);
  * @param {any} b
  * @returns {number}
  */
-function agreement(a, b) {
+function countEqualValues(a, b) {
   if (typeof a !== "object" || a === null) return Number(a === b);
-  return Object.keys(a).reduce((total, name) => total + agreement(a[name], b?.[name]), 0);
+  return Object.keys(a).reduce((total, name) => total + countEqualValues(a[name], b?.[name]), 0);
 }
 
 /**
- * Gives a step that was cut off the result that a tool has then.
+ * Turns the error of a standalone step that was cut off into the result that tells the model so. Other errors pass.
  * @param {unknown} error
  */
 const asToolResult = (error) =>

@@ -1,4 +1,7 @@
-// Why a request to a model has failed, whether another attempt can help, and what the library gets after the last one.
+// A request of the durable fetch to a model can fail: with an HTTP error, with an error inside a reply, or without a
+// whole reply. The first half of this file turns each of these into a ModelError, which says whether a retry can help.
+// After the last attempt, the step stores that error. The second half builds the response that the provider's library
+// gets from the stored error, so the library sees the same failure on every host.
 import { RunlogError } from "../errors.js";
 import { tryParseJson } from "../json.js";
 import { endedText } from "./run-binding.js";
@@ -8,7 +11,7 @@ import { dataEvent, namedEvent } from "./sse.js";
 /** @import { Format, Json, Scope } from "../types.js" */
 
 /**
- * @typedef {Object} Failure what a record keeps of a ModelError
+ * @typedef {Object} Failure what a step record keeps of a ModelError
  * @property {string} message the body of the response
  * @property {number} [status]
  * @property {string | number} [code]
@@ -16,13 +19,14 @@ import { dataEvent, namedEvent } from "./sse.js";
  * @property {string} [requestId]
  */
 
-// The codes of a ModelError, in this order: the library gets an HTTP error, it gets an error inside the stream that it
-// reads, or it has aborted the request.
+/** The code of a ModelError that the library gets as an HTTP error. */
 const refusedCode = "model_refused";
+/** The code of a ModelError that the library gets inside a stream, because it has the headers already. */
 export const brokeOffCode = "model_broke_off";
+/** The code of a ModelError for a request that the library itself has aborted. */
 export const abortedCode = "model_aborted";
 
-/** A provider that asks for a longer delay gets the next attempt after this time. */
+/** The upper limit for the retry delay that a provider asks for: one day. */
 const longestDelayMs = 86_400_000;
 
 /** The types and codes of errors inside a reply that another attempt would only repeat. */
@@ -37,7 +41,8 @@ export class ModelError extends Error {
 
   /**
    * @param {string} body
-   * @param {{ status?: number, transient: boolean, retryAfterMs?: number, requestId?: string }} facts
+   * @param {{ status?: number, transient: boolean, retryAfterMs?: number, requestId?: string }} facts `transient` says
+   *   that a retry can help
    */
   constructor(body, { status, transient, retryAfterMs, requestId }) {
     super(body);
@@ -52,52 +57,56 @@ export class ModelError extends Error {
 const isTransient = (status) => status === 408 || status === 409 || status === 429 || status >= 500;
 
 /**
+ * Returns the field `error` of a response body. Gemini can wrap the body in a list.
+ * @param {string} body
+ */
+const errorInBody = (body) => [tryParseJson(body)].flat()[0]?.error;
+
+/**
  * Returns the error for a response with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
  * @param {Response} response
  */
 export async function errorOfResponse(response) {
   const { status, headers } = response;
   const body = await response.text().catch(() => "");
-  const error = [tryParseJson(body)].flat()[0]?.error;
-  const advice = headers.get("x-should-retry");
+  const error = errorInBody(body);
+  const shouldRetry = headers.get("x-should-retry");
+  const looksTransient = isTransient(status) && error?.code !== "insufficient_quota";
   return new ModelError(body, {
     status: status >= 400 && status <= 599 ? status : 502,
-    transient: advice === "true" || (advice !== "false" && isTransient(status) && error?.code !== "insufficient_quota"),
+    transient: shouldRetry === "true" || (shouldRetry !== "false" && looksTransient),
     retryAfterMs: delayOf(headers, error),
     requestId: headers.get("x-request-id") ?? headers.get("request-id") ?? undefined,
   });
 }
 
 /**
+ * Returns how many milliseconds the provider asks to wait before a retry, if it says so.
  * @param {Headers} headers
  * @param {Json | undefined} error Gemini has the delay in its details
  */
 function delayOf(headers, error) {
   const after = headers.get("retry-after") ?? "";
   const detail = objectsIn(error?.details).find(({ retryDelay }) => retryDelay);
-  const delays = [
-    parseFloat(headers.get("retry-after-ms") ?? ""),
-    1000 * Number(after || NaN),
-    /[a-z]/i.test(after) ? Date.parse(after) - Date.now() : NaN,
-    1000 * parseFloat(detail?.retryDelay),
-  ];
-  const ms = delays.find(Number.isFinite);
+  // Each of these is NaN if the provider has not used that form.
+  const fromMilliseconds = parseFloat(headers.get("retry-after-ms") ?? "");
+  const fromSeconds = 1000 * Number(after || NaN);
+  const fromDate = /[a-z]/i.test(after) ? Date.parse(after) - Date.now() : NaN;
+  const fromDetails = 1000 * parseFloat(detail?.retryDelay);
+  const ms = [fromMilliseconds, fromSeconds, fromDate, fromDetails].find(Number.isFinite);
   return ms === undefined ? undefined : Math.ceil(Math.min(Math.max(ms, 0), longestDelayMs));
 }
 
 /**
- * Throws if a frame or a body with the status 200 reports an error.
+ * Throws if a response with the status 200 reports an error: in its body, or in a frame (one JSON event) of its stream.
  * @param {Json} frame
  */
 export function throwErrorIn(frame) {
   const [choice] = objectsIn(frame.choices);
   const hasFailed = frame.type === "response.failed" || frame.status === "failed" || choice?.finish_reason === "error";
-  const found =
-    frame.error ||
-    frame.response?.error ||
-    choice?.error ||
-    (frame.type === "error" && frame) ||
-    (hasFailed && "the provider reports that the reply has failed");
+  let found = frame.error || frame.response?.error || choice?.error;
+  if (!found && frame.type === "error") found = frame;
+  if (!found && hasFailed) found = "the provider reports that the reply has failed";
   if (!found) return;
   const error = typeof found === "object" ? found : { message: String(found) };
   const status = statusOf(error);
@@ -128,8 +137,8 @@ export const noReplyError = (message, status = 502, transient = true) =>
   new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
 
 /**
- * Calls a function that reads JSON which has arrived whole. If the function cannot read it, the step makes no further
- * attempt. That would cost the same, and fail again.
+ * Calls a function that reads a frame of a reply. A TypeError means that the frame has an unexpected shape. It becomes
+ * a permanent failure, because a retry would cost tokens and fail again.
  * @template T
  * @param {() => T} read
  */
@@ -144,7 +153,7 @@ export function readOrFail(read) {
 }
 
 /**
- * OpenAI and Anthropic have different names for this header.
+ * Returns the headers with the provider's request id, under the names of both OpenAI and Anthropic.
  * @param {Failure} failure
  */
 export const requestIdHeaders = ({ requestId }) =>
@@ -166,7 +175,8 @@ export function responseFor(failure) {
 }
 
 /**
- * Returns the response to a request that is not sent. A library would take an exception for a broken connection.
+ * Returns an HTTP 400 response for a misuse of the durable fetch. A library would take an exception for a broken
+ * connection, and retry.
  * @param {string} text
  */
 export const usageErrorResponse = (text) =>
@@ -179,15 +189,15 @@ export const usageErrorResponse = (text) =>
   });
 
 /**
- * Returns the response to a job of a queue whose run or step has ended. After an exception, the library would try again
- * for minutes, and other runs would wait for its slot.
+ * Returns the response to a request that has waited in a queue until its run or step had ended. After an exception, the
+ * library would retry for minutes, and block the queue for other runs.
  * @param {Scope} scope
  */
 export const runEndedResponse = (scope) =>
   scope.refusals.refuse(undefined, true).catch(() => usageErrorResponse(endedText));
 
 /**
- * Ends the agent with an error, and returns that. A library would catch an exception.
+ * Fails the whole agent with an error, and returns that error. Throwing is not enough, because a library can catch it.
  * @param {Scope} scope
  * @param {string} code
  * @param {string} message
@@ -206,7 +216,7 @@ export function failRun(scope, code, message) {
  * @param {Format} format
  */
 export function errorEventFor({ message, status = 502 }, format) {
-  const found = [tryParseJson(message)].flat()[0]?.error;
+  const found = errorInBody(message);
   const error = { type: "api_error", code: String(status), message, ...(typeof found === "object" && found) };
   return format === gemini
     ? dataEvent({ error: { ...error, code: status } })

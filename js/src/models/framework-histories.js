@@ -1,15 +1,20 @@
-// Converts a history from the format of a provider's API to that of a framework: OpenAI Agents or Mastra.
+// A node exports a conversation only in the formats of the providers' APIs. `historyFor` also offers the formats of two
+// frameworks, OpenAI Agents and Mastra. This file converts the closest export into each of these.
 import { objectsIn } from "./wire.js";
 /** @import { Json } from "../types.js" */
 
-/** @type {Record<string, { api: string, convert: (history: Json) => any }>} */
+/**
+ * For each framework: the export to request from the node, and the function that converts it.
+ * @type {Record<string, { api: string, convert: (history: Json) => any }>}
+ */
 export const frameworks = {
   "openai-agents": { api: "responses", convert: ({ input }) => ({ input: forAgents(input) }) },
   mastra: { api: "openai", convert: ({ messages }) => ({ messages: forMastra(messages) }) },
 };
 
 /**
- * Converts items of the Responses API. OpenAI Agents sends `providerData` as it is.
+ * Converts items of the Responses API into those of OpenAI Agents. Fields that the framework does not know go into
+ * `providerData`, which it passes on to the provider unchanged.
  * @param {Json[]} items
  */
 function forAgents(items) {
@@ -45,13 +50,13 @@ function assistantPartOf(part) {
 /** @param {Json} part */
 function userPartOf({ image_url, file_data, file_url, file_id, ...part }) {
   if (part.type === "input_image") return { ...part, image: image_url ?? { id: file_id } };
-  return part.type === "input_file"
-    ? { ...part, file: file_data ?? (file_url ? { url: file_url } : { id: file_id }) }
-    : part;
+  if (part.type !== "input_file") return part;
+  const reference = file_url ? { url: file_url } : { id: file_id };
+  return { ...part, file: file_data ?? reference };
 }
 
 /**
- * Converts messages of Chat Completions to those of the AI SDK.
+ * Converts messages of Chat Completions into those of the AI SDK, which Mastra takes.
  * @param {Json[]} messages
  */
 function forMastra(messages) {
@@ -78,7 +83,8 @@ function forMastra(messages) {
       toolName: called.name,
       input: JSON.parse(called.arguments || "{}"),
     }));
-    return { role, content: [...[content || []].flat().map(mastraPartOf), ...calls] };
+    const parts = [content || []].flat().map(mastraPartOf); // the content is a string, a list, or missing
+    return { role, content: [...parts, ...calls] };
   });
 }
 

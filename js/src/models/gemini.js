@@ -1,11 +1,15 @@
-// Google's Gemini API, also on Vertex AI. A stream is joined into one response.
+// The wire format of Google's Gemini API, also on Vertex AI: how to read requests and replies, and how to store and
+// rebuild streams. `Format` in wire.js describes each function.
+//
+// A response has candidates (alternative replies, usually one), each with a list of parts. A stream is a series of such
+// responses, called chunks. They are merged into one response, which is stored.
 import { isBuiltInPart } from "./built-in-tools.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { dataEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The fields of a candidate whose lists each chunk continues. */
-const continued = ["citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata"];
+/** The fields of a candidate that contain lists, to which each chunk adds items. */
+const fieldsWithLists = ["citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata"];
 
 /** @type {Format} */
 export const gemini = {
@@ -26,7 +30,8 @@ export const gemini = {
   bodyOf: ([response]) => response,
   isReply: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
   piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
-  // The records of an older version (commit e089cd4c) can have calls in pieces. These are not in the conversation.
+  // An older version (commit e089cd4c) stored fragments of tool calls. They never reached the conversation, so skip
+  // them.
   callsOf: ({ candidates }) =>
     partsOf(candidates?.[0]).flatMap(({ functionCall: call }) =>
       call?.name && !call.willContinue && !call.partialArgs
@@ -50,6 +55,7 @@ export const gemini = {
 };
 
 /**
+ * Reads a message of a request. The API accepts field names in camel case and in snake case.
  * @param {Json} content
  * @returns {import("./wire.js").Input[]}
  */
@@ -63,7 +69,7 @@ function inputsIn({ role, parts }) {
 }
 
 /**
- * By Google's convention, a response has its value in `output` or `result`, and a failure in `error`.
+ * Reads a tool result. By Google's convention, `response` has the value in `output` or `result`, or else an `error`.
  * @param {Json} result
  */
 function resultOf({ id, name, response, parts }) {
@@ -91,7 +97,8 @@ function pieceOf(part) {
 }
 
 /**
- * Gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call.
+ * Splits a stored response into chunks again. Each part before the first tool call gets its own chunk, because Google's
+ * SDK can hide a chunk that has a tool call from the program.
  * @param {Json} response
  */
 function chunksOf(response) {
@@ -99,17 +106,18 @@ function chunksOf(response) {
   const [candidate] = response.candidates;
   const { content, index } = candidate;
   const parts = partsOf(candidate);
-  const last = parts.findIndex((part, at) => part.functionCall || at === parts.length - 1);
-  const early = parts.slice(0, last).map((part) => ({
+  const lastChunkStart = parts.findIndex((part, at) => part.functionCall || at === parts.length - 1);
+  const early = parts.slice(0, lastChunkStart).map((part) => ({
     ...response,
     candidates: [{ content: { ...content, parts: [part] }, index }],
     usageMetadata: undefined,
   }));
-  return [...early, { ...response, candidates: [{ ...candidate, content: { ...content, parts: parts.slice(last) } }] }];
+  const lastCandidate = { ...candidate, content: { ...content, parts: parts.slice(lastChunkStart) } };
+  return [...early, { ...response, candidates: [lastCandidate] }];
 }
 
 /**
- * A part with a signature must stay as it is.
+ * Reports whether a part has only text, so that it can be merged with its neighbour. A signed part must stay as it is.
  * @param {Json | undefined} part
  * @returns {part is Json}
  */
@@ -119,11 +127,15 @@ const isPlainText = (part) =>
 
 /** Joins the chunks of a stream into one response. */
 class ChunkJoiner {
+  /** The fields of the chunks beside `candidates`. */
   #head = emptyObject();
   /** @type {Map<number, { candidate: Json, parts: Json[] }>} */
   #candidates = new Map();
 
-  /** @param {Json} chunk */
+  /**
+   * Merges a chunk, and returns what readers see live of it. They see only the first candidate.
+   * @param {Json} chunk
+   */
   add({ candidates, ...head }) {
     overlay(this.#head, head);
     return objectsIn(candidates).flatMap((next) => {
@@ -133,20 +145,15 @@ class ChunkJoiner {
         parts: /** @type {Json[]} */ ([]),
       };
       this.#candidates.set(index, { candidate, parts });
-      for (const part of partsOf(next)) {
-        const last = parts.at(-1);
-        if (isPlainText(last) && isPlainText(part) && !last.thought === !part.thought) last.text += part.text;
-        else if (part.functionCall) addCall(parts, part);
-        else parts.push({ ...part });
+      for (const part of partsOf(next)) addPart(parts, part);
+      const changes = { ...next };
+      for (const name of fieldsWithLists)
+        if (candidate[name] && next[name]) changes[name] = mergeListFields(candidate[name], next[name]);
+      if (next.content) {
+        changes.content = { ...candidate.content, ...next.content };
+        if (parts.length > 0) changes.content.parts = parts;
       }
-      const longer = continued
-        .filter((name) => candidate[name] && next[name])
-        .map((name) => [name, withLists(candidate[name], next[name])]);
-      overlay(candidate, {
-        ...next,
-        ...Object.fromEntries(longer),
-        ...(next.content && { content: { ...candidate.content, ...next.content, ...(parts.length > 0 && { parts }) } }),
-      });
+      overlay(candidate, changes);
       return index === 0 ? partsOf(next).map(pieceOf) : [];
     });
   }
@@ -166,7 +173,28 @@ class ChunkJoiner {
 }
 
 /**
- * Adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths.
+ * Adds a part of a chunk to the merged parts. Text continues text, and reasoning (`thought`) continues reasoning.
+ * @param {Json[]} parts
+ * @param {Json} part
+ */
+function addPart(parts, part) {
+  const last = parts.at(-1);
+  if (isPlainText(last) && isPlainText(part) && Boolean(last.thought) === Boolean(part.thought)) last.text += part.text;
+  else if (part.functionCall) addCall(parts, part);
+  else parts.push({ ...part });
+}
+
+/**
+ * Returns the keys of a JSON path. For example, `$.stops[0]['zip code']` gives `["stops", 0, "zip code"]`.
+ * @param {string} jsonPath
+ */
+function keysOfPath(jsonPath) {
+  const segments = jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g);
+  return [...segments].map(([, name, index, quoted]) => name ?? quoted ?? Number(index));
+}
+
+/**
+ * Adds a tool call, or a fragment of the last one. Vertex AI can stream the arguments as values at JSON paths.
  * @param {Json[]} parts
  * @param {Json} part
  */
@@ -177,17 +205,15 @@ function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
   Object.assign(lastCallPart, rest);
   const call = lastCallPart.functionCall;
   for (const { jsonPath, stringValue, numberValue, boolValue } of objectsIn(partialArgs)) {
-    const path = [...jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g)].map(
-      ([, name, index, quoted]) => name ?? quoted ?? Number(index),
-    );
-    call.args = withValue(call.args, path, (before) =>
-      typeof stringValue === "string" ? (before ?? "") + stringValue : (numberValue ?? boolValue ?? before ?? null),
-    );
+    call.args = withValue(call.args, keysOfPath(jsonPath), (before) => {
+      if (typeof stringValue === "string") return (before ?? "") + stringValue;
+      return numberValue ?? boolValue ?? before ?? null;
+    });
   }
 }
 
 /**
- * Returns a copy with a change at a path.
+ * Returns a copy of JSON in which `change` has replaced the value at a path. It creates missing objects and lists.
  * @type {(holder: any, path: Array<string | number>, change: (before: any) => unknown) => unknown}
  */
 function withValue(holder, [key, ...rest], change) {
@@ -199,11 +225,11 @@ function withValue(holder, [key, ...rest], change) {
 }
 
 /**
- * Returns the fields of two objects, with the items of both in each list.
+ * Merges two objects. Lists are concatenated, and for other fields the newer value counts.
  * @param {Json} before
  * @param {Json} next
  */
-const withLists = (before, next) => ({
+const mergeListFields = (before, next) => ({
   ...before,
   ...Object.fromEntries(
     Object.entries(next).map(([name, value]) => [

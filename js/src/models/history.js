@@ -1,5 +1,8 @@
-// `historyFor` returns the conversation in the format of a provider's request. A node converts it. The host leaves out
-// what the provider would reject: some attachments, and thinking whose signature no longer fits.
+// `historyFor` returns the conversation of a run as the messages of a request to a provider. A node does the
+// conversion. This file then removes what would make the provider reject the request:
+//
+//   - attachments that the model has rejected before. A placeholder text replaces each
+//   - Anthropic's thinking, if the messages before it are no longer those with which it was signed
 import { filesOf, readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
@@ -13,12 +16,12 @@ import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./sign
 /** @import { PromptQuery } from "../cluster/prompt.js" */
 /** @import { Json, Steps } from "../types.js" */
 
-/** The limits of the cluster's export. */
-const minChars = 1000;
-const mostChars = 10_000_000;
+/** The range of `maxChars` that a node accepts. */
+const minCharsLimit = 1000;
+const maxCharsLimit = 10_000_000;
 
 /**
- * The fields of a request for the messages and the instructions.
+ * For each API: the request's field for the messages, and then its field for the system prompt, if it has one.
  * @type {Record<string, string[]>}
  */
 const requestFields = {
@@ -33,24 +36,26 @@ export async function historyFor(run, api, options) {
   if (Object.hasOwn(frameworks, api))
     return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
   const scope = scopeOf(run);
-  const { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
+  const { maxChars = maxCharsLimit, thinking, model } = checkOptions("historyFor", options);
   if (!Object.hasOwn(requestFields, api))
     throw optionError(
       "the second argument of historyFor",
       '"openai", "responses", "anthropic", "gemini", "openai-agents" or "mastra"',
       api,
     );
-  if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars)
-    throw optionError("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
+  if (!Number.isInteger(maxChars) || maxChars < minCharsLimit || maxChars > maxCharsLimit)
+    throw optionError("maxChars", `a whole number from ${minCharsLimit} to ${maxCharsLimit}`, maxChars);
   if (model !== undefined && (typeof model !== "string" || model === ""))
     throw optionError("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
   const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
-  const end = await storeDenials(steps, scope);
+  // This run can add results to the tool calls of earlier runs. The prompt has those up to a stored log position, so
+  // that every host gets the same prompt. `steps.keep` keeps the run open during a request.
+  const resultsEnd = await storeDenials(steps, scope);
   const conversation = await steps.keep(() => conversationOf(steps));
-  const query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
-  const prompt = await steps.keep(() => promptAsBegun(steps, query, conversation));
+  const query = { format: api, maxChars, model, resultsHead: resultsEnd?.runId, resultsAt: resultsEnd?.at };
+  const prompt = await steps.keep(() => promptAsFirstSent(steps, query, conversation));
   if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
     throw optionError("maxChars", "large enough for the newest message", maxChars);
   }
@@ -59,18 +64,22 @@ export async function historyFor(run, api, options) {
       expectThinking(steps, prompt.messages, conversation);
     else prompt.messages = withoutThinking(prompt.messages);
   }
-  const [list, instructions] = requestFields[api];
-  return /** @type {any} */ ({ [list]: prompt.messages, ...(prompt.system && { [instructions]: prompt.system }) });
+  const [messagesField, systemField] = requestFields[api];
+  return /** @type {any} */ ({
+    [messagesField]: prompt.messages,
+    ...(prompt.system && { [systemField]: prompt.system }),
+  });
 }
 
 /**
- * Returns the prompt in the form with which the run has begun. An older version of this package got placeholder texts
- * for some files of Responses, and the names of its steps depend on these.
+ * Returns the prompt in the form that earlier hosts of this run have sent. For the Responses API, an older version of
+ * this package got placeholders instead of some files. The step names of model calls are digests of the prompt, so a
+ * run that began with the older form must keep it to find its stored replies.
  * @param {Steps} steps
  * @param {PromptQuery} query
  * @param {Json[]} conversation
  */
-async function promptAsBegun(steps, query, conversation) {
+async function promptAsFirstSent(steps, query, conversation) {
   const prompt = await withoutRejected(steps, query, conversation);
   const canDiffer =
     query.format === "responses" && steps.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
@@ -100,7 +109,7 @@ async function withoutRejected(steps, query, conversation) {
 }
 
 /**
- * Returns the activity with a model's picture as the prompt shows it.
+ * Converts the activity message with an image that a model has generated into a user message, as the prompt shows it.
  * @param {Json} activity
  * @returns {Json}
  */
@@ -111,7 +120,7 @@ const asAttachment = ({ id, content }) => ({
 });
 
 /**
- * Names a part of a message for the node.
+ * Returns the id by which a node knows a part of a message: a digest of the message's id, and the part's index.
  * @param {string | undefined} id
  * @param {number} at
  */

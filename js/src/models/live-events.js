@@ -1,25 +1,39 @@
-// Turns the reply of a model into AG-UI events while it arrives, so that readers see it live.
+// The durable fetch gives the provider's library a reply only when the whole reply is stored. Readers of the run should
+// not wait that long. So this file turns the pieces of a reply into AG-UI events while they arrive.
+//
+// One reply can become several messages. For example, reasoning, a text, a web search by the provider and another text
+// become three: the reasoning, the first text with the search as its tool call, and the second text.
 import { callEvents } from "../events.js";
 /** @import { Attempt, Piece } from "../types.js" */
 
+/**
+ * @typedef {Object} CurrentMessage the newest message of the reply
+ * @property {string} id
+ * @property {string} kind TEXT or REASONING
+ * @property {unknown} [block] the provider's content block from which its text comes
+ * @property {boolean} [isClosed] whether a built-in tool call follows its text, so that later text needs a new message
+ */
+
 /** Writes one reply of a model into the conversation. */
 export class LiveEvents {
+  /** The attempt of the model call's step, through which all events are written. */
   #attempt;
+  #messageCount = 0;
+  /** @type {CurrentMessage | undefined} */
+  #current;
   /**
-   * The ids of the messages with Anthropic's thinking, by signature.
+   * The ids of the messages with Anthropic's thinking, by the signature (or the redacted data) of that thinking.
    * @type {Map<unknown, string>}
    */
-  #signed = new Map();
-  #messages = 0;
-  /** @type {{ id: string, kind: string, block: unknown } | undefined} */
-  #last;
+  #thinkingIds = new Map();
   /**
-   * The messages that have the calls of built-in tools, in their order.
+   * The ids of the messages that are reserved for built-in tool calls, oldest first. A built-in tool is one that the
+   * provider defines, such as its web search.
    * @type {string[]}
    */
-  #parents = [];
-  /** The blocks of these calls. */
-  #tools = new Set();
+  #reservedIds = [];
+  /** The content blocks that have a reserved message. A stream can announce the same tool call several times. */
+  #reservedBlocks = new Set();
 
   /** @param {Attempt} attempt */
   constructor(attempt) {
@@ -27,22 +41,24 @@ export class LiveEvents {
   }
 
   /**
-   * Streams a piece. Signatures and redacted thinking go where the export for Anthropic looks for them.
+   * Writes the next piece of the reply. Anthropic's signatures and redacted thinking are stored too, because later
+   * prompts must send them back.
    * @param {Piece} piece
    */
   stream({ kind, block, text, signature, redacted }) {
-    if (kind === "TOOL") return this.#reserveMessage(block ?? {});
+    if (kind === "TOOL") {
+      this.#reserveMessageForBuiltInCall(block);
+      return;
+    }
     const delta = typeof text === "string" ? text : "";
     if (!delta && !signature && !redacted) return;
-    if (this.#last?.kind !== kind || this.#last.block !== block) this.#last = { id: this.nextId(), kind, block };
-    const { id } = this.#last;
-    this.#attempt.say(
-      kind,
-      id,
-      delta,
-      redacted ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } } : undefined,
-    );
-    if (signature || redacted) this.#signed.set(signature || redacted, id);
+
+    const id = this.#messageIdFor(kind, block);
+    const metadata = redacted
+      ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } }
+      : undefined;
+    this.#attempt.say(kind, id, delta, metadata);
+    if (signature || redacted) this.#thinkingIds.set(signature || redacted, id);
     if (signature)
       this.#attempt.emit({
         type: "REASONING_ENCRYPTED_VALUE",
@@ -53,47 +69,64 @@ export class LiveEvents {
   }
 
   /**
-   * Adds the tool calls of the reply, after all its text.
+   * Writes the calls of the program's tools. Call it after all text of the reply.
    * @param {Required<import("./wire.js").Call>[]} calls
    */
-  call(calls) {
-    const parentMessageId = this.#parent();
+  emitToolCalls(calls) {
+    const parentMessageId = this.#parentIdForToolCall();
     for (const { id, name, args } of calls)
       this.#attempt.emit(...callEvents({ parentMessageId, toolCallId: id, toolCallName: name, args }));
   }
 
   /**
-   * Adds metadata to Anthropic's thinking.
-   * @param {Map<unknown, Record<string, string>>} metadata by signature
+   * Adds metadata to the end event of each message with Anthropic's thinking.
+   * @param {Map<unknown, Record<string, string>>} metadata by the signature of the thinking
    */
-  sign(metadata) {
-    for (const [signature, id] of this.#signed) this.#attempt.endWith(id, { ...metadata.get(signature) });
+  addThinkingMetadata(metadata) {
+    for (const [signature, id] of this.#thinkingIds) this.#attempt.endWith(id, { ...metadata.get(signature) });
   }
 
-  /** Returns the id of the message for the next call of a built-in tool. */
-  parentOfBuiltIn() {
-    return this.#parents.shift() ?? this.#parent();
+  /** Returns the id of the parent message for the next built-in tool call, and uses up its reservation. */
+  takeParentIdForBuiltInCall() {
+    return this.#reservedIds.shift() ?? this.#parentIdForToolCall();
+  }
+
+  /** Allocates the id of another message of the reply. */
+  newMessageId() {
+    this.#messageCount++;
+    return `${this.#attempt.id}-${this.#messageCount}`;
   }
 
   /**
-   * Reserves the message for the call of a built-in tool now, because the call itself comes only with the record. Later
-   * text begins another message.
+   * Returns the id of the current message if a piece continues it. Otherwise it begins a new message.
+   * @param {string} kind
    * @param {unknown} block
    */
-  #reserveMessage(block) {
-    if (this.#tools.has(block)) return;
-    this.#tools.add(block);
-    this.#last = { id: this.#parent(), kind: "TEXT", block: "ended" };
-    this.#parents.push(this.#last.id);
-    this.#attempt.say("TEXT", this.#last.id, "");
+  #messageIdFor(kind, block) {
+    const current = this.#current;
+    if (current && !current.isClosed && current.kind === kind && current.block === block) return current.id;
+    this.#current = { id: this.newMessageId(), kind, block };
+    return this.#current.id;
   }
 
-  #parent() {
-    return this.#last?.kind === "TEXT" ? this.#last.id : this.nextId();
+  /**
+   * Reserves the parent message of a built-in tool call. The events of the call are written only when the reply is
+   * complete. The reservation keeps the call between the text before it and the text after it.
+   * @param {unknown} block without it, each announcement counts as another call
+   */
+  #reserveMessageForBuiltInCall(block) {
+    if (block !== undefined && block !== null) {
+      if (this.#reservedBlocks.has(block)) return;
+      this.#reservedBlocks.add(block);
+    }
+    const id = this.#parentIdForToolCall();
+    this.#current = { id, kind: "TEXT", isClosed: true };
+    this.#reservedIds.push(id);
+    this.#attempt.say("TEXT", id, ""); // begins the message, if it is new
   }
 
-  /** Returns the id for a further message of the reply. */
-  nextId() {
-    return `${this.#attempt.id}-${++this.#messages}`;
+  /** Returns the id of the current message if that is a text, or else a new id. Reasoning cannot have tool calls. */
+  #parentIdForToolCall() {
+    return this.#current?.kind === "TEXT" ? this.#current.id : this.newMessageId();
   }
 }

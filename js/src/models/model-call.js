@@ -1,5 +1,12 @@
-// The step behind each request of the durable fetch. It sends the request, stores the reply or the failure, and builds
-// the response for the library from what is stored.
+// Performs one request of the durable fetch as a step. "The library" is the provider's SDK that has called `fetch`.
+//
+//   1. The tool results in the request are stored, if the conversation lacks them.
+//   2. The step sends the request, with retries, and stores the reply or the failure. Meanwhile, readers of the run see
+//      the reply live. If an earlier host has finished the step, nothing is sent.
+//   3. The library gets a response that is built from what is stored, so it is the same on every host.
+//
+// A "silent" model call is stored as a step, but stays out of the conversation. All model calls inside tools are
+// silent.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { tryParseJson } from "../json.js";
 import { longestTimerMs, pause } from "../platform/timers.js";
@@ -24,11 +31,11 @@ import {
   noReplyError,
 } from "./failures.js";
 import { digestsOf, namesIn } from "./step-names.js";
-import { pairingOf, positionOf } from "./result-pairing.js";
-import { withoutKeys } from "./request.js";
+import { pairingOf, resultsDigestOf } from "./result-pairing.js";
+import { redactCredentials } from "./request.js";
 import { resultsIn } from "./tool-results.js";
 import { LiveEvents } from "./live-events.js";
-import { continueThread, expectStale, setupIn, signedIn } from "./signed-thinking.js";
+import { continueThread, expectStale, setupIn, thinkingMetadataOf } from "./signed-thinking.js";
 import { closeCalls, expectCalls, isInTool } from "./durable-tool.js";
 /** @import { Attempt, Cause, ModelRequest } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
@@ -53,10 +60,14 @@ export class ModelCall {
   #send;
   #settings;
   #isSilent;
+  /** Whether the request comes from a job of a queue, which can outlive its run. */
   #isJob = isJob();
   /** Aborts when the library aborts the request, or cancels the stream. */
-  #unwanted = sharedController();
-  /** @type {(response: Response) => void} */
+  #libraryAbort = sharedController();
+  /**
+   * Resolves the promise of the library's `fetch`.
+   * @type {(response: Response) => void}
+   */
   #respond = () => {};
   /**
    * The stream that the library has got.
@@ -68,22 +79,23 @@ export class ModelCall {
    * @type {Record<string, string> | undefined}
    */
   #streamHeaders;
+  /** Whether the library has cancelled that stream. */
   #isCancelled = false;
-  #name = "";
+  #stepName = "";
   /**
-   * How far the conversation in the request has come.
+   * A digest of the tool results in the request. It tells this request from earlier ones of the same agent loop.
    * @type {string | undefined}
    */
-  #position;
+  #resultsDigest;
   /**
    * For Anthropic: the digest of the system prompt and the tools.
    * @type {string | undefined}
    */
-  #setup;
+  #setupDigest;
   /** How long the last attempt of an earlier host has run. */
   #tookMs = 0;
   /**
-   * The reply that this host has got. Its stored form can refer to events.
+   * The reply, if this host has fetched it. It is used instead of the stored form, whose long texts can be references.
    * @type {Reply | undefined}
    */
   #liveReply;
@@ -103,12 +115,15 @@ export class ModelCall {
     this.#isSilent = request.retrieves?.isSilent ?? (settings.silent || isInTool(scope));
   }
 
-  /** @returns {Promise<Response>} */
+  /**
+   * Returns the response for the library.
+   * @returns {Promise<Response>}
+   */
   start() {
-    const unfollow = abortWith(sharedSignal(this.#request.signal), this.#unwanted);
+    const unfollow = abortWith(sharedSignal(this.#request.signal), this.#libraryAbort);
     return new Promise((respond, reject) => {
       this.#respond = respond;
-      this.#step()
+      this.#runStep()
         .then(
           (reply) => this.#deliver(this.#liveReply ?? reply),
           (error) => this.#fail(error),
@@ -118,8 +133,11 @@ export class ModelCall {
     });
   }
 
-  /** @returns {Promise<Reply>} */
-  async #step() {
+  /**
+   * Names the step after the request, runs it, and returns the stored reply.
+   * @returns {Promise<Reply>}
+   */
+  async #runStep() {
     const scope = this.#scope;
     const { format, body, streams } = this.#request;
     const { attempts, delayMs } = this.#settings;
@@ -130,21 +148,22 @@ export class ModelCall {
     );
     const [digests, position, setup] = await Promise.all([
       digestsOf(this.#request),
-      positionOf(results),
+      resultsDigestOf(results),
       format === anthropic ? setupIn(scope, body) : undefined,
       scope.ready(),
     ]);
-    this.#setup = setup;
-    this.#position = position;
+    this.#setupDigest = setup;
+    this.#resultsDigest = position;
     const retry = {
       attempts,
       delayMs,
       when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient,
     };
     await this.#storeResults(results);
+    // Choosing the name can take time. The run must stay open until the step has begun.
     const stopKeepingRun = scope.keepRun();
     return namesIn(scope).start(digests, (name) => {
-      this.#name = name;
+      this.#stepName = name;
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
       stopKeepingRun();
       return new Promise((resolve, reject) => {
@@ -156,7 +175,7 @@ export class ModelCall {
             retry,
             streams,
             recall: withTexts,
-            hurriesWith: this.#unwanted.signal,
+            hurriesWith: this.#libraryAbort.signal,
             onAbandoned,
           })
           .then(resolve, reject);
@@ -164,16 +183,20 @@ export class ModelCall {
     });
   }
 
-  /** @param {import("./tool-results.js").SentResult[]} results of the request */
+  /**
+   * Stores the tool results of the request that no step has stored.
+   * @param {import("./tool-results.js").SentResult[]} results
+   */
   async #storeResults(results) {
     const scope = this.#scope;
     const pairing = pairingOf(this.#steps);
     if (results.length === 0 || scope.isStopped || this.#steps.isClosed) return;
-    if (isInTool(scope)) return; // a tool that passes the conversation on must make up results for the open calls
+    // A tool that sends the conversation to a model must invent results for the open tool calls. Do not store these.
+    if (isInTool(scope)) return;
     const storing = pairing
-      .storeResults(scope, results, { position: this.#position, isSilent: this.#isSilent })
+      .storeResults(scope, results, { position: this.#resultsDigest, isSilent: this.#isSilent })
       .finally(scope.keepRun());
-    void this.#steps.track(storing); // the agent need not await its request
+    void this.#steps.track(storing); // the run waits for this, even if the agent does not await its request
     closeCalls(scope, await storing);
   }
 
@@ -185,15 +208,16 @@ export class ModelCall {
     const request = this.#request;
     const { timeoutMs } = this.#settings;
     const stop = new AbortController();
-    const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
+    const unfollow = [attempt.step.signal, this.#libraryAbort.signal].map((signal) => abortWith(signal, stop));
     const timer =
       timeoutMs &&
       setTimeout(
         () => stop.abort(noReplyError(`the model has not responded within ${timeoutMs} ms`, 504)),
         Math.min(timeoutMs, longestTimerMs),
       );
-    // If a call has its result already, the log drops the second one.
+    // A retry emits these results again. That is harmless, because the log drops a second result of a tool call.
     for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result);
+    // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
     if (!request.retrieves)
       attempt.mark = await markOf(
         request.body.messages ?? request.body.input ?? request.body.contents,
@@ -206,18 +230,20 @@ export class ModelCall {
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await errorOfResponse(response);
-      if (isEventStream(request, response)) this.#open(keptHeaders(response));
+      if (isEventStream(request, response)) this.#openStream(keptHeaders(response));
       const reply = await (request.retrieves
         ? this.#retrieve(attempt, response, request.retrieves)
-        : this.#read(attempt, response));
+        : this.#recordReply(attempt, response));
+      // The round trip through JSON gives this host the same value as a later host reads.
       this.#liveReply = JSON.parse(
         JSON.stringify({
           ...reply,
           headers: this.#streamHeaders ?? reply.headers,
-          signedWith: this.#setup,
+          signedWith: this.#setupDigest,
           ...attempt.mark,
         }),
       );
+      // `fitted` returns the form for the step record.
       return attempt.fitted(/** @type {Reply} */ (this.#liveReply));
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);
@@ -228,11 +254,11 @@ export class ModelCall {
   }
 
   /**
-   * Puts a reply into the conversation.
+   * Reads a reply, and writes it into the conversation unless the model call is silent. It returns what is stored.
    * @param {Attempt} attempt
    * @param {Response} response
    */
-  async #read(attempt, response) {
+  async #recordReply(attempt, response) {
     const request = this.#request;
     const steps = this.#steps;
     const { model } = request;
@@ -260,31 +286,33 @@ export class ModelCall {
       body,
       calls.map(({ id }) => id),
     );
-    liveEvents.call(calls);
-    if (request.format === anthropic) liveEvents.sign(await signedIn(this.#scope, request.body, body));
+    liveEvents.emitToolCalls(calls);
+    if (request.format === anthropic)
+      liveEvents.addThinkingMetadata(await thinkingMetadataOf(this.#scope, request.body, body));
     return {
       ...reply,
       ...extras,
       model,
       messageId: attempt.id,
-      askedAt: calls.length > 0 ? this.#position : undefined,
+      askedAt: calls.length > 0 ? this.#resultsDigest : undefined,
     };
   }
 
   /**
-   * Reads the retrieval of a background response. Only the first one that finds its end emits events and counts tokens.
+   * Reads the response to a poll for a background response of OpenAI. Only the first poll that finds the finished reply
+   * emits events and counts tokens.
    * @param {Attempt} attempt
    * @param {Response} response
    * @param {import("./background-responses.js").Background} background
    */
   async #retrieve(attempt, response, background) {
-    const goesOn =
+    const isInProgress =
       !isEventStream(this.#request, response) && isUnfinished(this.#request, await response.clone().json());
-    if (goesOn || background.hasEnded)
+    if (isInProgress || background.hasEnded)
       return readReply(this.#request, response, { key: attempt.step.key, usage: () => {} });
     background.hasEnded = true;
     try {
-      return { ...(await this.#read(attempt, response)), background };
+      return { ...(await this.#recordReply(attempt, response)), background };
     } catch (error) {
       background.hasEnded = false;
       throw error;
@@ -292,29 +320,35 @@ export class ModelCall {
   }
 
   /**
-   * Returns what the record keeps of an error.
+   * Converts any error of an attempt into the ModelError that the step record stores.
    * @param {any} error
    */
   #failureFor(error) {
-    if (this.#unwanted.signal.aborted) {
+    if (this.#libraryAbort.signal.aborted) {
+      // The status 200 tells a later host that the library had got the headers of a stream.
       return Object.assign(
         new ModelError("the library has aborted the request", { status: this.#stream && 200, transient: false }),
         { code: abortedCode },
       );
     }
-    const reasons = [error, error?.cause?.errors?.[0] ?? error?.cause].flatMap((link) =>
-      link ? [link.message || textOf(link)] : [],
-    );
+    // `fetch` says only "fetch failed". The real reason is in the cause.
+    const cause = error?.cause?.errors?.[0] ?? error?.cause;
+    const reasons = [error, cause].filter(Boolean).map((link) => link.message || textOf(link));
     const failure =
       error instanceof ModelError ? error : noReplyError(`no whole reply from the model: ${reasons.join(": ")}`);
-    failure.message = withoutKeys(failure.message, this.#request);
+    failure.message = redactCredentials(failure.message, this.#request);
     if (!this.#streamHeaders) return failure;
     // The library reads a stream already, so the error must go into that stream.
-    return Object.assign(failure, { code: brokeOffCode, requestId: Object.values(this.#streamHeaders)[0] });
+    const [requestId] = Object.values(this.#streamHeaders); // the only header that is kept
+    return Object.assign(failure, { code: brokeOffCode, requestId });
   }
 
-  /** @param {Reply} reply */
+  /**
+   * Registers the tool calls of a stored reply, and gives the library the reply.
+   * @param {Reply} reply
+   */
   async #deliver(reply) {
+    // Of the polls for a background response, only the one that has found its end brings a new reply.
     const isNewReply = reply.background ? reply.background.hasEnded : !this.#request.retrieves;
     const calls = (isNewReply ? callsIn(this.#request, reply) : []).map((call) => ({
       ...call,
@@ -322,17 +356,26 @@ export class ModelCall {
       isSilent: this.#isSilent,
     }));
     if (isNewReply)
-      pairingOf(this.#steps).expect(this.#request, reply, { askedAt: this.#position, isReplayed: !this.#liveReply });
+      pairingOf(this.#steps).expect(this.#request, reply, {
+        askedAt: this.#resultsDigest,
+        isReplayed: !this.#liveReply,
+      });
     const body = await this.#prepare(reply, calls).finally(this.#scope.keepRun());
-    if (this.#setup)
-      continueThread(this.#scope, this.#request.body, bodyOf(this.#request, reply), reply.signedWith ?? this.#setup);
-    if (reply.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, reply));
-    if ("events" in body) return this.#write(body.events, reply.headers);
+    // Anthropic accepts thinking only with the system prompt and the tools that it was signed with, so track these.
+    if (this.#setupDigest)
+      continueThread(
+        this.#scope,
+        this.#request.body,
+        bodyOf(this.#request, reply),
+        reply.signedWith ?? this.#setupDigest,
+      );
+    if (reply.signedWith !== this.#setupDigest) expectStale(this.#steps, bodyOf(this.#request, reply));
+    if ("events" in body) return this.#writeStream(body.events, reply.headers);
     this.#respond(new Response(body.json, { headers: { ...reply.headers, "content-type": "application/json" } }));
   }
 
   /**
-   * Returns the body when the library may get it.
+   * Does what must precede the delivery of a reply, and returns the body for the library.
    * @param {Reply} reply
    * @param {import("./durable-tool.js").Call[]} calls
    */
@@ -344,7 +387,8 @@ export class ModelCall {
   }
 
   /**
-   * Gives the library the failure as it is stored. Other errors say that the run has stopped.
+   * Gives the library the failure that the step has stored. An error other than StepFailed means that the run has
+   * stopped.
    * @param {unknown} error
    */
   async #fail(error) {
@@ -358,24 +402,24 @@ export class ModelCall {
       cause.name === "ModelError"
         ? cause
         : Object.assign(noReplyError(error.message, 500), this.#request.streams && { code: brokeOffCode });
-    if (failure.code === abortedCode) return this.#abortAsBefore(failure.status === 200);
+    if (failure.code === abortedCode) return this.#replayAbort(failure.status === 200);
     if (failure.code === brokeOffCode)
-      return this.#write([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));
+      return this.#writeStream([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));
     this.#respond(responseFor(failure));
   }
 
   /**
-   * Repeats a request that the library has aborted on an earlier host. It waits for the library's own abort, unless the
-   * library has retried after it. An SDK takes any other abort for its timeout, and would retry where the earlier host
-   * has not.
+   * Replays a request that the library aborted on an earlier host. It waits for the library to abort again, because an
+   * SDK takes any other abort for a timeout, and retries. If the library did retry on the earlier host, that is the
+   * wanted effect, so this throws at once.
    * @param {boolean} hadHeaders
    */
-  async #abortAsBefore(hadHeaders) {
+  async #replayAbort(hadHeaders) {
     const scope = this.#scope;
-    const { signal } = this.#unwanted;
-    if (hadHeaders) this.#open();
-    if (hadHeaders || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
-      const unfollow = abortWith(scope.signal, this.#unwanted);
+    const { signal } = this.#libraryAbort;
+    if (hadHeaders) this.#openStream();
+    if (hadHeaders || scope.past.attemptsOf(scope.nextName(this.#stepName)) === 0) {
+      const unfollow = abortWith(scope.signal, this.#libraryAbort);
       await pause(this.#tookMs + abortGraceMs, signal).finally(unfollow);
     }
     throw signal.aborted
@@ -384,10 +428,10 @@ export class ModelCall {
   }
 
   /**
-   * Gives the library the head of a stream.
+   * Gives the library a response with these headers and an open stream, unless it has one already.
    * @param {Record<string, string>} [headers]
    */
-  #open(headers = {}) {
+  #openStream(headers = {}) {
     if (this.#stream) return;
     this.#streamHeaders = headers;
     const body = new ReadableStream({
@@ -396,18 +440,19 @@ export class ModelCall {
       },
       cancel: (reason) => {
         this.#isCancelled = true;
-        this.#unwanted.abort(reason);
+        this.#libraryAbort.abort(reason);
       },
     });
     this.#respond(new Response(body, { headers: { ...headers, "content-type": "text/event-stream" } }));
   }
 
   /**
+   * Writes all events into the library's stream, and closes it.
    * @param {string[]} events
    * @param {Record<string, string>} [headers]
    */
-  #write(events, headers) {
-    this.#open(headers);
+  #writeStream(events, headers) {
+    this.#openStream(headers);
     if (this.#isCancelled) return;
     const encoder = new TextEncoder();
     for (const event of events) this.#stream?.enqueue(encoder.encode(event));

@@ -1,24 +1,29 @@
-// OpenAI's Responses API. The last event of a stream has the whole reply.
+// The wire format of OpenAI's Responses API: how to read requests and replies, and how to store and rebuild streams.
+// `Format` in wire.js describes each function.
+//
+// A reply is a list of output items, such as messages, reasoning and tool calls. The last event of a stream repeats the
+// whole reply, so only that event is stored, and the other events can be generated from it.
 import { isBuiltInItem } from "./built-in-tools.js";
-import { objectsIn, outputOf, textIn } from "./wire.js";
+import { objectsIn, outputTokensOf, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /**
- * For each type of call: the field with its input, and the name of the events that stream it.
+ * For each type of tool call: the field with its input, and the NAME in the events `response.NAME.delta` that stream
+ * it.
  * @type {Map<string, string[]>}
  */
-const inputs = new Map([
+const streamedInputs = new Map([
   ["function_call", ["arguments", "function_call_arguments"]],
   ["custom_tool_call", ["input", "custom_tool_call_input"]],
   ["mcp_call", ["arguments", "mcp_call_arguments"]],
   ["code_interpreter_call", ["code", "code_interpreter_call_code"]],
 ]);
 /**
- * The same for the text of a part.
+ * For each type of content part: the field with its text, and the NAME in the events that stream it.
  * @type {Map<string, string[]>}
  */
-const parts = new Map([
+const streamedTexts = new Map([
   ["output_text", ["text", "output_text"]],
   ["refusal", ["refusal", "refusal"]],
   ["reasoning_text", ["text", "reasoning_text"]],
@@ -72,7 +77,7 @@ export const responses = {
     {
       model,
       inputTokens: usage?.input_tokens,
-      outputTokens: outputOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens),
+      outputTokens: outputTokensOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens),
       totalTokens: usage?.total_tokens,
       reasoningTokens: usage?.output_tokens_details?.reasoning_tokens,
       cachedInputTokens: usage?.input_tokens_details?.cached_tokens,
@@ -101,8 +106,8 @@ function inputsIn(item) {
 /**
  * @param {boolean} isReasoning
  * @param {unknown} text
- * @param {number} item
- * @param {number} [part] of a summary
+ * @param {number} item the index of the output item
+ * @param {number} [part] the index of the part, in a summary of reasoning
  * @returns {Piece}
  */
 const pieceOf = (isReasoning, text, item, part) => ({
@@ -111,7 +116,10 @@ const pieceOf = (isReasoning, text, item, part) => ({
   block: `${item}.${part}`,
 });
 
-/** @type {(item: Json, at: number) => Piece[]} */
+/**
+ * Returns what readers see live of an output item.
+ * @type {(item: Json, at: number) => Piece[]}
+ */
 function piecesIn(item, at) {
   if (item.type !== "message" && item.type !== "reasoning") return isBuiltInItem(item) ? [{ kind: "TOOL" }] : [];
   return [
@@ -120,12 +128,15 @@ function piecesIn(item, at) {
   ];
 }
 
-/** Streams the text of the events, and keeps only the last event. */
+/** Finds the text that readers see live in the events of a stream, and keeps only the last event. */
 class EventJoiner {
   /** @type {Json[]} */
   frames = [];
-  /** @type {Json[]} */
-  #items = [];
+  /**
+   * The `response.output_item.done` events so far.
+   * @type {Json[]}
+   */
+  #doneEvents = [];
   /**
    * The types of the items that readers have got, by their indexes.
    * @type {Map<unknown, string>}
@@ -139,26 +150,29 @@ class EventJoiner {
     const isDone = type === "response.output_item.done";
     const at = event.output_index ?? event.item_id ?? item?.id; // llama.cpp sends no index
     if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
-    if (isDone) this.#items.push(event);
+    if (isDone) this.#doneEvents.push(event);
+    // An item that has had no deltas is shown as a whole. A built-in tool call is shown as soon as it begins.
     if (item && !this.#streamedTypes.has(at) && (isDone || isBuiltInItem(item))) {
       this.#streamedTypes.set(at, item.type);
       return piecesIn(item, at);
     }
-    const [, what] = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/.exec(type) ?? [];
-    if (!what) return [];
-    this.#streamedTypes.set(at, what.startsWith("reasoning") ? "reasoning" : "message");
-    return [pieceOf(what.startsWith("reasoning"), event.delta, at, event.summary_index)];
+    const textDelta = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/.exec(type);
+    if (!textDelta) return [];
+    const isReasoning = type.startsWith("response.reasoning");
+    this.#streamedTypes.set(at, isReasoning ? "reasoning" : "message");
+    return [pieceOf(isReasoning, event.delta, at, event.summary_index)];
   }
 
   /**
-   * Some servers do not repeat the output. Others stream only a part of it, with other indexes.
+   * Keeps the last event, and returns what readers have not seen yet. Some servers leave the output out of that event,
+   * so it is filled in. Others stream only some items, with other indexes, so items are compared by type.
    * @param {Json} event
    */
   #end({ response, ...event }) {
     const output =
       response.output?.length > 0
         ? response.output
-        : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
+        : this.#doneEvents.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
     this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
     this.isOver = true;
     return objectsIn(output)
@@ -172,13 +186,13 @@ class EventJoiner {
 }
 
 /**
- * Yields the events of one item of the output. Those that only report progress are left out.
+ * Generates the events that stream one output item: its start without content, the content, and its end.
  * @param {Json} item
  * @param {number} output_index
  */
 function* itemEvents(item, output_index) {
   const position = { item_id: item.id, output_index };
-  const [field, name] = inputs.get(item.type) ?? [];
+  const [field, name] = streamedInputs.get(item.type) ?? [];
   const hasInput = typeof item[field] === "string";
   const lists = ["summary", "content"].filter(
     (list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]),
@@ -204,12 +218,13 @@ function* itemEvents(item, output_index) {
 }
 
 /**
- * @param {string} kind
+ * Generates the events that stream one part of an item.
+ * @param {string} kind the name of the part in the event types
  * @param {Json} part
  * @param {Json} position
  */
 function* partEvents(kind, part, position) {
-  const [field, name] = parts.get(part.type) ?? [];
+  const [field, name] = streamedTexts.get(part.type) ?? [];
   const { annotations, logprobs } = part;
   yield {
     type: `response.${kind}.added`,

@@ -1,5 +1,9 @@
-// p-queue 6 starts a job in the async context of the job before it, which can belong to another run. This patch keeps
-// each job in its own run, for programs that do not name their run. Do not extend it to other queues.
+// The durable fetch finds its run in the async context. But version 6 of the library p-queue, which LangChain.js has in
+// each model, starts a job in the async context of the previous job. That job can belong to another run, and the reply
+// would go into the wrong conversation.
+//
+// This file monkey-patches the queue's `add`, so that each job keeps the run that has added it. It is a fallback for
+// programs that do not bind their fetch to a run. Do not extend it to other queues.
 import { currentMarks, withContext, isBound } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agents.js";
 import { warnOnce } from "../warnings.js";
@@ -11,30 +15,31 @@ const { process } = /** @type {any} */ (globalThis);
 let hasTriedLangChain = false;
 
 /**
- * Loads p-queue if the program has LangChain.js, because the program may import that only later, inside an agent.
- * @param {any} loader
+ * Loads LangChain's copy of p-queue, if there is one, so that it is patched before an agent imports LangChain.
+ * @param {any} loader the module `node:module`
  */
 function loadLangChainsQueue({ createRequire }) {
   hasTriedLangChain = true;
   try {
-    createRequire(createRequire(process.argv[1]).resolve("@langchain/core/package.json"))("p-queue");
+    const requireFromProgram = createRequire(process.argv[1]);
+    const requireFromLangChain = createRequire(requireFromProgram.resolve("@langchain/core/package.json"));
+    requireFromLangChain("p-queue");
   } catch {
-    // The program has none.
+    // The program does not have LangChain.
   }
 }
 
 /**
- * Makes the jobs of p-queue 6 keep their run. LangChain.js has that queue inside each model.
- * The cache of `require` has each copy, also after an `import`, but not the one in a bundle.
+ * Patches each loaded copy of p-queue 6. It finds them in the cache of `require`, which also has the copies that were
+ * loaded with `import`. It cannot find a copy inside a bundle.
  */
-export function followQueues() {
+export function patchQueues() {
   const loader = process?.getBuiltinModule?.("node:module");
   const modules = loader?._cache ?? {};
   if (loader && !hasTriedLangChain) loadLangChainsQueue(loader);
   for (const path of Object.keys(modules)) {
-    const queue = /[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path)
-      ? modules[path]?.exports?.default?.prototype
-      : undefined;
+    if (!/[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path)) continue;
+    const queue = modules[path]?.exports?.default?.prototype;
     const add = queue?.add;
     if (typeof add !== "function" || patched.has(queue)) continue;
     patched.add(queue);
@@ -46,11 +51,9 @@ export function followQueues() {
       queue,
       "add",
       /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
-        return add.call(
-          this,
-          withContext({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job),
-          ...options,
-        );
+        // The marks identify the current run and step. "bound" says that the program has named that run itself.
+        const jobInThisRun = withContext({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job);
+        return add.call(this, jobInThisRun, ...options);
       },
     );
   }

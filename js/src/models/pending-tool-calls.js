@@ -1,5 +1,6 @@
-// A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its
-// result.
+// A run can end before the tool of a tool call has run, usually to ask a person for an approval. A later run of the
+// thread then gives that call its result. This file finds these "earlier calls" in the conversation, works out from the
+// interrupts whether each is approved, and stores the results of the denied ones.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { denies } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
@@ -13,16 +14,15 @@ import { objectsIn } from "./wire.js";
 /** @import { Json, Position, Scope, Steps } from "../types.js" */
 
 /**
- * @typedef {Object} EarlierCall
+ * @typedef {Object} EarlierCall a tool call of an earlier run that can still get a result
  * @property {string} id in the conversation
  * @property {string} name
  * @property {unknown} args
  * @property {(typeof states)[number]} [interruptState] the state of the interrupt about it
- * @property {unknown[]} payloads of the resolved decisions that this run has for it
- * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its
- *   result
- * @property {boolean} isDue whether it is part of the last reply, or the run resumes an interrupt
- * @property {boolean} hasDenial as its result
+ * @property {unknown[]} payloads of the decisions with which this run approves or denies it
+ * @property {boolean} hasBegun whether its tool has begun in a run that did not finish
+ * @property {boolean} isDue whether this run should run it: it is in the last reply, or the run resumes an interrupt
+ * @property {boolean} hasDenial whether the conversation has a denial as its result
  */
 
 /**
@@ -38,8 +38,8 @@ const readCallsOnce = perObject(readCalls);
  * @param {Steps} steps
  */
 export function earlierCallsOf(steps) {
-  const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // a ticket can be for one run
-  void steps.track(calls); // the agent need not await its tool
+  const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // the credential may not cover earlier runs
+  void steps.track(calls); // the run waits for this, even if the agent does not await its tool
   return steps.keep(() => calls);
 }
 
@@ -54,48 +54,64 @@ export async function conversationOf(steps) {
 }
 
 /**
+ * Reads the earlier calls from the conversation and its interrupts.
  * @param {Steps} steps
  * @returns {Promise<EarlierCall[]>}
  */
 async function readCalls(steps) {
   const messages = await conversationOf(steps);
   const begun = steps.earlier.callIds;
-  const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
-  const made = messages
+  const resultIsDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
+  const callsByReply = messages
     .filter(({ role }) => role === "assistant")
     .reverse()
     .map(({ toolCalls }) => objectsIn(toolCalls));
   // A call is open if its tool has begun, if it has no result, or if its result is a denial.
-  const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
+  const open = callsByReply.flat().filter(({ id }) => begun.has(id) || (resultIsDenial.get(id) ?? true));
   if (open.length === 0) return [];
   const { interrupts, resume } = await steps.history();
   const decisions = objectsIn(resume);
-  const interruptStates = await statesOf(interrupts, decisions, made.flat());
-  for (const { begin = "" } of steps.past.records) {
-    for (const { id } of open)
-      if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`))
-        steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
+  const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
+  restoreToolScopes(steps, open);
+  for (const entry of interruptStates) {
+    if (entry.call && entry.state === "denied" && wasMisread(steps, entry.call.id, entry.payload))
+      entry.state = "approved";
   }
-  for (const one of interruptStates) {
-    if (one.call && one.state === "denied" && wasMisread(steps, one.call.id, one.payload)) one.state = "approved";
-  }
-  return open.map((call) => ({
-    id: call.id,
-    name: call.function?.name,
-    args: tryParseJson(call.function?.arguments),
-    interruptState: states.find((state) => interruptStates.some((one) => one.call === call && one.state === state)),
-    payloads: interruptStates
-      .filter((one) => one.call === call && ["approved", "denied"].includes(one.state))
-      .map(({ payload }) => payload),
-    hasBegun: begun.has(call.id),
-    isDue: decisions.length > 0 || made[0].includes(call),
-    hasDenial: isDenial.get(call.id) ?? false,
-  }));
+  return open.map((call) => {
+    const ofCall = interruptStates.filter((entry) => entry.call === call);
+    const decided = ofCall.filter(({ state }) => state === "approved" || state === "denied");
+    return {
+      id: call.id,
+      name: call.function?.name,
+      args: tryParseJson(call.function?.arguments),
+      interruptState: states.find((state) => ofCall.some((entry) => entry.state === state)),
+      payloads: decided.map(({ payload }) => payload),
+      hasBegun: begun.has(call.id),
+      isDue: decisions.length > 0 || callsByReply[0].includes(call),
+      hasDenial: resultIsDenial.get(call.id) ?? false,
+    };
+  });
 }
 
 /**
- * Reports whether an older host has begun a tool after a denial such as `{ approved: 0 }`. The agent must call that
- * step again, or the run would diverge.
+ * Records in `steps.toolPlaces` in which scope an earlier host of this run has begun the tool of each call. The full
+ * name of such a step is the prefix of its scope, and then `tool:ID#1`.
+ * @param {Steps} steps
+ * @param {Json[]} calls
+ */
+function restoreToolScopes(steps, calls) {
+  for (const { begin: stepName = "" } of steps.past.records) {
+    for (const { id } of calls) {
+      if (!`/${stepName}`.endsWith(`/tool:${escaped(id)}#1`)) continue;
+      const scopePrefix = stepName.slice(0, stepName.lastIndexOf("/") + 1);
+      steps.toolPlaces.set(id, scopePrefix);
+    }
+  }
+}
+
+/**
+ * Reports whether an older version of this package took a denial such as `{ approved: 0 }` for an approval, and began
+ * the tool. The call must then count as approved, or the replay of the run would diverge.
  * @param {Steps} steps
  * @param {string} id of the call
  * @param {any} payload
@@ -107,7 +123,7 @@ function wasMisread({ past }, id, payload) {
 }
 
 /**
- * Returns the state of the interrupt about a call with a result, unless this run resumes it.
+ * Returns the state of the newest interrupt about a tool call, unless there is none or this run has a decision for it.
  * @param {Steps} steps
  * @param {string} id
  */
@@ -152,9 +168,9 @@ function stateOf(status, decision) {
 }
 
 /**
- * Stores the results of the denied calls. If the run may have given a result to any earlier call, it returns the
- * position up to which the log has such results. That position is a step, because a new host would also find later
- * results.
+ * Gives each denied or cancelled earlier call a denial as its result. If this run may give results to earlier calls, it
+ * also returns the current log position, up to which a history includes such results. A step stores that position,
+ * because a new host would otherwise also see later results, and build another prompt.
  * @param {Steps} steps
  * @param {Scope} scope
  * @returns {Promise<Position | undefined>}
@@ -166,7 +182,7 @@ export async function storeDenials(steps, scope) {
     ({ interruptState, hasBegun }) => (interruptState === "denied" || interruptState === "cancelled") && !hasBegun,
   );
   for (const call of denied) {
-    // An older host did not take the decision for a denial.
+    // An older version has passed this point without storing a denial. The replay must do the same.
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
     const events =
       call.hasDenial || steps.toolPlaces.has(call.id)

@@ -1,4 +1,6 @@
-// The reply of a model: how it is read, what is stored of it, and how it is rebuilt.
+// Reads the reply of a model into the value that its step stores (`readReply`), and rebuilds the response body for the
+// provider's library from that value (`rebuilt`). A frame is one JSON event of a stream. To join frames is to merge
+// their deltas. Extras are the built-in tool calls, cited sources and files of a reply.
 //
 // The stored value must stay stable. It has `format`, the request's id in `headers`, and either the reply's `body` or
 // the joined `frames` of a stream:
@@ -62,18 +64,20 @@ import { done, framesOf } from "./sse.js";
  * @property {true} [textOnly] the prompt had no attachment
  * @property {string[]} [attachments]
  * @property {string} [model] as the request has named it
- * @property {string} [messageId] the ids of its messages begin with this. A silent reply has none
- * @property {string} [askedAt]
+ * @property {string} [messageId] the ids of its messages begin with this. A reply outside the conversation has none
+ * @property {string} [askedAt] a digest of the tool results in its request
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
  *   provider, and that in the conversation
- * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the extras that follow
- *   the
- *   record
+ * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the extras that are
+ *   appended after the step record
  * @property {import("./background-responses.js").Background} [background]
  */
 
-/** @param {Response} response */
+/**
+ * Returns the only header that is stored: the provider's request id.
+ * @param {Response} response
+ */
 export const keptHeaders = ({ headers }) =>
   Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
 
@@ -94,9 +98,9 @@ export const isEventStream = ({ streams }, { headers }) =>
  * @param {Response} response
  * @param {Pick<Attempt["step"], "key" | "usage">} step
  * @param {Pick<import("./live-events.js").LiveEvents, "stream">} [liveEvents]
- * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
- * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt
- *   lacks them
+ * @param {Set<string>} [taken] the ids that the reply's tool calls must not have. Their ids are added to it
+ * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] returns the tool calls of earlier runs that can still
+ *   get a result. Their ids must not be reused either
  * @returns {Promise<Reply>}
  */
 export async function readReply(request, response, step, liveEvents, taken = new Set(), earlierCalls = async () => []) {
@@ -122,11 +126,14 @@ export async function readReply(request, response, step, liveEvents, taken = new
       liveEvents,
     );
   }
+  // Replace the ids of tool calls that the provider has used before. The library sees these new ids.
   const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
   const hasNewIds =
-    idsIn(reply.body ?? reply.frames).length > 0 && replaceRepeatedIds(request, reply, newId, await earlierCalls());
+    findToolCalls(reply.body ?? reply.frames).length > 0 &&
+    replaceRepeatedIds(request, reply, newId, await earlierCalls());
   const body = bodyOf(request, reply);
 
+  // Choose the ids for the conversation, which must be short and unique. The library does not see these.
   const ids = format.callsOf(body).map(({ id }) => id);
   const short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
   const callIds = short.map((id, at) => {
@@ -136,6 +143,7 @@ export async function readReply(request, response, step, liveEvents, taken = new
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) reply.callIds = callIds;
 
+  // Save space: drop the fields that repeat the request, and store the original frames only if they cannot be rebuilt.
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
   if (echoed.length > 0) reply.echoed = echoed;
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
@@ -157,9 +165,9 @@ function setEchoes(responses, names, values) {
 }
 
 /**
- * Gives a call another id if the prompt or the reply has it already. A history must have unique ids, so the prompts
- * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own
- * ids. It reports whether it has changed the reply.
+ * Gives a tool call a new id if its id was used before, and reports whether it has changed the reply. A history must
+ * have unique ids, so the prompts of later runs would otherwise differ from those of this run. Nothing changes if the
+ * provider keeps the conversation, because it then needs its own ids.
  * @param {ModelRequest} request
  * @param {Reply} reply
  * @param {(at: number) => string} newId
@@ -168,11 +176,11 @@ function setEchoes(responses, names, values) {
 function replaceRepeatedIds({ body }, reply, newId, earlier) {
   if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return false;
   const used = new Set([
-    ...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]),
+    ...findToolCalls(body.messages ?? body.input).map(([call, name]) => call[name]),
     ...earlier.map(({ id }) => asSent(id)),
   ]);
   let hasChanged = false;
-  for (const [at, [call, name]] of idsIn(reply.body ?? reply.frames).entries()) {
+  for (const [at, [call, name]] of findToolCalls(reply.body ?? reply.frames).entries()) {
     if (call[name] && used.has(call[name])) {
       call[name] = newId(at);
       hasChanged = true;
@@ -183,17 +191,17 @@ function replaceRepeatedIds({ body }, reply, newId, earlier) {
 }
 
 /**
- * Finds the calls of OpenAI and Anthropic, each with the name of its id.
+ * Finds the tool calls of OpenAI and Anthropic in any JSON. It returns each call with the name of its id field.
  * @param {unknown} value
  * @returns {Array<[Json, string]>}
  */
-function idsIn(value) {
-  if (!isObject(value)) return Array.isArray(value) ? value.flatMap(idsIn) : [];
+function findToolCalls(value) {
+  if (!isObject(value)) return Array.isArray(value) ? value.flatMap(findToolCalls) : [];
   if (value.type === "tool_use") return [[value, "id"]];
   if (value.type === "function_call" || value.type === "custom_tool_call") return [[value, "call_id"]];
   if (value.tool_calls) return objectsIn(value.tool_calls).map((call) => [call, "id"]);
   return ["choices", "message", "delta", "response", "output", "content", "content_block"].flatMap((name) =>
-    idsIn(value[name]),
+    findToolCalls(value[name]),
   );
 }
 
@@ -225,6 +233,7 @@ async function joined(request, frames, sent, step, liveEvents) {
 }
 
 /**
+ * Reports the token usage of a reply to its step.
  * @param {Parameters<typeof readReply>[2]} step
  * @param {ModelRequest} request
  * @param {Json} body
@@ -251,7 +260,7 @@ function countTokens(step, { format, model: requestedModel }, body) {
 export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);
 
 /**
- * Returns the calls of a reply, with their ids in the conversation and those of the provider.
+ * Returns the tool calls of a reply. `id` is the id in the conversation, and `sentId` the one that the library knows.
  * @param {Pick<ModelRequest, "format">} request
  * @param {Reply} reply
  */

@@ -1,31 +1,38 @@
-// The name of a model call's step has digests of its request: exact, without times, and without words that have a digit
-// (see step-names.js). This file computes these forms. A request repeats most of an earlier one, so the text is cut
-// into blocks, and their forms are cached.
+// A new host finds the stored reply of a model call by digests of the request (see step-names.js). A prompt often has
+// the current time or a random id, which differ on that host. So the request is hashed in three forms, and this file
+// computes their texts. For "Order A17 at 10:30", they are:
+//
+//   whole      "Order A17 at 10:30"
+//   timeless   "Order A17 at "
+//   shape      "Order  at :"
+//
+// A request repeats most of the previous one. So its text is cut into blocks, and the forms of each block are cached.
 import { Cache } from "../platform/cache.js";
 
 /**
- * @typedef {Object} Forms each is the content of a JSON string
+ * @typedef {Object} Forms each form is escaped as a JSON string, without the quotes
  * @property {string} shape without the words that have a digit
  * @property {string} timeless without times
  * @property {string} whole
  */
 
-/** A word with a digit, or a UUID, whose parts need not have one. */
-const variable = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
+/** Matches a UUID or any word. Of these matches, the shape drops those that have a digit. */
+const uuidOrWord = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
 
 /** A time of day, also with its ISO date, or the seconds or milliseconds since 1970. */
-const time =
+const timePattern =
   /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
 
 const blockChars = 8192;
 /**
- * The end of a block. No pattern above reaches across its last character. A near quote or backslash comes first: these
- * are rare, so the later blocks stay the same when a clock changes its length.
+ * Finds the end of a block, from its minimum length on. It ends after a character that cannot be inside a word or a
+ * time. It prefers a quote or backslash within 4096 characters. These are rare, so the later blocks stay the same when
+ * an earlier part of the text changes its length a little.
  */
 const blockEnd = /[^"\\]{0,4096}["\\]|.*?(?:["\\,/]|[a-z] |$)/sy;
 
 /** @type {Cache<Forms>} */
-const searched = new Cache();
+const formsByBlock = new Cache();
 
 /**
  * Returns the forms of a request's body.
@@ -40,7 +47,7 @@ export function formsOf(text) {
     const end = blockEnd.test(text) ? blockEnd.lastIndex : text.length;
     const block = text.slice(start, end);
     const isLast = end === text.length; // the next request continues it, so it is not worth caching
-    const { shape, timeless, whole } = isLast ? search(block) : searchOnce(block);
+    const { shape, timeless, whole } = isLast ? formsOfBlock(block) : cachedFormsOfBlock(block);
     start = end;
     forms.shape += shape;
     forms.timeless += timeless;
@@ -50,12 +57,13 @@ export function formsOf(text) {
 }
 
 /** @param {string} block */
-function searchOnce(block) {
-  const cached = searched.get(block);
+function cachedFormsOfBlock(block) {
+  const cached = formsByBlock.get(block);
   if (cached) return cached;
-  const forms = search(block);
+  const forms = formsOfBlock(block);
   // The key is a copy, because a slice would keep its whole request in memory.
-  searched.set(structuredClone(block), forms, 4 * block.length);
+  const size = 4 * block.length; // the key and the three forms
+  formsByBlock.set(structuredClone(block), forms, size);
   return forms;
 }
 
@@ -63,10 +71,10 @@ function searchOnce(block) {
  * @param {string} block
  * @returns {Forms}
  */
-function search(block) {
+function formsOfBlock(block) {
   const whole = escaped(block);
-  const timeless = block.replace(time, "");
-  const shape = escaped(block.replace(variable, (word) => (/\d/.test(word) ? "" : word)));
+  const timeless = block.replace(timePattern, "");
+  const shape = escaped(block.replace(uuidOrWord, (word) => (/\d/.test(word) ? "" : word)));
   return { shape, timeless: timeless === block ? whole : escaped(timeless), whole };
 }
 

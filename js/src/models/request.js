@@ -1,4 +1,5 @@
-// A call of `fetch`, read as a request to a model.
+// The durable fetch sees only the arguments of `fetch`. This file decides from the URL and the body whether they are a
+// request to a model, and in which provider's format. It also removes a request's credentials from error messages.
 import { isObject, tryParseJson } from "../json.js";
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat-completions.js";
@@ -17,7 +18,7 @@ import { responses } from "./openai-responses.js";
  * @property {boolean} isList whether it asks for the frames of a stream as a JSON array
  * @property {Headers} headers
  * @property {AbortSignal | undefined} signal
- * @property {import("./background-responses.js").Background} [retrieves]
+ * @property {import("./background-responses.js").Background} [retrieves] the background response that it polls for
  */
 
 const formats = [chat, responses, anthropic, gemini];
@@ -29,10 +30,12 @@ const formats = [chat, responses, anthropic, gemini];
 export const formatNamed = (name) =>
   /** @type {import("./wire.js").Format} */ (formats.find((format) => format.name === name));
 
-/** Bedrock has a format of its own, and its streams are binary. */
+/** The APIs of Bedrock that runlog cannot read. They have a format of their own, or binary streams. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
 
-/** Google, Azure and Bedrock name the model in the address. Of an ARN, only the last part counts. */
+/**
+ * Finds the model in a path such as `/models/NAME:generateContent`. Of an ARN of Bedrock, only the last part counts.
+ */
 const modelInPath = /\/(?:models?|tunedModels|endpoints|deployments)\/(?:arn[:%].*?(?:\/|%2F))?([^/:%]+)/i;
 
 /**
@@ -41,19 +44,19 @@ const modelInPath = /\/(?:models?|tunedModels|endpoints|deployments)\/(?:arn[:%]
  */
 export function addressOf(input) {
   const address = String(input?.url ?? input);
-  const url = URL.canParse(address) ? new URL(address) : undefined;
-  return {
-    url,
-    format: url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, ""))),
-  };
+  if (!URL.canParse(address)) return { url: undefined, format: undefined };
+  const url = new URL(address);
+  const pathname = url.pathname.replace(/%3A/gi, ":").replace(/\/$/, "");
+  return { url, format: formats.find(({ path }) => path.test(pathname)) };
 }
 
 /**
- * Returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
+ * Reads the arguments of `fetch`. The result has `request` if they are a request to a model. Reading can consume the
+ * body, so the caller must send the returned `init` instead of its own.
  * @param {any} input
  * @param {RequestInit} [init]
- * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in
- *   another format
+ * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread` says that it is a
+ *   request to a model, but in a format that runlog cannot read
  */
 export async function readRequest(input, init) {
   const { url, format } = addressOf(input);
@@ -68,10 +71,14 @@ export async function readRequest(input, init) {
   else bytes = await new Response(given).arrayBuffer();
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);
   const body = tryParseJson(text);
-  const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
-  if (!isObject(body)) return { init: again };
+  // A Blob and URLSearchParams can be read twice, and they set the content type, so they stay.
+  const resendableInit = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
+  if (!isObject(body)) return { init: resendableInit };
   if (!format.accepts(body))
-    return { init: again, isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body) };
+    return {
+      init: resendableInit,
+      isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body),
+    };
 
   const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname);
   const isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
@@ -89,7 +96,7 @@ export async function readRequest(input, init) {
       headers: new Headers(init?.headers ?? input.headers),
       signal: init?.signal ?? input.signal,
     },
-    init: again,
+    init: resendableInit,
   };
 }
 
@@ -98,7 +105,7 @@ export async function readRequest(input, init) {
  * @param {string} text
  * @param {ModelRequest} request
  */
-export function withoutKeys(text, { url, headers, body }) {
+export function redactCredentials(text, { url, headers, body }) {
   // The MCP servers that the provider calls have keys, too.
   const settings = objectsIn([body.tools, body.mcp_servers].flat())
     .flatMap((server) => Object.entries({ ...server, ...server.headers }))
@@ -106,10 +113,11 @@ export function withoutKeys(text, { url, headers, body }) {
   const values = [...headers, ...url.searchParams, ...settings]
     .filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name))
     .map(([, value]) => value);
-  // A shorter key is the placeholder for a local server, and could be a word of the text.
+  // "Bearer KEY" also counts word by word. A value below 8 characters is a dummy key, and could be a normal word.
   const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username]
     .filter((key) => key.length >= 8)
     .concat(url.password || []);
+  // An error can quote a key as it is, from a URL, or from JSON.
   const forms = keys.flatMap((key) => [
     key,
     encodeURIComponent(key),

@@ -1,6 +1,10 @@
-// A library sends the results of its tools with its next request to the model. This file pairs them with their calls,
-// and stores those that no step has stored. That is the only way for a tool that is not durable, or cannot tell which
-// call it serves, to get its result into the conversation.
+// A tool that is not durable has no step that stores its result. But the provider's library sends that result with its
+// next request to the model. This file pairs the tool results in a request with their tool calls, and stores those that
+// the conversation lacks. It does the same for a durable tool that could not tell which call it serves.
+//
+// Pairing by id is not enough, because providers repeat ids or give none, and libraries invent and drop them. A
+// "silent" model call is one that stays out of the conversation. Its tool calls are paired too, but no results are
+// stored.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { resultEvent } from "../events.js";
 import { canonicalJson } from "../json.js";
@@ -20,18 +24,18 @@ import { contentOf, keyOf } from "./tool-results.js";
 /**
  * @typedef {Object} PairableCall a call whose result a request can have
  * @property {string} id in the conversation
- * @property {string} [sentId]
+ * @property {string} [sentId] the id that the library knows
  * @property {string} name
- * @property {string} key
- * @property {string} [reply] the same for all calls of one reply. It is missing if the reply is silent
- * @property {string} [askedAt] the position (see `positionOf`) of the request whose reply has this call. Another
- *   request
- *   at the same position cannot have its result
- * @property {import("./pending-tool-calls.js").EarlierCall} [earlier]
- * @property {boolean} [hasResult] from an earlier host or from a request
+ * @property {string} key its name and arguments, as canonical JSON
+ * @property {string} [reply] the message id of its reply. It is missing for a silent reply, and empty for an earlier
+ *   run
+ * @property {string} [askedAt] the digest (see `resultsDigestOf`) of the request whose reply has this call. A request
+ *   with the same digest is a retry, and cannot have the call's result
+ * @property {import("./pending-tool-calls.js").EarlierCall} [earlier] set for a call of an earlier run
+ * @property {boolean} [hasResult] whether its result is stored, by an earlier host or from a request
  * @property {boolean} [isDelivered] whether the library has got it on this host
  * @property {boolean} [isPaired] whether a request has had its result
- * @typedef {{ position?: string, isSilent: boolean }} Sender the request with a result
+ * @typedef {{ position?: string, isSilent: boolean }} Sender the request that has a result. `position` is its digest
  */
 
 /** Part of each text that a node puts into a history instead of a result. */
@@ -44,39 +48,41 @@ const placeholderResultText = "It may have taken effect all the same: check befo
 export const durableNames = new Set();
 
 /**
- * Returns a digest of how far a request with these results has come.
+ * Returns a digest of the number of tool results in a request, and of the last one. It changes with each turn of an
+ * agent loop.
  * @param {SentResult[]} results
  */
-export const positionOf = async (results) =>
+export const resultsDigestOf = async (results) =>
   results.length > 0 ? (await digest(canonicalJson([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
 
 /**
- * Returns the better calls, or all if none is better.
+ * Returns the calls that meet a condition, or all calls if none meets it.
  * @param {PairableCall[]} calls
  * @param {(call: PairableCall) => boolean} isBetter
  */
 const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isBetter) : calls);
 
 /**
- * Returns the key with which the result from a request is stored.
+ * Returns the deduplication key under which the result of a call is stored, so that only one host stores it.
  * @param {PairableCall} [call]
  */
 const resultKey = (call) => `result ${call?.reply} ${call?.id}`;
 
-/** The calls of one run. */
+/** Tracks the tool calls of one run, and pairs results with them. */
 class ResultPairing {
   #steps;
   /** @type {Map<string, PairableCall>} */
   #calls = new Map();
   /** The ids of the calls that earlier hosts have left without a result. */
   #leftOpen;
-  #hasSkipped = false;
+  /** Whether `#addSkipped` has run. */
+  #hasAddedSkipped = false;
 
   /** @param {Steps} steps that are ready */
   constructor(steps) {
     this.#steps = steps;
     /** The ids of the calls without a result. The log would take another call with such an id for the same one. */
-    this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // the run can be from an older copy of this package
+    this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
     this.#leftOpen = new Set(this.callsWithoutResult);
     steps.resultKeyOf = (id) => resultKey(this.#newest(id));
   }
@@ -93,7 +99,8 @@ class ResultPairing {
       Object.assign(known, { askedAt, isDelivered: true });
       if (call.reply === undefined) continue;
       this.callsWithoutResult.add(call.id);
-      if (known === call) this.#steps.toolPlaces.delete(call.id); // a call with a result can have had its id
+      // A new call can reuse the id of a finished one. Forget which scope ran the tool of that one.
+      if (known === call) this.#steps.toolPlaces.delete(call.id);
     }
   }
 
@@ -112,13 +119,14 @@ class ResultPairing {
    * @param {Sender} sender
    */
   async storeResults(scope, results, sender) {
-    if (!this.#hasSkipped && !scope.isReplaying) this.#addSkipped();
+    if (!this.#hasAddedSkipped && !scope.isReplaying) this.#addSkipped();
     await this.#addEarlier();
     const openIds = new Set([...this.#calls.values()].filter(({ isPaired }) => !isPaired).map(({ sentId }) => sentId));
     const paired = [];
     for (const sent of results.filter(({ id, isNewest }) => isNewest || openIds.has(id))) {
       const call = this.#callOf(sent, (await shortIdOf(sent.id)) ?? sent.id, sender);
-      if (sender.isSilent && call?.reply !== undefined) continue; // a guard can check a call with a made-up result
+      // A silent request, such as that of a guardrail, can have an invented result for a call of the conversation.
+      if (sender.isSilent && call?.reply !== undefined) continue;
       if (call && (await this.#pair(call, sent))) paired.push(call.id);
     }
     return paired;
@@ -144,7 +152,7 @@ class ResultPairing {
   }
 
   /**
-   * Returns the call as it was first added.
+   * Adds a call, unless it is known already. It returns the object that is tracked.
    * @param {PairableCall} call
    */
   #add(call) {
@@ -154,26 +162,31 @@ class ResultPairing {
     return known;
   }
 
-  /** @param {string} id */
+  /**
+   * Returns the newest call of the conversation with this id.
+   * @param {string} id
+   */
   #newest(id) {
     return [...this.#calls.values()].findLast((call) => call.id === id && call.reply !== undefined);
   }
 
-  /** Adds the calls from the steps that this host has skipped. During a replay, some still lie ahead. */
+  /** Adds the calls from the steps that this host has skipped. Only after the replay is it clear which these are. */
   #addSkipped() {
-    this.#hasSkipped = true;
+    this.#hasAddedSkipped = true;
     const calls = earlierReplies(this.#steps)
       .filter(({ background }) => !background || background.hasEnded)
       .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));
     const newest = new Map(calls.filter(({ reply }) => reply !== undefined).map((call) => [call.id, call]));
     for (const call of calls) {
-      // Only then can its id come again.
+      // If a newer call has the same id, this call must have got its result: only then can an id be reused.
       const hasResult = call.hasResult || (call.reply !== undefined && newest.get(call.id) !== call);
       this.#add({ ...call, hasResult, isPaired: hasResult });
     }
   }
 
-  /** Only a run with a decision continues the calls of earlier runs. Other runs send made-up results for them. */
+  /**
+   * Adds the open calls of earlier runs, if this run resumes an interrupt. Other runs send only placeholders for them.
+   */
   async #addEarlier() {
     const calls = await earlierCallsOf(this.#steps);
     if (calls.length === 0 || ((await this.#steps.history()).resume ?? []).length === 0) return;
@@ -182,10 +195,10 @@ class ResultPairing {
   }
 
   /**
-   * Returns the call of a result. It returns undefined if the result is old, or fits the calls of several replies. That
-   * happens because providers repeat ids, or give none.
+   * Returns the call to which a result belongs. It returns undefined if that call is paired already, or if the result
+   * fits the calls of several replies.
    * @param {SentResult} sent
-   * @param {string | undefined} loggedId
+   * @param {string | undefined} loggedId the result's id, shortened as the log stores it
    * @param {Sender} sender
    */
   #callOf({ id, call: sentCall, isNewest }, loggedId, { position, isSilent }) {
@@ -193,11 +206,12 @@ class ResultPairing {
     const all = [...this.#calls.values()];
     const hasId = (/** @type {PairableCall} */ call) =>
       id !== undefined && (call.earlier ? [call.id, asSent(call.id)].includes(String(loggedId)) : call.sentId === id);
+    // A result from an older turn of the request must match exactly one call by its id.
     if (!isNewest) {
       const [call, other] = all.filter((one) => hasId(one) && (key === undefined || key === one.key));
       return other || call?.isPaired ? undefined : call;
     }
-    // Libraries invent and drop ids.
+    // A new result can also match by name and arguments, if an id is missing. Then narrow the candidates down.
     let calls = all.filter((call) => hasId(call) || (call.key === key && !(id && call.sentId)));
     calls = preferring(calls, hasId);
     calls = preferring(calls, (call) => call.key === key);
@@ -208,7 +222,7 @@ class ResultPairing {
   }
 
   /**
-   * Stores the result from a request, unless the call gets it in another way. It reports whether the request gives it.
+   * Stores a result, unless its call gets one in another way. It reports whether the call's result is this one.
    * @param {PairableCall} call
    * @param {SentResult} sent
    */
@@ -237,7 +251,8 @@ class ResultPairing {
   }
 
   /**
-   * Until the tool of an earlier call has run, a history has an old denial or a made-up result for it.
+   * Reports whether a result only comes from the history, and not from the tool. Until the tool of an earlier run's
+   * call has run, the history has an old denial or a placeholder for it.
    * @param {Array<string | undefined>} ids
    * @param {unknown} content
    */

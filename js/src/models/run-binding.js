@@ -8,22 +8,26 @@ import { markSymbol } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Scope, Steps } from "../types.js" */
 
-/** @typedef {{ steps: Steps, scope: Scope }} Caller */
+/**
+ * @typedef {{ steps: Steps, scope: Scope }} Caller where code runs: the steps of its run, and its scope in that run. A
+ *   scope is the agent, or the function of one step
+ */
 
 const advice = "Name the run with fetchFor(run) and bindToRun(tool, run)";
 
-/** Why a request or a tool is rejected. */
+/** The error message for a model request or a tool call that comes too late. */
 export const endedText = `this call belongs to a run or a step that has ended on this host. ${advice}`;
 
 /**
- * The runs that the program has named.
+ * The runs that the program has bound explicitly, and that have made no unbound call since.
  * @type {WeakSet<object>}
  */
-const named = new WeakSet();
+const boundRuns = new WeakSet();
 
 /**
- * Returns the mark of a run or a step, as a list. It is empty for the step of a tool that runs outside all runs.
- * @param {string} what
+ * Returns the marks for a run or a step. A mark is the token that identifies a run and a scope in the async context.
+ * The list has one mark, or none for the stand-in step that a durable tool gets outside all runs.
+ * @param {string} what the name of the argument, for the error
  * @param {any} owner
  */
 export function marksOf(what, owner) {
@@ -32,9 +36,13 @@ export function marksOf(what, owner) {
   return owner[markSymbol] ? [owner[markSymbol]] : [];
 }
 
-/** @type {<F extends (...args: any[]) => any>(marks: import("../runtime/async-context.js").Mark[], fn: F) => F} */
-export function bound(marks, fn) {
-  for (const { run } of marks.slice(-1)) named.add(run);
+/**
+ * Returns a function that always runs with these marks, whatever the async context of its caller is.
+ * @type {<F extends (...args: any[]) => any>(marks: import("../runtime/async-context.js").Mark[], fn: F) => F}
+ */
+export function bindToMarks(marks, fn) {
+  const innermost = marks.at(-1);
+  if (innermost) boundRuns.add(innermost.run);
   return withContext({ marks, job: "bound" }, fn);
 }
 
@@ -43,15 +51,16 @@ export function bindToRun(fn, owner) {
   if (typeof fn !== "function") throw optionError("the first argument of bindToRun", "a function", typeof fn);
   if (/Generator/.test(fn.constructor.name))
     throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
-  if (arguments.length > 1 && typeof owner !== "number")
-    return bound(marksOf("the second argument of bindToRun", owner), fn); // `map` passes a number
+  // In `tools.map(bindToRun)`, the second argument is an index, and not a run.
+  const hasOwner = arguments.length > 1 && typeof owner !== "number";
+  if (hasOwner) return bindToMarks(marksOf("the second argument of bindToRun", owner), fn);
   if (!callerOf()) throw new TypeError("runlog: give bindToRun the run, or call it inside the agent");
-  return bound(currentMarks(), fn);
+  return bindToMarks(currentMarks(), fn);
 }
 
 /**
- * Returns the run and the scope of the running code. It returns undefined outside runs, and in an agent that returns
- * events.
+ * Returns the run and the scope of the running code, or "ended" if they have ended on this host. It returns undefined
+ * where there are no steps: outside runs, and in an agent that returns events.
  * @returns {Caller | "ended" | undefined}
  */
 export function callerOf() {
@@ -63,14 +72,15 @@ export function callerOf() {
 }
 
 /**
- * Warns of a call that may belong to another agent. In a shared queue, the calls of that agent never show its own run.
+ * Warns if a call takes its run from the async context while another agent is working that has not bound its run. The
+ * call could then belong to that agent. `remains` is the object that stands for a run in its marks.
  * @param {Caller | undefined} caller
  */
 export function warnIfUnbound(caller) {
   if (isBound()) return;
-  if (caller) named.delete(caller.steps.remains);
+  if (caller) boundRuns.delete(caller.steps.remains);
   for (const other of workingAgents.keys()) {
-    if (other === caller?.steps || named.has(other.remains)) continue;
+    if (other === caller?.steps || boundRuns.has(other.remains)) continue;
     if (!caller)
       return warnOnce(
         `a model or a durable tool was called outside all runs, although an agent works in this process. That call is no step. ${advice}`,

@@ -1,9 +1,12 @@
 // Keeps thinking that Anthropic would reject out of requests.
 //
-// Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can
-// have sent those messages in another form than the conversation has, for example the error of a tool. Every later run
-// of the thread would then fail. The signature also covers the setup: the system prompt and the tools, which a clock or
-// a deploy can change. Only the next request shows the new setup.
+// Anthropic signs each thinking block of a reply. It rejects a later request with that block if something has changed:
+//
+//   - the messages before the block. The library may have sent them in another form than the conversation stores
+//   - the "setup": the system prompt and the tools, which a clock or a deploy can change
+//
+// Every later run of the thread would then fail. So digests of both are stored with the thinking. `historyFor` compares
+// the messages (`isAsSigned`). The setup is known only when a request is sent (`withoutStaleThinking`).
 import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object-cache.js";
@@ -12,7 +15,7 @@ import { objectsIn, textIn } from "./wire.js";
 
 /** The field of the metadata of a reasoning message that has the digest of the messages before it. */
 const signedAfterKey = "runlog.signedAfter";
-/** The same for the digest of the system prompt and the tools. */
+/** The field of that metadata that has the digest of the setup. */
 const signedWithKey = "runlog.signedWith";
 
 /** @param {Json} block */
@@ -32,11 +35,12 @@ const blocksOf = (messages) =>
   );
 
 /**
- * Adds a block to a digest. It leaves out what does not reach the model, such as `cache_control`.
+ * Returns the next digest of a hash chain over blocks. It ignores what does not reach the model, such as
+ * `cache_control`.
  * @param {string} before
  * @param {Json} block
  */
-function continued(
+function extendDigest(
   before,
   { role, type, text, source, id, name, input, tool_use_id, content, is_error, signature, data },
 ) {
@@ -62,7 +66,8 @@ function continued(
 }
 
 /**
- * The digests of the conversations that Anthropic keeps, by the id of their last reply.
+ * Returns the threads that Anthropic keeps on its side, by the id of their last reply. A request continues such a
+ * thread without repeating it. So the digests of all its messages and of its setup are kept here.
  * @type {(scope: object) => Map<string, { all: Promise<string>, setup: string }>}
  */
 const threadsIn = perObject(() => new Map());
@@ -75,7 +80,7 @@ const threadsIn = perObject(() => new Map());
 async function digestOf(scope, { messages, thread }) {
   const previous = thread?.previous_message_id;
   let all = previous ? ((await threadsIn(scope).get(previous)?.all) ?? "unknown") : "";
-  for (const block of blocksOf(messages)) all = await continued(all, block);
+  for (const block of blocksOf(messages)) all = await extendDigest(all, block);
   return all;
 }
 
@@ -95,12 +100,12 @@ export const setupIn = (scope, request) =>
   threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
 
 /**
- * Returns the metadata for the thinking of a reply, by signature. It has the digests of what that is signed with.
+ * Returns the metadata to store with each thinking block of a reply, by signature: the digests of messages and setup.
  * @param {object} scope
  * @param {Json} request
  * @param {Json} reply
  */
-export async function signedIn(scope, request, { content }) {
+export async function thinkingMetadataOf(scope, request, { content }) {
   const messages = [{ role: "assistant", content }];
   const metadata = new Map();
   if (!hasThinking(messages)) return metadata;
@@ -111,14 +116,15 @@ export async function signedIn(scope, request, { content }) {
 }
 
 /**
- * Yields the signature of each thinking block, with the digest of all blocks up to the last one that is no thinking.
+ * Yields the signature of each thinking block, with the digest of what precedes it. Consecutive thinking blocks get the
+ * same digest.
  * @param {Json[]} messages
  * @param {string} all the digest of what comes before the messages
  */
 async function* thinkingIn(messages, all) {
   let beforeThinking = all;
   for (const block of blocksOf(messages)) {
-    all = await continued(all, block);
+    all = await extendDigest(all, block);
     if (isThinking(block)) yield [block.signature ?? block.data, beforeThinking];
     else beforeThinking = all;
   }
@@ -141,14 +147,14 @@ export function continueThread(scope, request, { id, content }, setup) {
 export const hasThinking = (messages) => blocksOf(messages).some(isThinking);
 
 /** @param {Json[]} messages */
-export const withoutThinking = (messages) => without(messages, isThinking);
+export const withoutThinking = (messages) => withoutBlocks(messages, isThinking);
 
 /**
  * Drops blocks, and the messages that have no others.
  * @param {Json[]} messages
  * @param {(block: Json) => boolean} isUnwanted
  */
-const without = (messages, isUnwanted) =>
+const withoutBlocks = (messages, isUnwanted) =>
   messages.flatMap((message) => {
     if (!objectsIn(message?.content).some(isUnwanted)) return [message];
     const content = objectsIn(message.content).filter((block) => !isUnwanted(block));
@@ -156,7 +162,7 @@ const without = (messages, isUnwanted) =>
   });
 
 /**
- * Returns one field of the metadata of all thinking in a conversation.
+ * Returns one metadata field of each thinking message of a conversation, by signature.
  * @param {Json[]} conversation AG-UI messages
  * @param {string} key
  * @returns {Map<string, string | undefined>}
@@ -170,13 +176,14 @@ const bySignature = (conversation, key) =>
   );
 
 /**
- * For each run, the thinking of its history and of other setups, with the setups that it was signed with.
+ * Returns the thinking from earlier runs and hosts that a run's requests can contain. It maps each signature to the
+ * digest of its setup: undefined if that is unknown, and "stale", which equals no digest, if it is known to differ.
  * @type {(steps: object) => Map<string, string | undefined>}
  */
 const setupsOf = perObject(() => new Map());
 
 /**
- * Says that the requests of a run can have the thinking of an export.
+ * Registers the thinking of a history that `historyFor` returns, so that later requests are checked against its setup.
  * @param {object} steps
  * @param {Json[]} exported
  * @param {Json[]} conversation the same as AG-UI messages
@@ -188,7 +195,7 @@ export function expectThinking(steps, exported, conversation) {
 }
 
 /**
- * Records a stored reply that an earlier host has got with another system prompt or other tools.
+ * Registers the thinking of a replayed reply as stale, because an earlier host got it with another setup.
  * @param {object} steps
  * @param {Json} reply
  */
@@ -211,7 +218,7 @@ export async function withoutStaleThinking(steps, { body, headers: given }) {
   const setup = await setupOf(body);
   const fitsSetup = (/** @type {Json} */ { signature, data }) => (setups.get(signature ?? data) ?? setup) === setup;
   if (blocksOf(body.messages).filter(isEarlier).every(fitsSetup)) return { body };
-  const fresh = { ...body, messages: without(body.messages, isEarlier) };
+  const fresh = { ...body, messages: withoutBlocks(body.messages, isEarlier) };
   const headers = new Headers(given);
   headers.delete("content-length");
   return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };

@@ -1,17 +1,18 @@
-// Server-sent events, as the providers send them.
+// Reads and writes the server-sent events in which model providers stream their replies. A frame is the parsed JSON of
+// one event. The reader is lenient, because some servers report errors outside the standard form.
 import { isObject } from "../json.js";
 
 /** The last frame of a stream of Chat Completions. */
 export const done = "[DONE]";
 
 /**
- * Returns an event without a name.
+ * Returns the text of an event without a name.
  * @param {unknown} frame
  */
 export const dataEvent = (frame) => `data: ${frame === done ? done : JSON.stringify(frame)}\n\n`;
 
 /**
- * Returns an event whose name is the type of its frame.
+ * Returns the text of an event whose name is the type of its frame.
  * @param {Record<string, any>} frame
  */
 export const namedEvent = (frame) => (frame.type ? `event: ${frame.type}\n` : "") + dataEvent(frame);
@@ -23,7 +24,7 @@ export const namedEvent = (frame) => (frame.type ? `event: ${frame.type}\n` : ""
  */
 export async function* framesOf(body) {
   for await (const { name, data } of eventsOf(body)) {
-    if (data.trim() === done) return yield done;
+    if (data.trim() === done) return yield done; // the last frame
     if (data.trim() === "" || name === "ping") continue;
     const frame = JSON.parse(data);
     if (name === "error" && !frame?.error) yield { error: frame };
@@ -39,6 +40,7 @@ export async function* framesOf(body) {
 async function* eventsOf(body) {
   let name = "";
   let data = /** @type {string[]} */ ([]);
+  // The lines of JSON that have no `data:` before them.
   let bare = /** @type {string[]} */ ([]);
   for await (const line of linesOf(body)) {
     if (line === "") {
@@ -75,7 +77,9 @@ async function* linesOf(body) {
       if (next.done) break;
       const text = decoder.decode(next.value, { stream: true });
       if (text === "") continue;
-      const [first, ...others] = (afterReturn && text[0] === "\n" ? text.slice(1) : text).split(/\r\n|\r|\n/);
+      // If a "\r\n" is split over two reads, its "\n" must not end another line.
+      const unread = afterReturn && text[0] === "\n" ? text.slice(1) : text;
+      const [first, ...others] = unread.split(/\r\n|\r|\n/);
       afterReturn = text.endsWith("\r");
       line += first;
       for (const other of others) {

@@ -1,5 +1,10 @@
-// The names of the steps of model calls. A new host must find each reply again, although a clock or a deploy can
-// change a request, and although parallel calls come in no fixed order.
+// A new host finds the stored reply of a model call by the name of its step. A counter would not do as a name, because
+// parallel calls come in no fixed order. One hash of the request would not do either, because a clock or a deploy can
+// change the prompt. So the name has up to four digests of the request, from coarse to exact: `model:A:B:C:D`.
+//
+// A request that equals a recorded one gets that name. A changed request gets the name of the recorded call that it
+// fits best. If that is ambiguous, the run fails with `steps_diverged`, so that no call gets a wrong reply. Each scope
+// (the agent, or the function of one step) matches its own calls.
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
@@ -12,11 +17,11 @@ import { formsOf } from "./request-digests.js";
 
 /**
  * @typedef {string[]} Digests of a request, from coarse to exact
- * @typedef {Object} Recorded a model call of an earlier host
+ * @typedef {Object} RecordedCall a model call of an earlier host
  * @property {string} name without the prefix of its scope, and without its number
  * @property {string} step the full name
  * @property {Digests} digests
- * @property {number} number
+ * @property {number} number counts the steps with this name in the scope, from 1
  * @property {number} began the index of its start record
  * @property {number} ended the index of its outcome, or Infinity
  * @property {boolean} [retried] its outcome is from a failed run
@@ -24,7 +29,7 @@ import { formsOf } from "./request-digests.js";
 
 /**
  * The fit of two requests is the number of their equal digests, counted from the first. The digests cover:
- * 1. the last message of the user, and how far the work on it has come
+ * 1. the last user message, and the number of tool results after it
  * 2. the request without the words that have a digit, such as dates and ids
  * 3. the request without its times
  * 4. the whole request
@@ -43,7 +48,7 @@ const laterWaitMs = 5;
 const shortDigest = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
 /**
- * Like `short`, with one more string that is escaped already.
+ * Like `shortDigest`, with one more string that is escaped for JSON already. That saves escaping a long request again.
  * @param {unknown[]} parts
  * @param {string} form
  */
@@ -51,7 +56,7 @@ const shortDigestWith = async (parts, form) =>
   (await digest(`${JSON.stringify(parts).slice(0, -1)},"${form}"]`)).slice(0, 8);
 
 /**
- * Returns the first digest.
+ * Returns the coarsest digest: that of the last user message, and of the number of tool results after it.
  * @param {Pick<ModelRequest, "format" | "body" | "streams">} request
  */
 function userMessageDigestOf({ format, body, streams }) {
@@ -67,7 +72,7 @@ function userMessageDigestOf({ format, body, streams }) {
 }
 
 /**
- * Reports whether an earlier host has sent a request with the same last message of the user.
+ * Reports whether an earlier host has sent a request with the same last user message.
  * @param {import("../types.js").Steps} steps
  * @param {ModelRequest["format"]} format
  * @param {ModelRequest["body"]} body
@@ -95,10 +100,11 @@ export function digestsOf({ format, url, body, text, streams }) {
 }
 
 /**
- * The name of a request without times has its last digest only once.
+ * Returns the step name for a request. If the request has no times, its last two digests are equal, and one is left
+ * out.
  * @param {Digests} digests
  */
-function nameOf(digests) {
+function stepNameOf(digests) {
   const [userMessage, shape, timeless, whole] = digests;
   const parts = timeless === whole ? [userMessage, shape, timeless] : digests;
   return ["model", ...parts].join(":");
@@ -109,7 +115,7 @@ function nameOf(digests) {
  * @param {Digests} a
  * @param {Digests} b
  */
-function fit(a, b) {
+function fitOf(a, b) {
   let equal = 0;
   while (equal < a.length && a[equal] === b[equal]) equal++;
   return equal;
@@ -122,35 +128,40 @@ function fit(a, b) {
 export const earlierReplies = ({ past }) =>
   past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
 
-/** Returns the names of a scope that is ready. */
+/** Returns the StepNames of a scope. The scope must have loaded its step records. */
 export const namesIn = perObject((/** @type {Scope} */ scope) => new StepNames(scope));
 
-/** Decides which recorded call of a scope a request is. If it cannot tell, the run diverges. */
+/** Matches the requests of a scope to the model calls that earlier hosts have recorded. */
 class StepNames {
   #scope;
-  /** @type {Recorded[]} */
+  /** @type {RecordedCall[]} */
   #recorded;
-  /** The steps among them whose replies nothing has used. */
+  /** The names of the recorded steps whose replies nothing has used, so that sending them again is safe. */
   #droppable;
   /**
    * The changed requests that have got a stored reply, each with the request that the reply was for.
    * @type {Array<{ taker: Digests, owner: Digests }>}
    */
   #reassigned = [];
-  /** @type {Set<Digests>} */
+  /**
+   * The changed requests that are waiting to choose a recorded call.
+   * @type {Set<Digests>}
+   */
   #undecided = new Set();
   /** @type {Promise<void> | undefined} */
   #firstWait;
+  /** Whether a changed request has been matched already. Later ones then wait only briefly. */
   #hasChanged = false;
 
   /** @param {Scope} scope */
   constructor(scope) {
     this.#scope = scope;
-    /** @type {Map<string, Recorded>} */
+    /** @type {Map<string, RecordedCall>} */
     const calls = new Map();
     /** @type {Set<string>} */
     const steps = new Set();
     for (const [index, { begin, step, retried }] of scope.past.records.entries()) {
+      // A step has a start record, with its full name in `begin`, and an outcome record, with that name in `step`.
       const numbered = step ?? begin;
       if (!numbered?.startsWith(scope.prefix) || numbered.includes("/", scope.prefix.length)) continue;
       steps.add(numbered);
@@ -172,14 +183,15 @@ class StepNames {
   }
 
   /**
-   * Calls a function with the name of the step for a request. The function must call that step at once.
+   * Chooses the step name for a request, and calls `step` with it. That function must begin the step at once, so that
+   * no other request chooses the same recorded call.
    * @template T
    * @param {Digests} request
    * @param {(name: string) => Promise<T>} step
    */
   async start(request, step) {
     const { best } = this.#candidates(request);
-    if (best === exactly) return step(nameOf(request));
+    if (best === exactly) return step(stepNameOf(request));
     if (best > 0) {
       this.#undecided.add(request);
       if (this.#hasChanged) {
@@ -190,7 +202,7 @@ class StepNames {
         });
         await this.#firstWait;
       }
-      // Those that fit better choose first.
+      // The worse a request fits, the longer it waits, so that better fitting requests choose first.
       for (let turn = byAllButTimes; turn > this.#candidates(request).best; turn--) await pause(laterWaitMs);
       this.#undecided.delete(request);
     }
@@ -207,16 +219,17 @@ class StepNames {
       calls: [first, ...others],
     } = this.#candidates(request);
     this.#checkReassigned(request, best);
-    if (!first) return nameOf(request);
-    // A call without an outcome is sent again, so it gives nobody a wrong reply.
+    if (!first) return stepNameOf(request);
+    // The match is ambiguous if a similar call ran in parallel on the earlier host, or does so on this one. That
+    // matters only for a call with an outcome. A call without one is sent again, so nobody gets a wrong reply.
     const wasParallel = others.some(
       ({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity,
     );
     const isParallel =
       first.ended < Infinity &&
-      [...this.#undecided].some((other) => fit(other, request) >= best && fit(other, request) < exactly);
+      [...this.#undecided].some((other) => fitOf(other, request) >= best && fitOf(other, request) < exactly);
     if (wasParallel || isParallel) {
-      if (this.#droppable.has(first.step)) return nameOf(request);
+      if (this.#droppable.has(first.step)) return stepNameOf(request);
       throw this.#diverge(request);
     }
     if (first.ended < Infinity) this.#reassigned.push({ taker: request, owner: first.digests });
@@ -233,10 +246,10 @@ class StepNames {
    */
   #checkReassigned(request, best) {
     for (const { taker, owner } of this.#reassigned) {
-      const right = fit(taker, owner);
-      const likeness = fit(request, taker);
-      const competes = best <= right && likeness >= right;
-      if (fit(request, owner) > right || (competes && likeness < byAllButTimes)) throw this.#diverge(request);
+      const takerFit = fitOf(taker, owner);
+      const likeness = fitOf(request, taker);
+      const competes = best <= takerFit && likeness >= takerFit;
+      if (fitOf(request, owner) > takerFit || (competes && likeness < byAllButTimes)) throw this.#diverge(request);
       if (competes && likeness === byAllButTimes) {
         warnOnce(
           "several requests to a model differ only in their times, so a new host has given them the stored replies in their order. If that order can change, put each into a step with its own name",
@@ -254,18 +267,19 @@ class StepNames {
       (call) =>
         call.digests[0] === request[0] &&
         call.number > this.#scope.countOf(call.name) &&
-        fit(request, call.digests) >= this.#leastFit(call),
+        fitOf(request, call.digests) >= this.#leastFit(call),
     );
-    const best = open.reduce((most, { digests }) => Math.max(most, fit(request, digests)), 0);
-    return { best, calls: open.filter(({ digests }) => fit(request, digests) === best) };
+    const best = open.reduce((most, { digests }) => Math.max(most, fitOf(request, digests)), 0);
+    return { best, calls: open.filter(({ digests }) => fitOf(request, digests) === best) };
   }
 
   /**
    * Returns how well a request must fit a call to get its reply.
-   * @param {Recorded} call
+   * @param {RecordedCall} call
    */
   #leastFit({ step, retried }) {
-    // A dropped call can be about another dropped reply. The run can be from an older copy of this package.
+    // The replay has discarded this call's reply. Its prompt can depend on another discarded reply, so only the times
+    // may differ. An older copy of this package lacks `replies`.
     if (this.#scope.order.replies?.isDropped(step)) return byAllButTimes;
     // In the retry of a failed step, a prompt with other words is the fix, so it must not get the old reply.
     return retried && this.#droppable.has(step) ? byWords : byUserMessage;
@@ -277,7 +291,7 @@ class StepNames {
       this.#scope,
       "steps_diverged",
       "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
-        `This host cannot tell which reply belongs to ${this.#scope.prefix}${nameOf(request)}. Put each call or branch into a step with its own name.`,
+        `This host cannot tell which reply belongs to ${this.#scope.prefix}${stepNameOf(request)}. Put each call or branch into a step with its own name.`,
     );
   }
 }

@@ -1,32 +1,39 @@
-// Stores a stream as the provider has sent it, so that a library gets the same frames on each host. To save space,
-// deltas of a known form are joined. All other frames stay as they came.
+// A provider's library must get the same stream on each host, so a step stores the frames (JSON events) of the stream.
+// Most frames are deltas with a few characters each, so this file saves space in two ways:
+//
+//   - `StreamFrames` merges consecutive deltas that differ only in their text: "Hel" and "lo" become "Hello". A frame
+//     with unknown output stays as it came
+//   - `packed` replaces long values with references into the merged reply, which is stored anyway, and compresses the
+//     rest
 import { isObject } from "../json.js";
 import { fromBase64, toBase64 } from "../value-codec.js";
 /** @import { Json } from "../types.js" */
 
 /**
- * @typedef {Object} DeltaForm Each pattern takes the path of a field of a frame, without the indexes of lists:
- *   `.choices.delta.content`.
- * @property {RegExp} grows the texts that the next delta continues, and their lists of `logprobs`
- * @property {RegExp} [counts] bookkeeping, of which only the newest value matters
- * @property {RegExp} [lanes] the indexes of choices and calls, whose deltas can alternate. Each has its own lane
- * @property {RegExp} says the fields with the model's output. An unknown field there makes the frame unknown
- * @property {RegExp} [types] takes the `type` of a frame. No other frame is a delta
- * @typedef {{ holder: Json, name: string, grows: boolean }} Slot a field in which deltas of one kind differ
+ * @typedef {Object} DeltaForm describes the deltas of one API. The patterns match the path of a field in a frame,
+ *   without list indexes, such as `.choices.delta.content`
+ * @property {RegExp} grows the fields that are concatenated: texts, and their lists of `logprobs`
+ * @property {RegExp} [counts] the fields of which only the newest value matters, such as a sequence number
+ * @property {RegExp} [lanes] the indexes of choices and tool calls. Their deltas can alternate, so each combination of
+ *   indexes is a "lane" that is merged separately
+ * @property {RegExp} says the fields with the model's output. A frame with an unknown field among these is not merged
+ * @property {RegExp} [types] matches the `type` of the frames that can be deltas
+ * @typedef {{ holder: Json, name: string, grows: boolean }} Slot the field `holder[name]` of a frame, which merging
+ *   changes. If it `grows`, values are concatenated. Otherwise the newest value counts
  */
 
-/** Servers repeat these beside each delta. */
+/** The fields that servers repeat beside each delta. They are not output, so they do not prevent merging. */
 const labels = /\.(role|id|type|index|format|channel|closed|thought)$/;
 
 /** The only field of a reference. It has the path of an equal value in the joined reply. */
-const reference = "runlog.same";
+const referenceField = "runlog.same";
 
-/** The compression takes care of shorter values. */
+/** Values up to this length get no reference. The compression deals with them. */
 const shortChars = 300;
 
-/** A stream that adds more to its record, before or after the compression, is rebuilt from the joined reply. */
-const mostChars = 4_000_000;
-const mostBytes = 300_000;
+/** The limits before and after the compression. A larger stream is not stored, but rebuilt from the merged reply. */
+const maxChars = 4_000_000;
+const maxBytes = 300_000;
 
 /** Collects the frames of one stream. */
 export class StreamFrames {
@@ -34,10 +41,10 @@ export class StreamFrames {
   frames = [];
   #form;
   /**
-   * The delta that each lane can continue.
+   * The last delta of each lane, into which the next one can be merged.
    * @type {Map<string, { kind: string, slots: Slot[] }>}
    */
-  #open = new Map();
+  #lastDeltas = new Map();
 
   /** @param {DeltaForm} form */
   constructor(form) {
@@ -48,11 +55,11 @@ export class StreamFrames {
   add(given) {
     const frame = JSON.parse(JSON.stringify(given));
     const delta = deltaIn(frame, this.#form);
-    const last = delta && this.#open.get(delta.lane);
+    const last = delta && this.#lastDeltas.get(delta.lane);
     if (!last || last.kind !== delta.kind) {
       this.frames.push(frame);
-      if (delta) this.#open.set(delta.lane, delta);
-      else this.#open.clear();
+      if (delta) this.#lastDeltas.set(delta.lane, delta);
+      else this.#lastDeltas.clear();
       return;
     }
     for (const [at, { holder, name, grows }] of last.slots.entries()) {
@@ -64,8 +71,8 @@ export class StreamFrames {
 }
 
 /**
- * Reads a frame, if that is a delta of the known form. Two deltas have the same kind if they differ only in their
- * slots.
+ * Analyses a frame, and returns undefined if it cannot be merged. Otherwise it returns its lane, its slots, and its
+ * `kind`: a fingerprint of all but the values of the slots. Deltas with the same kind can be merged.
  * @param {Json} frame
  * @param {DeltaForm} form
  */
@@ -75,16 +82,17 @@ function deltaIn(frame, form) {
   const kind = /** @type {unknown[]} */ ([]);
   const grown = new Set();
   let lane = "";
-  /** @type {(holder: Json, outer: string) => boolean} */
+  /**
+   * Walks a part of the frame, fills the variables above, and reports whether all fields are known.
+   * @type {(holder: Json, outer: string) => boolean}
+   */
   const isKnown = (holder, outer) =>
     Object.entries(holder).every(([name, value]) => {
       const path = Array.isArray(holder) ? outer : `${outer}.${name}`;
       const isEmpty = value === null || value.length === 0;
-      const grows =
-        !isEmpty &&
-        !Array.isArray(holder) &&
-        form.grows.test(path) &&
-        (path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string");
+      const isGrowingField = !isEmpty && !Array.isArray(holder) && form.grows.test(path);
+      const hasExpectedType = path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string";
+      const grows = isGrowingField && hasExpectedType;
       kind.push([name, grows]);
       if (grows || form.counts?.test(path)) {
         slots.push({ holder, name, grows });
@@ -111,49 +119,52 @@ function joinParts(parts) {
     typeof part?.text === "string" &&
     Object.keys(part).every((name) => name === "text" || labels.test(`.${name}`)) &&
     JSON.stringify({ ...part, text: "" });
-  for (let at = parts.length - 1; at > 0; at--)
-    if (kindOf(parts[at]) && kindOf(parts[at]) === kindOf(parts[at - 1]))
-      parts[at - 1].text += parts.splice(at, 1)[0].text;
+  for (let at = parts.length - 1; at > 0; at--) {
+    const kind = kindOf(parts[at]);
+    if (!kind || kind !== kindOf(parts[at - 1])) continue;
+    const [removed] = parts.splice(at, 1);
+    parts[at - 1].text += removed.text;
+  }
 }
 
 /**
- * Returns the stored form of a stream, unless it has none. Frames repeat most of each other, so they are compressed.
- * @param {Json[]} sent
- * @param {Json[]} joined
+ * Returns the frames of a stream, compressed and as base64. It returns undefined if they are too large, if they contain
+ * the name of the reference field, or if this runtime cannot compress.
+ * @param {Json[]} sent the frames as `StreamFrames` has collected them
+ * @param {Json[]} joined the merged reply, into which the references point
  */
 export async function packed(sent, joined) {
-  if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${reference}":`)) return undefined;
+  if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${referenceField}":`)) return undefined;
   /** @type {Map<string, Array<string | number>>} */
   const paths = new Map();
-  mapLong(joined, [], (json, path) => {
+  replaceLongValues(joined, [], (json, path) => {
     paths.set(json, path);
   });
   const text = JSON.stringify(
-    mapLong(sent, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined)),
+    replaceLongValues(sent, [], (json) => (paths.has(json) ? { [referenceField]: paths.get(json) } : undefined)),
   );
-  if (text.length > mostChars) return undefined;
-  const bytes = new Uint8Array(await through(new CompressionStream("deflate"), text).arrayBuffer());
-  return bytes.length <= mostBytes ? toBase64(bytes) : undefined;
+  if (text.length > maxChars) return undefined;
+  const bytes = new Uint8Array(await pipeThrough(new CompressionStream("deflate"), text).arrayBuffer());
+  return bytes.length <= maxBytes ? toBase64(bytes) : undefined;
 }
 
 /**
- * Returns the frames that `packed` has got.
+ * The inverse of `packed`.
  * @param {string} stored
  * @param {Json[]} joined
  * @returns {Promise<Json[]>}
  */
 export async function unpacked(stored, joined) {
-  const text = await through(new DecompressionStream("deflate"), fromBase64(stored)).text();
-  return JSON.parse(
-    text,
-    (_, value) =>
-      value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ??
-      value,
-  );
+  const text = await pipeThrough(new DecompressionStream("deflate"), fromBase64(stored)).text();
+  return JSON.parse(text, (_, value) => {
+    const path = value?.[referenceField];
+    const target = path?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined);
+    return target ?? value;
+  });
 }
 
 /** @type {(transform: any, content: any) => Response} */
-const through = (transform, content) => new Response(new Response(content).body?.pipeThrough(transform));
+const pipeThrough = (transform, content) => new Response(new Response(content).body?.pipeThrough(transform));
 
 /**
  * Copies JSON, and replaces the long values for which a function returns something.
@@ -162,11 +173,11 @@ const through = (transform, content) => new Response(new Response(content).body?
  * @param {(json: string, path: Array<string | number>) => unknown} replacement
  * @returns {any}
  */
-function mapLong(value, path, replacement) {
+function replaceLongValues(value, path, replacement) {
   const json = JSON.stringify(value) ?? "";
   if (json.length <= shortChars) return value;
   const inner = (/** @type {unknown} */ part, /** @type {string | number} */ key) =>
-    mapLong(part, [...path, key], replacement);
+    replaceLongValues(part, [...path, key], replacement);
   const replaced = replacement(json, path);
   if (replaced !== undefined) return replaced;
   if (isObject(value))

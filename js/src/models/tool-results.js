@@ -1,4 +1,5 @@
-// The results of tools in a request, and their form in the conversation.
+// A request to a model repeats the earlier tool calls and their results. This file finds the tool call of each result
+// in such a request, and converts the content of a result from the provider's form into that of AG-UI.
 import { canonicalJson, isObject, tryParseJson } from "../json.js";
 /** @import { Json } from "../types.js" */
 /** @import { Input, Result, SentCall } from "./wire.js" */
@@ -12,14 +13,14 @@ import { canonicalJson, isObject, tryParseJson } from "../json.js";
  */
 
 /**
- * Stands for the name and the arguments of a call.
+ * Returns a string that is equal for two tool calls with the same name and arguments.
  * @param {{ name: unknown, args: unknown }} call
  */
 export const keyOf = ({ name, args }) =>
   canonicalJson([name, (typeof args === "string" ? (tryParseJson(args) ?? args) : args) || {}]);
 
 /**
- * Gives each result of a request its call. Results without ids have the order of their calls.
+ * Returns the tool results of a request, each with its call. Without ids, results match calls by name and order.
  * @param {Input[]} inputs
  * @returns {SentResult[]}
  */
@@ -41,7 +42,7 @@ export function resultsIn(inputs) {
 }
 
 /**
- * Returns a text, or the parts of AG-UI if the result has a file.
+ * Returns the content of a result for AG-UI: a string, or a list of parts if the result has a file.
  * @param {Result} result
  */
 export function contentOf({ content }) {
@@ -50,7 +51,7 @@ export function contentOf({ content }) {
 }
 
 /**
- * A part of an unknown type stays JSON.
+ * Returns the text of a part, or its JSON if it has no text.
  * @param {any} part
  */
 function textOf(part) {
@@ -59,7 +60,7 @@ function textOf(part) {
 }
 
 /**
- * Reads a file in any of the four formats.
+ * Converts a file in the form of any provider into a part of AG-UI. It returns undefined for other parts.
  * @param {any} part
  * @returns {Json | undefined}
  */
@@ -67,12 +68,14 @@ function fileIn(part) {
   if (!isObject(part)) return undefined;
   const { type, image_url, input_audio, source } = part;
   const file = part.file ?? part;
+  // OpenAI: Chat Completions and the Responses API
   if (type === "image_url") return fileOf("image", { url: image_url?.url });
   if (type === "input_image") return fileOf("image", { url: image_url, id: part.file_id });
   if (type === "input_audio")
     return fileOf("audio", { mimeType: `audio/${input_audio?.format}`, data: input_audio?.data });
   if (type === "file" || type === "input_file")
     return fileOf("document", { url: file.file_data ?? file.file_url, id: file.file_id });
+  // Anthropic
   if ((type === "image" || type === "document") && source?.type !== "text") {
     return fileOf(type, {
       mimeType: source?.media_type,
@@ -82,6 +85,7 @@ function fileIn(part) {
       provider: "anthropic",
     });
   }
+  // Gemini
   const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data;
   const mimeType = media?.mimeType ?? media?.mime_type;
   const kind = /^(image|audio|video)\//.exec(mimeType)?.[1] ?? "document";
@@ -89,13 +93,17 @@ function fileIn(part) {
 }
 
 /**
+ * Builds a part of AG-UI from what is given: a data URL, base64 data, a URL, or the id of a file at the provider.
  * @param {string} type
  * @param {{ mimeType?: unknown, data?: unknown, url?: unknown, id?: unknown, provider?: string }} file
  * @returns {Json | undefined}
  */
 function fileOf(type, { mimeType, data, url, id, provider = "openai" }) {
-  const head = typeof url === "string" && /^data:([^;,]+)[^,]*;base64,/.exec(url);
-  if (head) return fileOf(type, { mimeType: head[1], data: url.slice(head[0].length) });
+  const dataUrl = typeof url === "string" && /^data:([^;,]+)[^,]*;base64,/.exec(url);
+  if (dataUrl) {
+    const [header, mimeTypeInUrl] = dataUrl;
+    return fileOf(type, { mimeType: mimeTypeInUrl, data: url.slice(header.length) });
+  }
   if (typeof data === "string" && typeof mimeType === "string")
     return { type, source: { type: "data", value: data, mimeType } };
   if (typeof url === "string") return { type, source: { type: "url", value: url, mimeType: mimeType ?? undefined } };

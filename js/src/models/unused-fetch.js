@@ -1,18 +1,23 @@
-// Notices that a library has ignored its `fetch`. The run would complete, and its chat would lack the replies.
+// A program passes `fetchFor(run)` to the library of a model provider, but some libraries ignore that option. The run
+// would then complete without storing any reply. So a run warns at its end if its durable fetch was never used.
 import { perObject } from "../platform/per-object-cache.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Steps } from "../types.js" */
 
-/** The step of a request, or that of an adapter above the durable fetch. A new host can skip all of them. */
+/** Matches the name of a model call's step, such as `model#1` or `outer#1/model:1a2b3c4d:…#1`. */
 const modelStep = /(^|\/)model(:[0-9a-f]{8})*#/;
 
-/** Says whether any durable fetch of a run was used. A program can have more of them than each run needs. */
+/**
+ * Returns the flag that all durable fetches of a run set when they get a model request. The first call for a run also
+ * registers the check at its end.
+ */
 export const fetchUseOf = perObject((/** @type {Steps} */ steps) => {
   const use = { hasRequest: false };
+  // `lastChecks` is missing if the run is from an older copy of this package.
   steps.lastChecks?.push((pauses) => {
-    // `lastChecks` is missing if the run is from an older copy of this package.
-    if (use.hasRequest || pauses || steps.past.records.some(({ begin, step }) => modelStep.test(step ?? begin ?? "")))
-      return;
+    if (use.hasRequest || pauses) return; // a run that only pauses can still call a model later
+    // An earlier host can have made all the model calls, inside steps that this host has skipped.
+    if (steps.past.records.some(({ begin, step }) => modelStep.test(step ?? begin ?? ""))) return;
     const cause =
       "If the run has called a model, its library has ignored that fetch, so the reply is neither stored nor in the chat";
     warnOnce(`run ${steps.runId} has ended, and fetchFor has had no model request. ${cause}`, "unused fetch");
