@@ -1,21 +1,28 @@
-// Hands the tool calls that a person has approved to TanStack's `chat`, which finds them in its messages. Middleware
-// then tracks whether `chat` has executed them.
+// When a person has approved a tool call, a new run resumes TanStack's `chat`, which looks for that call in its
+// messages and executes it. A frontend can have changed those messages. This file makes sure that `chat` finds exactly
+// the call that the person saw, and tracks whether `chat` has executed it.
+//
+// TanStack has two forms of messages. Model messages have `toolCalls`, and UI messages have `parts`.
 import { tryParseJson } from "../json.js";
 import { inputIn } from "../steps/approved-calls.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { Json } from "../types.js" */
 
 /**
- * Returns the id that a call had in `chat` when it raised the interrupt. A transcript changes an id that was used
- * before.
+ * Returns the id that a tool call had in `chat` when it raised its interrupt. The transcript can have another id for
+ * it, because it renames a call whose id was used before.
  * @param {Json} interrupt
  */
 export const idInChatOf = ({ toolCallId, metadata }) =>
   metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
 
 /**
- * Finds the newest call with an id in model messages or UI messages, and its result. Older calls with that id end at
- * the index `older`. If the call occurs several times after that, `first` is its first occurrence.
+ * Finds the newest tool call with an id. Models can reuse ids, so older calls can have it, too. It returns:
+ *
+ *   - `older`: the index of the last message that belongs to such an older call, or -1
+ *   - `first`: the first copy of the call after that index
+ *   - `result`: the result of the call, if it has one
+ *   - `callOf`: a function that finds the call in a message
  * @param {any[]} messages
  * @param {string} id
  */
@@ -46,8 +53,8 @@ export function checkGivenCall(approved, call, messages) {
 }
 
 /**
- * Returns model messages or UI messages in which `chat` finds a call once, and as its approver saw it. An input can
- * bring a second call with its id, and `chat` would execute both.
+ * Returns the messages with exactly one copy of an approved call, with the name and arguments that its approver saw.
+ * The input of a run can bring a second call with the same id, and `chat` would execute both.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
@@ -70,7 +77,7 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 /**
  * Returns middleware that tracks the approved calls, so that the run notices if `chat` skips one. A call is expected to
  * run if `chat` has its tool or its decision. It is settled when `chat` has executed it, or has left it to the browser
- * or to other middleware.
+ * or to other middleware. The caller must call `ended` after `chat` has returned.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {ApprovedCall[]} resumed those whose decisions `chat` gets
@@ -83,11 +90,11 @@ export function approvalTracker(approved, calls, resumed, given = []) {
       if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
   };
   expect(given);
-  const settle = (/** @type {ApprovedCall[]} */ some) => some.forEach(({ id }) => approved.settled.add(id));
+  const settle = (/** @type {ApprovedCall[]} */ finished) => finished.forEach(({ id }) => approved.settled.add(id));
   return {
     name: "runlog-approvals",
     /**
-     * From the first model call on, an id means a new call.
+     * Stops tracking at the first model call, because from then on the same id would mean a new tool call.
      * @param {Json} context
      * @param {Json} config
      */
@@ -104,8 +111,8 @@ export function approvalTracker(approved, calls, resumed, given = []) {
       settle(open.filter(({ interrupt }) => resultIds.includes(idInChatOf(interrupt))));
     },
     /**
-     * Records that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can
-     * cause that.
+     * Settles the calls that are still open when `chat` ends without an error. Calls are open only if `chat` has ended
+     * before its first model call, which middleware or an interrupt does on purpose.
      */
     ended: () => settle(open),
   };

@@ -6,13 +6,14 @@ import { asSent, numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 const originalIdField = "runlog.callId";
 
 /**
- * Returns a function for the chunks of one reply. It replaces the ids that are missing, too long or taken. A call
- * that the provider has run gets no result, so a new call with its id would replace it in the transcript.
+ * Returns a function that corrects the tool call ids in the chunks of one reply. It replaces ids that are missing, too
+ * long or taken. The ids of tools that the provider has run count as taken: such a call never gets a result, so a new
+ * call with its id would replace it in the transcript.
  * @param {Set<string>} takenIds
  * @param {any[]} messages the prompt
- * @param {string} suffix
+ * @param {string} suffix makes the new ids unique
  */
-export function callNamer(takenIds, messages, suffix) {
+export function callIdCorrector(takenIds, messages, suffix) {
   const providerCalls = messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
@@ -20,6 +21,7 @@ export function callNamer(takenIds, messages, suffix) {
   const started = new Set();
   let unnamed = 0;
   return async (/** @type {any} */ chunk) => {
+    // A chunk with the signature of a tool call has the call's id in `entityId`.
     const idField = chunk.subtype === "tool-call" ? "entityId" : "toolCallId";
     const sent = chunk[idField];
     const isStart = chunk.type === "TOOL_CALL_START";
@@ -31,16 +33,15 @@ export function callNamer(takenIds, messages, suffix) {
     const short = await shortIdOf(sent);
     const id = short ?? sent;
     if (isStart) started.add(id);
-    return {
-      ...chunk,
-      [idField]: taken.has(id) && started.has(id) ? `${id}-${suffix}` : id,
-      ...(short && isStart && { metadata: { ...chunk.metadata, [originalIdField]: sent } }),
-    };
+    const isReused = taken.has(id) && started.has(id); // otherwise the chunk is about the earlier call itself
+    const corrected = { ...chunk, [idField]: isReused ? `${id}-${suffix}` : id };
+    if (short && isStart) corrected.metadata = { ...chunk.metadata, [originalIdField]: sent };
+    return corrected;
   };
 }
 
 /**
- * Returns a prompt with the ids that the provider gets.
+ * Returns a prompt with the tool call ids that the provider gets: long ids are restored, and repeated ids are numbered.
  * @param {any[]} messages
  */
 export function withNumberedCalls(messages) {
@@ -49,13 +50,14 @@ export function withNumberedCalls(messages) {
     if (!message.toolCalls)
       return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
     const toolCalls = message.toolCalls.map((/** @type {any} */ call) => {
-      const { [originalIdField]: long, ...others } = call.metadata ?? {};
+      const { [originalIdField]: originalId, ...others } = call.metadata ?? {};
       return {
         ...call,
-        id: ofCall(call.id, long),
-        ...(long && { metadata: Object.keys(others).length > 0 ? others : undefined }),
+        id: ofCall(call.id, originalId),
+        ...(originalId && { metadata: Object.keys(others).length > 0 ? others : undefined }),
       };
     });
+    // `blockOrder` lists the texts and tool calls of a message in their order, so it needs the new ids, too.
     const ids = new Map(
       message.toolCalls.map((/** @type {any} */ { id }, /** @type {number} */ i) => [id, toolCalls[i].id]),
     );

@@ -1,4 +1,9 @@
-// Converts the events and messages that steps store into the form that TanStack AI reads. Mostly tool results differ.
+// Converts the events and messages of the log into the form that TanStack AI reads. TanStack calls an event a chunk.
+// Both use AG-UI, so mostly the tool results differ:
+//
+//   - the log has a tool's error as text, and TanStack expects `{"error": text}`
+//   - the log has a result with images or other parts as JSON text, and TanStack expects a list
+//   - the log has parallel results in the order in which they ended, and TanStack in the order of their calls
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isRetry, isTaken } from "../cluster/history.js";
 import { readRun, runPath } from "../cluster/nodes.js";
@@ -31,7 +36,7 @@ export async function* tailChunks(log, runId, options) {
     const event = log._tenant.receivedEvent(stored);
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
-    // TanStack's client cannot apply these events, so it gets all messages again.
+    // These events take back or move earlier messages. TanStack's client cannot do that, so it gets all messages again.
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
     threadId ??= (await readRun(log._nodes, id, { signal })).threadId;
     const { messages } = await cache.of(threadId).read(path, { signal }, "branch");
@@ -40,6 +45,7 @@ export async function* tailChunks(log, runId, options) {
 }
 
 /**
+ * Converts the messages of a transcript into messages for `chat`.
  * @param {Json[]} messages
  * @param {{ allowUntrustedInstructions?: boolean }} [options]
  */
@@ -57,7 +63,7 @@ export function toChatMessages(messages, options) {
 }
 
 /**
- * Sorts the results of each turn as `chat` does. The log has those of parallel tools in the order of their ends.
+ * Sorts each series of tool results into the order of their calls, as `chat` does.
  * @param {Json[]} messages
  */
 function inOrderOfCalls(messages) {
@@ -75,18 +81,18 @@ function inOrderOfCalls(messages) {
 }
 
 /**
- * Returns a message whose calls providers accept. Arguments that were cut off become `{"incomplete": text}`, as in the
- * cluster's envelopes.
+ * Returns a message whose tool calls have valid JSON as arguments, which providers require. Arguments that were cut off
+ * become `{"incomplete": text}`, as in the cluster's exports.
  * @param {Json} message
  */
 export function withJsonArguments(message) {
-  const whole = (/** @type {string} */ text) => {
+  const asValidJson = (/** @type {string} */ text) => {
     if (tryParseJson(text) !== undefined) return text;
     return JSON.stringify(text ? { incomplete: text } : {});
   };
   const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({
     ...call,
-    function: { ...call.function, arguments: whole(call.function.arguments) },
+    function: { ...call.function, arguments: asValidJson(call.function.arguments) },
   }));
   return toolCalls ? { ...message, toolCalls } : message;
 }
@@ -113,7 +119,7 @@ function resultOf(result) {
 }
 
 /**
- * Gives a tool message its images and other parts back. An event has them as JSON, which a model would read as text.
+ * Parses the content of a tool message if that is a list of parts as JSON. A model would otherwise read images as text.
  * @param {Json} message
  */
 function withParts(message) {
@@ -125,7 +131,7 @@ function withParts(message) {
 }
 
 /**
- * Returns the metadata for a tool's result.
+ * Returns the metadata for a tool's result, with a flag if the result is a list of parts that has files.
  * @param {unknown} content the output, or the text that `chat` has made of it
  * @param {Json | undefined} metadata
  */
@@ -146,7 +152,8 @@ function isPart(part) {
 }
 
 /**
- * Returns a result with bytes as the text that the model has read in its run.
+ * Decodes a result that was stored with its types, such as bytes, and returns the JSON that `chat` would have made of
+ * it.
  * @param {string} content
  * @param {unknown} types
  */
@@ -154,7 +161,7 @@ function asChatWrites(content, types) {
   try {
     return JSON.stringify(decode(JSON.parse(content), types));
   } catch {
-    return content; // it has a BigInt
+    return content; // JSON.stringify throws for a BigInt
   }
 }
 

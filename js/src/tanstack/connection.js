@@ -1,4 +1,5 @@
-// The connection with which TanStack AI's `useChat` talks to runlog directly. tanstack-frontend.d.ts describes it.
+// The connection with which TanStack AI's `useChat` talks to runlog directly, without a server of the app. It submits
+// each message as a run, tails that run, and loads a thread after a reload. tanstack-frontend.d.ts describes the API.
 import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
 import { askedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
@@ -27,20 +28,22 @@ export function runlogConnection(log) {
 class Connection {
   #log;
   /**
-   * The runs by the ids of TanStack AI. The cluster gives them other ones, because a ticket may not choose ids.
+   * The submitted runs, by the run id that TanStack AI has chosen. The cluster assigns another id, because a frontend's
+   * credential may not choose ids.
    * @type {Map<string, Promise<{ runId: string }>>}
    */
   #submitted = new Map();
   /**
-   * The frontend keeps a message that the cluster has rejected as too large. It would fail each later request.
+   * The ids of the messages that the cluster has rejected as too large. `useChat` keeps sending them, so they are left
+   * out. Otherwise each later request would fail, too.
    * @type {Set<string>}
    */
-  #tooLarge = new Set();
+  #tooLargeIds = new Set();
   /**
-   * The last run that the frontend has got of each thread. `stream` is the signal of its stream, while that is open.
+   * For each thread, the last run that the frontend has seen. `stream` is the abort signal of that run's open stream.
    * @type {Map<string, { runId?: string, stream?: AbortSignal }>}
    */
-  #shown = new Map();
+  #lastSeenRuns = new Map();
 
   /** @param {Client} log */
   constructor(log) {
@@ -53,10 +56,10 @@ class Connection {
     this.#submitted.set(context.runId, submitted);
     const { runId } = await submitted;
     const shown = { runId, stream: signal };
-    this.#shown.set(context.threadId, shown);
+    this.#lastSeenRuns.set(context.threadId, shown);
     try {
       for await (const event of tailChunks(this.#log, runId, { signal }))
-        yield event.type.startsWith("RUN_") ? renamed(event, runId, context.runId) : event;
+        yield event.type.startsWith("RUN_") ? withRunIdReplaced(event, runId, context.runId) : event;
     } finally {
       shown.stream = undefined;
     }
@@ -70,10 +73,10 @@ class Connection {
 
   /** @type {RunlogConnection["hydrate"]} */
   async hydrate(threadId) {
-    this.#shown.delete(threadId);
+    this.#lastSeenRuns.delete(threadId);
     const { activeRun, runs } = await this.#log.thread(threadId);
     const { messages, interrupts } = await this.#log.history(threadId); // without replaced turns
-    this.#shown.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
+    this.#lastSeenRuns.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
     const open = interrupts.filter(({ status }) => status === "pending");
     // TanStack AI resumes the interrupts of one run
     const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId);
@@ -101,7 +104,7 @@ class Connection {
    */
   async #submit(list, data, { threadId, runId, parentRunId: parent, resume, clientTools = [], forwardedProps }) {
     const allMessages = uiMessagesToWire(list);
-    const messages = allMessages.filter(({ id }, i) => i === allMessages.length - 1 || !this.#tooLarge.has(id));
+    const messages = allMessages.filter(({ id }, i) => i === allMessages.length - 1 || !this.#tooLargeIds.has(id));
     const parentRunId = parent && (await this.#idOf(parent));
     const input = {
       threadId,
@@ -117,15 +120,16 @@ class Connection {
         metadata: { ...decision.metadata, ...askedBy(parentRunId) },
       })),
     };
-    const shown = this.#shown.get(threadId);
-    // A view does not send during its own stream. So this is another view, which may not have seen that run.
+    const shown = this.#lastSeenRuns.get(threadId);
+    // The cluster is told which run the sender has seen last. A chat view does not send while it streams. So during a
+    // stream, the sender is another view of the thread, which may not have seen that run.
     const isStreaming = shown?.stream?.aborted === false;
     const shownRunId = isStreaming ? undefined : shown?.runId;
     try {
       return await this.#log.submit(input, { key: runId, threadId, parentRunId, shownRunId });
     } catch (error) {
       const last = messages.at(-1);
-      if (hasCode(error, "too_large") && last?.role === "user") this.#tooLarge.add(last.id);
+      if (hasCode(error, "too_large") && last?.role === "user") this.#tooLargeIds.add(last.id);
       throw error;
     }
   }
@@ -145,6 +149,6 @@ class Connection {
  * @param {string} from
  * @param {string} to
  */
-function renamed(event, from, to) {
+function withRunIdReplaced(event, from, to) {
   return JSON.parse(JSON.stringify(event, (_name, value) => (value === from ? to : value)));
 }

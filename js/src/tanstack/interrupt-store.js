@@ -1,15 +1,19 @@
-// The store `interrupts` of TanStack AI's persistence.
-import { ValueList, nameOf } from "./value-streams.js";
+// Implements the store `interrupts` of TanStack AI's persistence on append-only lists in the cluster:
+//
+//   interrupts:THREAD       the changes of a thread's interrupts: `{ interruptId, created }` for a new interrupt, and
+//                           `{ interruptId, status, … }` for a decision. Reading applies them in order
+//   interrupt:ID            an index with one value: the thread of that interrupt
+//   interrupts-of-run:RUN   an index with one value: the thread of that run
+import { ValueList, streamNameOf } from "./value-streams.js";
 
 /**
- * Keeps the interrupts of a thread as one list of changes: each creation, and each decision. Two more lists are
- * indexes. They give the thread of an interrupt, and the thread of a run.
+ * Returns the store.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["interrupts"]}
  */
 export function interruptStore(nodes, prefix) {
-  const list = (/** @type {string[]} */ ...name) => new ValueList(nodes, nameOf(prefix, ...name));
+  const list = (/** @type {string[]} */ ...name) => new ValueList(nodes, streamNameOf(prefix, ...name));
   const changesOf = (/** @type {string} */ threadId) => list("interrupts", threadId);
 
   /**

@@ -1,6 +1,10 @@
 // `invoke` runs the agent loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished
-// steps return their results. This file builds the messages and the `resume` from the history, and stores what `chat`
-// yields. model-calls.js and tool-calls.js make the steps.
+// steps return their results. model-calls.js and tool-calls.js make the steps. This file builds the input of `chat`
+// from the thread's history, and stores what `chat` yields.
+//
+// Most of the work concerns approvals. `chat` gets the decisions on interrupts as `resume`, and looks for their tool
+// calls in the messages by id. Models can reuse an id, and the transcript then renames the newer call. So a tool call
+// can have two ids. If the program passes its own `messages`, these are used instead of the history.
 import { callIn } from "../cluster/interrupt-calls.js";
 import { withoutOverruledDenials } from "../cluster/history.js";
 import { withNotes } from "../conversation/rejected-attachments.js";
@@ -65,31 +69,33 @@ export async function invoke(run, chat, given) {
   // Find the calls that this run has approved, and deny those that a later user message has passed over.
   const approved = await approvedCallsOf(runSteps, history, run.runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
-  const passed = options.messages ? [] : passedOverInterrupts(history);
+  const passedOver = options.messages ? [] : passedOverInterrupts(history);
   const decided = interruptedCalls(
-    history.interrupts.filter((entry) => entry.byRunId === run.runId || passed.includes(entry)),
+    history.interrupts.filter((entry) => entry.byRunId === run.runId || passedOver.includes(entry)),
   );
   const interruptedIds = interruptedCalls(history.interrupts).map(({ idInChat }) => idInChat);
   loop.model.takenIds = new Set([...interruptedIds, ...openCallIds(history.messages)]);
   history.messages = withResults(
     history.messages,
-    await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)),
+    await loop.deny(passedOver.map(({ interrupt }) => interrupt.toolCallId)),
   );
 
   // `chat` gets only the decisions whose calls are still open.
-  const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input())); // `record` gives none
+  // A run of `record` has no `input`, so read it from the log. It matters only if there are interrupts.
+  const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input()));
   const { resume: decisions, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) =>
-    !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
+    !isSettled(history, id) && !passedOver.some(({ interruptId }) => interruptId === id);
   const resume = decisions?.filter(
     (/** @type {any} */ decision) =>
       isOpen(decision.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, decision)),
   );
-  // Without a decision, `chat` would raise the newest interrupt again, and so replace the one that an approver sees.
+  // If this run only closes older interrupts, it has nothing to do. `chat` would raise the newest interrupt again, and
+  // so replace the one that an approver sees.
   if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, decisions)) return "";
-  const entry = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
+  const resumedEntry = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
 
-  // Build the messages. A note replaces each attachment that the model has rejected.
+  // Build the messages. A placeholder text replaces each attachment that the model has rejected.
   const readable = withNotes(
     options.messages ?? withWaitingCallsClosed(history, resume ?? []),
     history.messages,
@@ -98,10 +104,11 @@ export async function invoke(run, chat, given) {
   const messages = options.messages
     ? forModel(readable, allowUntrustedInstructions)
     : toChatMessages(withIdsInChat(readable, decided), { allowUntrustedInstructions });
+  // Track the approved calls, and record the arguments that an approver has edited.
   const decisionOf = (/** @type {Json} */ { interrupt }) =>
     resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
   const resumed = approved.filter(decisionOf);
-  const { ended, ...settler } = approvalTracker(runSteps.approved, approved, resumed, options.tools);
+  const { ended, ...approvalMiddleware } = approvalTracker(runSteps.approved, approved, resumed, options.tools);
   for (const call of resumed) {
     const { editedArgs = null } = decisionOf(call).payload ?? {}; // the program can pass its own `resume`
     if (editedArgs !== null)
@@ -117,13 +124,13 @@ export async function invoke(run, chat, given) {
           ...options,
           ...loop.options,
           messages: applyLayouts(approved.reduce(withCallAsShown, messages)),
-          middleware: [...loop.options.middleware, settler],
+          middleware: [...loop.options.middleware, approvalMiddleware],
           stream: true,
           abortController: steps.controller,
           runId: run.runId,
           threadId: run.threadId,
           resume,
-          parentRunId: parentRunId ?? entry?.runId,
+          parentRunId: parentRunId ?? resumedEntry?.runId,
         }),
       ),
     );
@@ -136,8 +143,8 @@ export async function invoke(run, chat, given) {
 }
 
 /**
- * Gives interrupts the ids that their calls have in the messages. They differ if only another branch has used an id
- * before.
+ * Returns the history with the tool call id of each interrupt as the messages of this branch have it. The ids differ if
+ * the transcript has renamed a call only because another branch had used its id.
  * @param {History} history
  * @returns {History}
  */
@@ -173,8 +180,9 @@ async function approvedCallsOf(steps, history, runId, { messages }) {
 }
 
 /**
- * Returns the cancelled interrupts that a user message follows, if their calls have no result yet. The input of a
- * queued run does not name them. If an input does, `chat` would put their results behind that message.
+ * Returns the interrupts that the user has passed over by sending a new message: they are cancelled, and their tool
+ * calls have no result. `invoke` denies these calls itself. `chat` would not learn of them in a queued run, and
+ * otherwise it would put their results after the new message.
  * @param {History} history
  * @returns {History["interrupts"]}
  */
@@ -231,7 +239,8 @@ function editOf({ id, name, interrupt, editedArgs }, messages) {
 }
 
 /**
- * Gives the decided calls the ids by which `chat` finds their decisions. They swap ids with the older calls.
+ * Renames the decided tool calls back to the ids by which `chat` finds their decisions. An older call with such an id
+ * gets the other id in exchange.
  * @param {History["messages"]} messages
  * @param {CallIds[]} decided
  */
@@ -253,9 +262,13 @@ function withIdsInChat(messages, decided) {
 /** Stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
 class ChatLoop {
   #steps;
+  /** Whether an earlier host or a failed run has done a part of this loop. */
   #takenOver;
   #text = "";
-  /** @type {"write" | undefined} */
+  /**
+   * The permission that an approver needs, if any.
+   * @type {"write" | undefined}
+   */
   #needs;
   /**
    * The last RUN_FINISHED. Each call of the model has one.
@@ -326,7 +339,11 @@ class ChatLoop {
     return this.#end();
   }
 
-  /** @param {any} chunk */
+  /**
+   * Stores a chunk that `chat` has yielded: with the step of the current model call, as a step of its own if it is a
+   * tool result, or else as a plain event.
+   * @param {any} chunk
+   */
   async #handleChunk(chunk) {
     const { type, toolCallId } = chunk;
     if (type === "RUN_FINISHED") this.#finished = chunk;
@@ -359,7 +376,7 @@ class ChatLoop {
       this.#steps.scope.note({
         interrupt: interrupt.metadata?.kind === "approval" ? withNeeds(interrupt, this.#needs) : interrupt,
       });
-    const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // it is only that of the last call
+    const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // drop the usage, which covers only the last model call
     this.#steps.scope.note({
       metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") },
     });
@@ -368,7 +385,7 @@ class ChatLoop {
 }
 
 /**
- * Returns a result of TanStack in the form of steps.
+ * Converts TanStack's chunk with a tool result into the event that the log stores.
  * @param {any} chunk
  */
 function resultOf({ toolCallId, content, metadata }) {

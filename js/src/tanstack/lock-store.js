@@ -1,4 +1,6 @@
-// The `locks` of TanStack AI's persistence.
+// Implements the `locks` of TanStack AI's persistence: mutual exclusion across all processes of a cluster. Most locks
+// are named locks of the cluster, with a lease that this file renews. The lock with which TanStack claims a run is
+// special: it is the lease of that run, so nobody can claim a run while its host is alive.
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { dropHeldRun } from "../lease/leases.js";
 /** @import { Client, Timer } from "../types.js" */
@@ -7,8 +9,7 @@ import { dropHeldRun } from "../lease/leases.js";
 const claimPrefix = "run-driver:";
 
 /**
- * Returns locks that only one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
- * nobody can claim a run while its host is alive.
+ * Returns the store.
  * @param {Client} log
  * @param {string} prefix
  * @returns {import("../../tanstack.js").RunlogPersistence["locks"]}
@@ -22,7 +23,7 @@ export function lockStore(log, prefix) {
         return await work(heldRun.signal);
       } finally {
         if (!heldRun.over && heldRun.use === "claimed") {
-          // nobody has written the run
+          // The work has not begun to write the run, so nothing else would release the lease.
           await heldRun.release().catch(() => {});
           dropHeldRun(heldRun);
         }
@@ -32,7 +33,7 @@ export function lockStore(log, prefix) {
 }
 
 /**
- * Waits until this process has the run. It returns null if there is no open run.
+ * Waits until this process has the lease of a run. It returns null if the run does not exist or has ended.
  * @param {Client} log
  * @param {string} runId
  */
@@ -56,10 +57,10 @@ class Lock {
   #lost = new AbortController();
   /** @type {Timer | undefined} */
   #timer;
-  /** It is 0 while this object does not have the lock. */
+  /** The fencing token of the lock. It is 0 while this object does not have the lock. */
   #epoch = 0;
   /** The time until which the lease is certain to last. */
-  #until = 0;
+  #leaseValidUntil = 0;
 
   /**
    * @param {Client} log
@@ -72,7 +73,7 @@ class Lock {
   }
 
   /**
-   * The signal aborts when another process may have the lock.
+   * Acquires the lock, runs `work`, and releases the lock. The signal aborts when another process may have the lock.
    * @template T
    * @param {(signal: AbortSignal) => Promise<T>} work
    */
@@ -97,7 +98,9 @@ class Lock {
           json: { holder: this.#holder, leaseMs, waitMs: 10_000 },
         });
         this.#epoch = epoch;
-        this.#until = Math.max(sentAt + leaseMs, Date.now() + expiresInMs - leaseMs);
+        // The lease has begun after `sentAt`. After a long wait, the remaining time in the response gives a better
+        // bound, from which one lease time is subtracted for the delay of that response.
+        this.#leaseValidUntil = Math.max(sentAt + leaseMs, Date.now() + expiresInMs - leaseMs);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;
       }
@@ -105,7 +108,7 @@ class Lock {
     this.#scheduleRenewal();
   }
 
-  /** Schedules the next renewal. */
+  /** Renews after a quarter of the lease, which leaves time for retries. */
   #scheduleRenewal() {
     this.#timer = setTimeout(() => this.#renew(), leaseMs / 4);
     /** @type {any} */ (this.#timer).unref?.();
@@ -113,7 +116,7 @@ class Lock {
 
   async #renew() {
     const sentAt = Date.now();
-    const left = this.#until - sentAt;
+    const left = this.#leaseValidUntil - sentAt;
     try {
       await this.#nodes.json(this.#path, {
         method: "PUT",
@@ -122,7 +125,7 @@ class Lock {
         patienceMs: left,
         attemptMs: Math.max(1, left / 3),
       });
-      this.#until = sentAt + leaseMs;
+      this.#leaseValidUntil = sentAt + leaseMs;
       if (this.#epoch !== 0) this.#scheduleRenewal();
     } catch (error) {
       this.#lost.abort(new RunlogError("fenced", "the lock was lost", { cause: error }));

@@ -1,34 +1,43 @@
-// The store `messages` of TanStack AI's persistence.
+// Implements the store `messages` of TanStack AI's persistence. TanStack saves all messages of a thread each time. To
+// avoid storing them again and again, each save is an entry in an append-only list, with only the difference: "keep the
+// first 4 messages, and add these 2". When most stored messages are outdated, a save has all messages again, and later
+// reads begin there.
+//
+// TanStack does not save the unfinished reply of a run that was stopped or lost. `loadThread` adds it from the run's
+// log.
 import { Cache } from "../platform/cache.js";
 import { lastRun, merge, unsavedMessages } from "./unsaved-messages.js";
-import { ValueList, nameOf } from "./value-streams.js";
+import { ValueList, streamNameOf } from "./value-streams.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} Save
- * @property {number} base the index of the save with which reading begins
- * @property {number} keep how many of the messages before stay
- * @property {unknown[]} add the messages after them
+ * @property {number} base the index of the last save that has all messages
+ * @property {number} keep how many messages of the previous save stay
+ * @property {unknown[]} add the messages that follow them
  * @property {string} [replaces] the run whose messages `loadThread` must no longer add from the log
  */
 
-/** A thread may have this many outdated messages more than current ones, before a save has all messages again. */
+/** A save has all messages again when the outdated messages outnumber the current ones by more than this. */
 const outdatedSlack = 16;
 
 /**
- * Keeps the saves of a thread. Each save has only what has changed. When most of what was saved is outdated,
- * a save has all messages again, and reading begins there.
+ * Returns the store.
  * @param {Client} log
  * @param {string} prefix
  */
 export function messageStore(log, prefix) {
   const nodes = log._nodes;
 
-  /** @param {string} threadId */
+  /**
+   * Reads the saves of a thread from the last full one on, and applies them.
+   * @param {string} threadId
+   */
   async function load(threadId) {
-    const saves = new ValueList(nodes, nameOf(prefix, "messages", threadId));
+    const saves = new ValueList(nodes, streamNameOf(prefix, "messages", threadId));
     const length = await saves.length();
     if (length === 0) return { saves, messages: [], next: 0, base: 0, total: 0, replaces: undefined };
+    // The last save says where to begin. Another process can append meanwhile, so this can return several saves.
     /** @type {Save[]} */
     let read = await saves.from(length - 1);
     const { base, replaces } = read[read.length - 1];
@@ -51,11 +60,11 @@ export function messageStore(log, prefix) {
   const cache = new Cache();
 
   /**
-   * Returns what a thread has now.
+   * Returns the saved state of a thread, from the cache if no other process has saved since.
    * @param {string} threadId
    */
   async function lastSaved(threadId) {
-    const saves = new ValueList(nodes, nameOf(prefix, "messages", threadId));
+    const saves = new ValueList(nodes, streamNameOf(prefix, "messages", threadId));
     const cached = cache.get(threadId);
     if (cached && (await saves.length()) === cached.next) return { saves, ...cached };
     const { messages, ...loaded } = await load(threadId);
@@ -99,9 +108,9 @@ export function messageStore(log, prefix) {
 }
 
 /**
- * Reports whether a save replaces the messages that the log has of a run. After a stop or a loss, each save does. A
- * user can also remove messages before the run has ended. But the last save of a host that is being stopped may lack
- * its unfinished reply.
+ * Reports whether a save supersedes the messages in a run's log, so that `loadThread` must no longer add them. That is
+ * so after the run was cancelled or lost, and if the user has removed messages. It is not so for the last save of a
+ * host that is being stopped, which may lack the unfinished reply.
  * @param {RunInfo} run
  * @param {number} count how many messages are saved
  * @param {number} before how many there were
@@ -116,7 +125,7 @@ const textsOf = (/** @type {any[]} */ messages) => messages.map((message) => JSO
  * @typedef {Object} Saved
  * @property {string[]} texts the messages as JSON
  * @property {number} next the index of the next save
- * @property {number} base
+ * @property {number} base the index of the last save that has all messages
  * @property {number} total how many messages the saves since `base` have
  * @property {string} [replaces]
  */

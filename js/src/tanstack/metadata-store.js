@@ -1,30 +1,32 @@
-// The store `metadata` of TanStack AI's persistence.
+// Implements the store `metadata` of TanStack AI's persistence: a key-value store. Each key has an append-only list in
+// the cluster. The last entry counts: `{ value }`, or `{}` for a deleted key.
 import { hasCode } from "../errors.js";
-import { ValueList, nameOf } from "./value-streams.js";
+import { ValueList, streamNameOf } from "./value-streams.js";
 
 /**
- * Keeps each value in a list of its own. The last one counts.
+ * Returns the store.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["metadata"]}
  */
 export function metadataStore(nodes, prefix) {
-  const at = (/** @type {string} */ namespace, /** @type {string} */ key) =>
-    new ValueList(nodes, nameOf(prefix, "metadata", namespace, key));
+  const listOf = (/** @type {string} */ namespace, /** @type {string} */ key) =>
+    new ValueList(nodes, streamNameOf(prefix, "metadata", namespace, key));
   return {
     async get(namespace, key) {
-      return (await at(namespace, key).last())?.value ?? null;
+      return (await listOf(namespace, key).last())?.value ?? null;
     },
     async set(namespace, key, value) {
-      await at(namespace, key).add({ value });
+      await listOf(namespace, key).add({ value });
     },
     async delete(namespace, key) {
-      const values = at(namespace, key);
+      const values = listOf(namespace, key);
       try {
         await values.delete();
       } catch (error) {
         if (!hasCode(error, "forbidden")) throw error;
-        if ((await values.last())?.value !== undefined) await values.add({}); // the credential lacks `delete`
+        // The credential may not delete lists, so append an empty entry instead.
+        if ((await values.last())?.value !== undefined) await values.add({});
       }
     },
   };

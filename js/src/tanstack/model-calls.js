@@ -8,7 +8,7 @@ import { longText, withTexts } from "../records/shared-texts.js";
 import { iterate } from "../event-sources/iteration.js";
 import { countsOf } from "../event-sources/token-usage.js";
 import { StepFailed } from "../steps/errors.js";
-import { callNamer, withNumberedCalls } from "./call-ids.js";
+import { callIdCorrector, withNumberedCalls } from "./call-ids.js";
 import { ReplyLayout } from "./reply-layout.js";
 /** @import { Attempt } from "../types.js" */
 
@@ -33,12 +33,13 @@ export class ModelCalls {
    * @type {ReplyRecorder | undefined}
    */
   #recorder;
+  /** Whether `chat` is reading a reply, from the provider or from a stored step. */
   busy = false;
   /** Whether this host has called the model. */
   worked = false;
   /**
-   * The ids of open calls, and of those with an interrupt. `chat` names an interrupt after its call, so an old decision
-   * would fit a new call.
+   * The ids that new tool calls must not have: those of open calls, and of calls with an interrupt. `chat` names an
+   * interrupt after its call, so an old decision would fit a new call with the same id.
    * @type {Set<string>}
    */
   takenIds = new Set();
@@ -71,6 +72,7 @@ export class ModelCalls {
   }
 
   /**
+   * Replaces the adapter's `chatStream`: it yields the stored chunks of a finished step, or else calls the provider.
    * @param {any} adapter
    * @param {any} options
    */
@@ -85,7 +87,8 @@ export class ModelCalls {
   }
 
   /**
-   * Returns the chunks of a finished step, or a new attempt.
+   * Begins the step of a model call. It returns the stored chunks if an earlier host has finished that step. Otherwise
+   * it returns the open step, which the caller must end.
    * @param {any} adapter
    * @returns {Promise<any[] | OpenStep>}
    */
@@ -123,7 +126,9 @@ export class ModelCalls {
           stored.then(begun, failed);
         });
       } catch (error) {
-        if (!(error instanceof StepFailed)) throw error; // an earlier host has seen this failure, and has tried again
+        // An earlier host has stored this failure, and `chat` then called the model again. Continue with that next
+        // step.
+        if (!(error instanceof StepFailed)) throw error;
       }
     }
   }
@@ -139,20 +144,21 @@ export class ModelCalls {
     this.#recorder = recorder;
     this.worked = true;
     attempt.usage = usageOf(adapter);
+    // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
     attempt.mark = await markOf(options.messages, adapter.model);
     /** @type {any[]} */
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
     let failure;
-    // Providers limit the length and the characters of an id.
-    const named = callNamer(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8));
+    // The suffix for new tool call ids is a short digest, because providers limit the length and characters of an id.
+    const correctIds = callIdCorrector(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8));
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       for await (const sent of untilAborted(
         adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) }),
         attempt.step.signal,
       )) {
-        const chunk = await named(sent);
+        const chunk = await correctIds(sent);
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
           failure = { error: errorOf(chunk), chunk };
@@ -162,7 +168,7 @@ export class ModelCalls {
         yield chunk;
       }
       if (!failure && !chunks.some(isEnd)) {
-        // the form in which TanStack's adapters for OpenAI report this
+        // Report the missing end as TanStack's adapters for OpenAI do.
         const error = new Error("the reply of the model ended before it was complete");
         const code = "incomplete-stream";
         failure = {
@@ -173,7 +179,7 @@ export class ModelCalls {
     } catch (error) {
       failure = { error };
     } finally {
-      // also if middleware has ended the reply early
+      // The step must also end if middleware has stopped reading the reply.
       this.#recorder = undefined;
       if (!failure) recorder.end(chunks.findLast(isEnd));
       Object.assign(chunks[0] ?? {}, attempt.mark);
@@ -192,13 +198,13 @@ export class ModelCalls {
  */
 export function errorOf(chunk) {
   const { message = chunk.error?.message, code = chunk.error?.code } = chunk;
-  const [, status] =
-    /^([45]\d\d)$/.exec(code) ?? /^([45]\d\d) /.exec(message) ?? /"code": ?([45]\d\d)\b/.exec(message) ?? [];
+  const match = /^([45]\d\d)$/.exec(code) ?? /^([45]\d\d) /.exec(message) ?? /"code": ?([45]\d\d)\b/.exec(message);
+  const status = match?.[1];
   return Object.assign(new Error(message), { code }, status && { status: Number(status) });
 }
 
 /**
- * Does not wait for an adapter that ignores its signal.
+ * Yields the chunks of an adapter, and throws as soon as the signal aborts, even if the adapter ignores the signal.
  * @param {AsyncIterable<any> | Iterable<any>} chunks
  * @param {AbortSignal} signal
  */
@@ -252,12 +258,12 @@ function recordChunk(chunks, sent) {
 }
 
 /**
- * Divides joined deltas again. What middleware makes of a text can depend on its parts.
+ * Splits a stored chunk into its original deltas again, because middleware can depend on where a text was split.
  * @param {any} stored
  * @returns {any[]}
  */
 function splitDeltas(stored) {
-  // The first chunk also carries the attempt's mark, which `chat` must not get.
+  // The first chunk also has the fields about the prompt's attachments, which `chat` must not get.
   const { lengths, textOnly: _, attachments: __, promptFor: ___, ...chunk } = stored;
   if (!lengths) return [chunk];
   const chunks = [];
@@ -269,15 +275,19 @@ function splitDeltas(stored) {
   return chunks;
 }
 
-/** Stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
+/** Writes one reply into the conversation: texts and reasoning live, and all other chunks when the step ends. */
 class ReplyRecorder {
   #attempt;
   /** The message that gets the tool calls. */
-  #parent;
+  #parentMessageId;
   /** @type {Map<string, Parameters<typeof callEvents>[0] & { args: string }>} */
   #calls = new Map();
-  /** @type {any[]} */
-  #others = [];
+  /**
+   * The chunks that are neither text nor tool calls.
+   * @type {any[]}
+   */
+  #otherChunks = [];
+  /** The order of reasoning, texts and tool calls, which the transcript does not keep. */
   #layout = new ReplyLayout();
   /**
    * The metadata of the END of each message with text.
@@ -288,7 +298,7 @@ class ReplyRecorder {
   /** @param {Attempt} attempt */
   constructor(attempt) {
     this.#attempt = attempt;
-    this.#parent = attempt.id;
+    this.#parentMessageId = attempt.id;
   }
 
   /** @param {any} chunk */
@@ -299,7 +309,7 @@ class ReplyRecorder {
     if (kind) {
       this.#addText(kind, edge, chunk);
     } else if (type === "TOOL_CALL_START") {
-      const parentMessageId = chunk.parentMessageId ? this.#uniqueId(chunk.parentMessageId) : this.#parent;
+      const parentMessageId = chunk.parentMessageId ? this.#uniqueId(chunk.parentMessageId) : this.#parentMessageId;
       if (call) return;
       this.#layout.add({ type: "tool-call", of: parentMessageId });
       this.#calls.set(toolCallId, {
@@ -316,8 +326,9 @@ class ReplyRecorder {
     } else if (type === "REASONING_ENCRYPTED_VALUE") {
       this.#addSignature(chunk);
     } else if (type !== "REASONING_START" && type !== "REASONING_END") {
-      // Other chunks are stored at the end. There, those two would follow the reasoning that they enclose.
-      this.#others.push(chunk);
+      // Other chunks are stored at the end. REASONING_START and REASONING_END are dropped, because they would then come
+      // after the reasoning that they should enclose.
+      this.#otherChunks.push(chunk);
     }
   }
 
@@ -331,7 +342,7 @@ class ReplyRecorder {
     const { delta, metadata } = chunk;
     const messageId = this.#uniqueId(chunk.messageId);
     const isText = kind === "TEXT";
-    if (isText) this.#parent = messageId;
+    if (isText) this.#parentMessageId = messageId;
     this.#attempt.say(isText ? "TEXT" : "REASONING", messageId, edge === "CONTENT" ? delta : "", metadata);
     if (edge === "END" && metadata) this.#attempt.endWith(messageId, metadata);
     if (!isText) {
@@ -349,13 +360,16 @@ class ReplyRecorder {
   #addSignature(chunk) {
     const { type, subtype, encryptedValue } = chunk;
     const entityId = subtype === "message" ? this.#uniqueId(chunk.entityId) : chunk.entityId;
-    this.#others = this.#others.filter((other) => other.type !== type || other.entityId !== entityId);
+    this.#otherChunks = this.#otherChunks.filter((other) => other.type !== type || other.entityId !== entityId);
     const isInCall =
       encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
-    if (!isInCall) this.#others.push({ ...chunk, entityId });
+    if (!isInCall) this.#otherChunks.push({ ...chunk, entityId });
   }
 
-  /** @param {any} [finished] the last chunk of the adapter */
+  /**
+   * Emits the tool calls and the other chunks, and stores the layout.
+   * @param {any} [finished] the last chunk of the adapter
+   */
   end(finished) {
     const layout = this.#layout.metadata(finished?.metadata?.tanstack);
     // The first text carries the layout. Without a text, the first call does.
@@ -367,7 +381,7 @@ class ReplyRecorder {
     } else if (layout && firstCall) {
       firstCall.metadata = { ...firstCall.metadata, ...layout };
     }
-    this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#others);
+    this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#otherChunks);
   }
 
   /**

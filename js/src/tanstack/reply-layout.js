@@ -4,8 +4,10 @@
 /** @import { Json } from "../types.js" */
 
 /**
- * @typedef {{ type: "thinking" | "text" | "tool-call", of: string, length?: number }} Block `of` is a message of the
- *   transcript
+ * @typedef {Object} Block one stretch of a reply. A layout is a list of blocks
+ * @property {"thinking" | "text" | "tool-call"} type
+ * @property {string} of the id of the transcript's message that has its content
+ * @property {number} [length] for a text: how many characters of that message it covers
  */
 
 /** The metadata field with the layout. It is on the first text of a reply, or else on its first call. */
@@ -25,8 +27,8 @@ export class ReplyLayout {
     if (length === 0) return;
     const isKnownThinking = type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type);
     if (isKnownThinking) return;
-    if (length && last?.length && last.of === of)
-      last.length += length; // the same text goes on
+    // A text that continues the last block only makes it longer.
+    if (length && last?.length && last.of === of) last.length += length;
     else this.#blocks.push(block);
   }
 
@@ -47,27 +49,29 @@ export class ReplyLayout {
 }
 
 /**
- * Applies the layouts of a conversation.
+ * Returns the messages of a conversation, with each reply that has a layout rebuilt in its original order.
  * @param {Json[]} messages
  */
 export function applyLayouts(messages) {
   const byId = new Map(messages.map((message) => [message.id, message]));
-  /** @type {Map<Json | undefined, Json[]>} */
+  /**
+   * The messages that replace a message. An empty list removes it.
+   * @type {Map<Json | undefined, Json[]>}
+   */
   const replaced = new Map();
   for (const message of messages) {
-    const layout =
-      message.role === "assistant" &&
-      !message.parts &&
-      (message.metadata?.[layoutField] ?? message.toolCalls?.[0]?.metadata?.[layoutField]);
+    if (message.role !== "assistant" || message.parts) continue; // a UI message keeps the order in its `parts`
+    const layout = message.metadata?.[layoutField] ?? message.toolCalls?.[0]?.metadata?.[layoutField];
     if (!layout) continue;
     const head = {
       ...message,
       metadata: { ...message.metadata, tanstack: { ...message.metadata?.tanstack, ...layout.tanstack } },
     };
-    if (!fits(layout.blocks, message, byId)) {
+    if (!layoutFits(layout.blocks, message, byId)) {
       replaced.set(message, [head]);
       continue;
     }
+    // Remove all messages of the reply, and put the rebuilt ones where the first of them was.
     for (const { of } of layout.blocks) replaced.set(byId.get(of), []);
     replaced.set(byId.get(layout.blocks[0].of), segmentsOf(head, layout.blocks, byId));
   }
@@ -78,10 +82,10 @@ export function applyLayouts(messages) {
  * Reports whether the blocks of a layout still cover their messages exactly. A frontend or a host can have changed
  * the messages.
  * @param {Block[]} blocks
- * @param {Json} owner
+ * @param {Json} owner the message that carries the layout
  * @param {Map<string, Json>} byId
  */
-function fits(blocks, owner, byId) {
+function layoutFits(blocks, owner, byId) {
   if (!Array.isArray(blocks) || !blocks.every((block) => usualOrder.includes(block?.type))) return false;
   if (!blocks.some(({ of }) => of === owner.id)) return false;
   return blocks.every(({ type, of }) => {
@@ -96,9 +100,9 @@ function fits(blocks, owner, byId) {
 }
 
 /**
- * Returns the messages of a reply, each after its reasoning. For `chat`, reasoning after a call that the provider
- * has run begins a new message.
- * @param {Json} head
+ * Rebuilds the messages that `chat` made of a reply. Usually that is its reasoning, and then one assistant message. But
+ * reasoning after a tool that the provider has run begins another such pair, a segment.
+ * @param {Json} head the message that carries the layout. Each segment copies its other fields
  * @param {Block[]} blocks
  * @param {Map<string, Json>} byId
  */

@@ -3,8 +3,8 @@
 /** @import { History, Json } from "../types.js" */
 
 /**
- * Adds results, only for the prompt, to the turns that still wait for a decision. `chat` would reject
- * a resume that leaves their calls out.
+ * Gives the open tool calls of the turns that this run does not resume a placeholder result, only in the prompt. `chat`
+ * would otherwise reject the resume, because it has no decisions for those calls.
  * @param {History} history
  * @param {Array<{ interruptId: string }>} resume
  * @returns {History["messages"]}
@@ -27,7 +27,7 @@ export function withWaitingCallsClosed({ messages, interrupts }, resume) {
 }
 
 /**
- * Returns what `chat` tells a model about the open calls of older turns.
+ * Returns the placeholder result for an open tool call. Its text is the one that `chat` itself uses.
  * @param {Json} call
  */
 const missingResult = ({ id }) => ({
@@ -61,7 +61,8 @@ export function withResultsInTheirTurns(messages) {
 }
 
 /**
- * Returns a turn if a message is a further segment of its reply.
+ * Returns `turn` if a message continues the reply with which that turn begins. `chat` can split one reply into several
+ * messages, with the ids `ID`, `ID-segment-1` and so on.
  * @param {Json} message
  * @param {Json[] | undefined} turn
  */

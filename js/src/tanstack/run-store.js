@@ -1,4 +1,8 @@
-// The store `runs` of TanStack AI's persistence. TanStack's record of a run is kept in the metadata of runlog's run.
+// Implements the store `runs` of TanStack AI's persistence. TanStack keeps a record of each run, with fields such as
+// `status` and `startedAt`. Here that record is the field `tanstack` in the metadata of runlog's run.
+//
+// A run can end without TanStack updating its record, for example if its host dies. So the status of an ended run comes
+// from the log, unless this store has ended the run itself and has set the flag `tanstackEnded`.
 import { rowsOf } from "../cluster/lists.js";
 import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -7,8 +11,8 @@ import { serializeEvent } from "../lease/event-batches.js";
 /** @import { Client, HeldRun, RunInfo } from "../types.js" */
 
 /**
- * Returns the fields of a record as metadata. Each field is JSON text, because a patch merges objects, and a field must
- * be replaced.
+ * Converts the fields of a record into metadata. Each value becomes JSON text, so that a PATCH replaces it. A PATCH
+ * would merge an object with the old value.
  * @param {Record<string, unknown>} fields
  */
 const toMetadata = (fields) =>
@@ -16,7 +20,7 @@ const toMetadata = (fields) =>
     Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]),
   );
 
-/** What the end of a run in the log means for TanStack. */
+/** TanStack's status for each status of an ended run. */
 const endings = /** @type {Record<string, string>} */ ({
   completed: "completed",
   cancelled: "aborted",
@@ -106,7 +110,8 @@ export function runStore(log) {
       let run = await log.run(runId);
       if (!run) {
         try {
-          // this host now has the lease, so the cluster ends the run if the host dies
+          // Create the run with a lease, so the cluster ends it if this host dies. "idle": nothing writes its events
+          // yet.
           await log._leases.acquire(
             tenant.sent({ runId, threadId, parentRunId: fields.parentRunId, metadata: { tanstack } }),
             "idle",
@@ -129,7 +134,7 @@ export function runStore(log) {
         const heldRun = findHeldRun(tenant.inCluster(runId), run.lease?.holder);
         if (heldRun && (heldRun.keeper === log._leases || heldRun.shared)) ownRun = heldRun;
         if (!ownRun && run.lease?.state === "held") {
-          // a host that has lost the run does not end it for the next one
+          // Another host has taken the run over. This host must not end it, so it drops the fields about the end.
           const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;
           changes = others;
         }

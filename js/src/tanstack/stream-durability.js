@@ -1,6 +1,10 @@
-// The `durability` of TanStack AI's persistence. TanStack's transports append the chunks of a chat to a log, and read
-// them back after a reconnect. Here that log is a run. TanStack wants an offset for each chunk, so a chunk that is not
-// stored gets one of the form `<offset before it>+<suffix>`.
+// Implements the `durability` of TanStack AI's persistence. TanStack's transports append the chunks (events) of a chat
+// to a log, and read them back after a reconnect. Here that log is a run. Two things do not fit directly:
+//
+//   - TanStack sends RUN_STARTED and RUN_FINISHED for each turn of the model, but a run has only one of each. So the
+//     writer drops the repeated starts, and holds back RUN_FINISHED until the log is closed
+//   - TanStack wants an offset for every chunk. A chunk that is not stored gets the last real offset with a unique
+//     suffix, such as `17+1.2`. Reading ignores the suffix
 import { RunlogError, hasCode } from "../errors.js";
 import { dropHeldRun, findHeldRun } from "../lease/leases.js";
 import { serializeEvent } from "../lease/event-batches.js";
@@ -9,7 +13,7 @@ import { withAllUsage } from "../event-sources/token-usage.js";
 /** @import { Client, HeldRun } from "../types.js" */
 
 /**
- * Several logs of one run in one process write through one writer.
+ * The writer of each held run. TanStack can open the log of one run several times, and these logs share the writer.
  * @type {WeakMap<HeldRun, Writer>}
  */
 const writers = new WeakMap();
@@ -30,8 +34,11 @@ export function runLog(log, run, { attach = false, offset }) {
   const runId =
     typeof run === "string" ? run : run.headers.get("X-Run-Id") || query?.get("runId") || crypto.randomUUID();
   const from = offset ?? (request?.headers.get("Last-Event-ID") || query?.get("offset")) ?? null;
-  /** @type {any[]} */
-  let notices = []; // the transport's CUSTOM and RAW chunks from before the run begins
+  /**
+   * The CUSTOM and RAW chunks that come before the run can be opened. They are written after RUN_STARTED.
+   * @type {any[]}
+   */
+  let notices = [];
   /** @type {Writer | undefined} */
   let writer;
 
@@ -54,7 +61,7 @@ export function runLog(log, run, { attach = false, offset }) {
 
     async append(chunks) {
       if (!writer && chunks.every(isNotice)) {
-        // the next chunks say to which thread the run belongs
+        // Opening the run needs its thread id, which only later chunks have.
         notices.push(...chunks);
         return chunks.map((_, i) => `-1+${notices.length - chunks.length + i}`);
       }
@@ -87,8 +94,8 @@ export function runLog(log, run, { attach = false, offset }) {
     },
 
     /**
-     * Returns the stored chunks, which a new host leaves out. A host that attaches leaves out nothing: its engine must
-     * see the whole run, and `append` finds out what the log has already.
+     * Returns the stored chunks, so that TanStack does not append them again on a new host. With `attach`, it returns
+     * none: TanStack then appends the whole run, and the writer skips what the log has already.
      */
     async snapshot() {
       const chunks = [];
@@ -118,13 +125,14 @@ class Writer {
    */
   #finished;
   /**
-   * The same, also after more chunks. It has the usage of all turns.
+   * The RUN_FINISHED that sums the usage of all turns so far. Unlike `#finished`, it stays when more chunks follow.
    * @type {any}
    */
-  #turns;
-  #last = -1; // the offset of the last event
+  #usageSoFar;
+  /** The offset of the last stored event. */
+  #lastOffset = -1;
   /** Counts the chunks that have got an offset without being stored. */
-  #unstored = 0;
+  #unstoredCount = 0;
 
   /**
    * @param {Client} log
@@ -149,10 +157,11 @@ class Writer {
     if (!this.#begun) {
       this.#begun = true;
       const first = chunks.find((chunk) => !isNotice(chunk));
-      const whole = first?.type === "RUN_STARTED";
-      if (whole) this.#heldRun.replay();
-      if (whole || !this.#heldRun.takenOver)
-        events.push({ type: "RUN_STARTED", ...(whole && this.#log._tenant.sent(first)), ...ids });
+      // If the chunks begin with RUN_STARTED, they repeat the run from its start. `replay` skips what the log has.
+      const isFromStart = first?.type === "RUN_STARTED";
+      if (isFromStart) this.#heldRun.replay();
+      if (isFromStart || !this.#heldRun.takenOver)
+        events.push({ type: "RUN_STARTED", ...(isFromStart && this.#log._tenant.sent(first)), ...ids });
       events.push(...notices);
     }
     // The index of each chunk in `events`, or -1 if it is not stored now.
@@ -160,35 +169,35 @@ class Writer {
       if (this.#ended || chunk.type === "RUN_STARTED") return -1;
       this.#finished = undefined;
       if (chunk.type === "RUN_FINISHED") {
-        this.#turns = { ...withAllUsage(this.#turns, chunk), ...ids };
-        this.#finished = this.#turns;
+        this.#usageSoFar = { ...withAllUsage(this.#usageSoFar, chunk), ...ids };
+        this.#finished = this.#usageSoFar;
         return -1;
       }
       this.#ended = chunk.type === "RUN_ERROR";
-      const event = this.#ended ? withAllUsage(this.#turns, chunk) : chunk;
+      const event = this.#ended ? withAllUsage(this.#usageSoFar, chunk) : chunk;
       events.push(this.#log._tenant.sentEvent(event));
       return events.length - 1;
     });
-    const first = await this.#write(events);
+    const firstOffset = await this.#write(events);
     return indexes.map((index) => {
-      if (index < 0 || first === undefined) {
-        this.#unstored++;
-        return `${this.#last}+${this.#heldRun.epoch}.${this.#unstored}`;
+      if (index < 0 || firstOffset === undefined) {
+        this.#unstoredCount++;
+        return `${this.#lastOffset}+${this.#heldRun.epoch}.${this.#unstoredCount}`;
       }
-      this.#last = first + index;
-      return String(this.#last);
+      this.#lastOffset = firstOffset + index;
+      return String(this.#lastOffset);
     });
   }
 
   /**
-   * Returns the offset of the first event, if it is known.
+   * Appends events. It returns the offset of the first one, or undefined if the offsets of the events are not known.
    * @param {any[]} events
    */
   async #write(events) {
     if (events.length === 0) return undefined;
     const { tail, exact } = await this.#heldRun.append(events.map(serializeEvent));
     if (exact) return tail - events.length;
-    this.#last = tail - 1;
+    this.#lastOffset = tail - 1;
     return undefined;
   }
 

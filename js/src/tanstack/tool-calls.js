@@ -1,4 +1,9 @@
-// Wraps the tools of TanStack's `chat`, so that each of their calls is a step.
+// Wraps the tools of TanStack's `chat`, so that each tool call is a step, and a new host does not repeat it. There are
+// two kinds of step:
+//
+//   - `tool:ID` runs the tool, and stores its TOOL_CALL_RESULT. This is the usual kind
+//   - `execute:ID` only keeps the output for the next host. It is used if `chat` may still change the result, for
+//     example through middleware. invoke.js then stores the result that `chat` yields, in a step `result:ID`
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
@@ -8,20 +13,21 @@ import { withResultsInTheirTurns } from "./resumed-turns.js";
 /** @import { Attempt, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
-const discovery = "__lazy__tool__discovery__";
+const discoveryToolName = "__lazy__tool__discovery__";
 
-/**
- * Makes each call of a tool a step. Usually this step also stores the TOOL_CALL_RESULT. If `chat` may still change the
- * result, the step only keeps the output for the next host, and the log gets the result that `chat` yields.
- */
+/** Wraps the tools of one `chat`, and tracks which tool calls have their result in the log. */
 export class ToolCalls {
   #steps;
+  /** The names of the tools that must not run again after a crash. */
   #noRepeat;
-  /** The names of `noRepeat` that no tool has had so far. */
-  #unknown;
+  /** The names in `noRepeat` that match no tool so far. At the first model call, such a name is an error. */
+  #unmatchedNoRepeat;
   /** Whether middleware can change or hide the result of a tool. */
-  #filtered;
-  /** @type {WeakSet<object>} */
+  #middlewareCanChangeResults;
+  /**
+   * The `execute` functions that this class has made, so that it wraps no tool twice.
+   * @type {WeakSet<object>}
+   */
   #wrapped = new WeakSet();
   /**
    * The calls whose result is in the log.
@@ -51,14 +57,16 @@ export class ToolCalls {
   constructor(steps, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
     if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
     this.context.objects = { context };
-    this.#unknown = new Set(noRepeat);
+    this.#unmatchedNoRepeat = new Set(noRepeat);
     this.#steps = steps;
     this.#noRepeat = noRepeat;
-    this.#filtered = middleware.some((/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk);
+    this.#middlewareCanChangeResults = middleware.some(
+      (/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk,
+    );
     const wrap = (/** @type {any[]} */ all) => all.map((tool) => this.#wrap(tool));
     const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => {
       const wrapped = wrap(config.tools);
-      const [unknown] = this.#unknown;
+      const [unknown] = this.#unmatchedNoRepeat;
       if (phase === "beforeModel" && unknown !== undefined)
         throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
       if (phase !== "beforeModel") return { tools: wrapped };
@@ -79,10 +87,13 @@ export class ToolCalls {
     };
   }
 
-  /** @param {any} tool */
+  /**
+   * Returns a copy of a tool whose `execute` is a step.
+   * @param {any} tool
+   */
   #wrap(tool) {
-    this.#unknown.delete(tool.name);
-    if (!tool.execute || tool.name === discovery || this.#wrapped.has(tool.execute)) return tool;
+    this.#unmatchedNoRepeat.delete(tool.name);
+    if (!tool.execute || tool.name === discoveryToolName || this.#wrapped.has(tool.execute)) return tool;
     const execute = (/** @type {unknown} */ input, /** @type {any} */ context) => this.#execute(tool, input, context);
     this.#wrapped.add(execute);
     const standard = tool.outputSchema?.["~standard"];
@@ -97,13 +108,14 @@ export class ToolCalls {
   }
 
   /**
+   * Runs one tool call as a step, and returns the output for `chat`.
    * @param {any} tool
    * @param {unknown} input
    * @param {any} context
    */
   async #execute(tool, input, context) {
     // Middleware has wrapped a tool that was wrapped already. The outer call is the step.
-    if (context.step) return checked(tool, await tool.execute(input, context));
+    if (context.step) return validateOutput(tool, await tool.execute(input, context));
     const { toolCallId } = context;
     if (tool.needsApproval && !this.isApproved(toolCallId, tool.name))
       throw new Error("Nobody who may approve this call has done so.");
@@ -123,7 +135,7 @@ export class ToolCalls {
       };
       try {
         const toolContext = { ...context, ...(timeoutMs && { abortSignal: step.signal }), step, setResultMetadata };
-        return await checked(tool, await tool.execute(input, toolContext));
+        return await validateOutput(tool, await tool.execute(input, toolContext));
       } catch (cause) {
         if (isInputRequired(cause)) throw cause;
         // This is the text that TanStack gives the model.
@@ -131,17 +143,18 @@ export class ToolCalls {
       }
     };
     try {
-      const first = this.#steps.reuse(toolCallId);
+      const earlierExecution = this.#steps.reuse(toolCallId);
       const { scope } = this.#steps;
-      if (first) {
+      if (earlierExecution) {
         // This run has executed the approved call before. That loop can have failed before it stored the result.
         const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
         if (!lacksResult) this.idsWithResult.add(toolCallId);
-        return outputOf(await first, context);
+        return outputOf(await earlierExecution, context);
       }
       // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
       const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
-      const resultCanChange = this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
+      const resultCanChange =
+        this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
       if (resultCanChange) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
@@ -176,11 +189,11 @@ function outputOf({ output, metadata, question }, context) {
 }
 
 /**
- * Returns the output of a tool after its schema.
+ * Validates the output of a tool against its schema, and returns the value that the schema makes of it.
  * @param {any} tool
  * @param {unknown} output
  */
-async function checked({ outputSchema }, output) {
+async function validateOutput({ outputSchema }, output) {
   const { value, issues } = (await outputSchema?.["~standard"]?.validate?.(output)) ?? { value: output };
   if (issues)
     throw new Error(`Validation failed: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);

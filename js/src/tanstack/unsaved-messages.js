@@ -7,7 +7,7 @@ import { withJsonArguments } from "./chunks.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**
- * Returns the newest run of a thread that has had its turn, with the ids of the cluster.
+ * Returns the newest run of a thread that is no longer queued. Its ids include the tenant's prefix.
  * @param {Client} log
  * @param {string} threadId
  * @returns {Promise<RunInfo | undefined>}
@@ -17,8 +17,8 @@ export async function lastRun(log, threadId) {
 }
 
 /**
- * Returns what the log has of a run that was stopped, or that ended without its host. The chat has not
- * saved these messages. It saves the messages of the user before the run begins.
+ * Returns the assistant and tool messages of a run that was cancelled or lost. User messages are not needed, because
+ * TanStack saves them before the run begins.
  * @param {Client} log
  * @param {RunInfo} run
  * @returns {Promise<any[]>} in TanStack's form
@@ -33,9 +33,9 @@ export async function unsavedMessages(log, { runId, status }) {
 }
 
 /**
- * Adds the messages of a run to the saved ones, unless they are there already. Not all versions of TanStack save the
- * ids of messages, and some models use the same ids in each turn. So each saved message counts for one message of the
- * run.
+ * Appends the messages from a run's log to the saved ones, without duplicates. Ids are not enough to find duplicates:
+ * not all versions of TanStack save them, and some models use the same ids in each turn. So the content is compared
+ * too, and each saved message can match only one message of the log.
  * @param {any[]} saved
  * @param {any[]} others
  */
@@ -43,12 +43,13 @@ export function merge(saved, others) {
   const merged = [...saved];
   const lastUserIndex = saved.findLastIndex(({ role }) => role === "user");
   /**
-   * The index in `merged` of each assistant's message of the run.
+   * For each assistant message of the log so far: its index in `merged`.
    * @type {Map<any, number>}
    */
   const indexes = new Map();
   for (const message of others) {
     if (message.role === "tool") {
+      // Add a tool result, unless it already follows the message with its call.
       const hasCall = (/** @type {any} */ candidate) =>
         candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
       const caller = [...indexes.keys()].findLast(hasCall);
@@ -59,7 +60,7 @@ export function merge(saved, others) {
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {
       const taken = new Set(indexes.values());
-      const at = saved.findLastIndex((own, i) => !taken.has(i) && isSame(own, message, i > lastUserIndex));
+      const at = saved.findLastIndex((candidate, i) => !taken.has(i) && isSame(candidate, message, i > lastUserIndex));
       if (at < 0) merged.push(message);
       indexes.set(message, at < 0 ? merged.length - 1 : at);
     }
@@ -68,7 +69,7 @@ export function merge(saved, others) {
 }
 
 /**
- * Returns the index of the next message of the assistant.
+ * Returns the index of the next assistant message after `at`, or else the length of the list.
  * @param {any[]} messages
  * @param {number} at
  */
@@ -78,10 +79,10 @@ function endOfResults(messages, at) {
 }
 
 /**
- * Reports whether a saved message is this one of the log. A save can have a part of its text.
+ * Reports whether a saved message and a message of the log are the same. The saved text can be only the beginning.
  * @param {any} saved
  * @param {any} logged
- * @param {boolean} isRecent whether it follows the last message of the user
+ * @param {boolean} isRecent whether the saved message follows the last user message
  */
 function isSame(saved, logged, isRecent) {
   const savedCall = saved.toolCalls?.[0];

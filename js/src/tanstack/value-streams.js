@@ -1,4 +1,5 @@
-// The storage below the stores for TanStack AI: append-only lists of JSON values, each in a stream of the cluster.
+// The storage below the stores for TanStack AI: append-only lists of JSON values. Each list is a stream of the
+// cluster's Durable Streams API (`/v1/stream/NAME`), with one message for each value.
 import { ForeignAnswer } from "../cluster/proxy-responses.js";
 import { fallback, hasCode } from "../errors.js";
 
@@ -6,10 +7,11 @@ import { fallback, hasCode } from "../errors.js";
 const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0");
 
 /**
- * Returns the next offset from a response of a stream. Each response of runlog has it, so one without it is a proxy's.
+ * Returns the next offset from a response, which is the length of the list. Each response of runlog has that header. So
+ * this also checks the response: without the header, it comes from a proxy, and the function throws.
  * @param {import("../cluster/nodejs-http.js").HttpResponse} response
  */
-async function nextOf(response) {
+async function requireNextOffset(response) {
   const next = response.headers.get("Stream-Next-Offset");
   if (next === null) throw new ForeignAnswer(response, await response.text());
   return Number(next);
@@ -20,7 +22,7 @@ async function nextOf(response) {
  * @param {string} prefix
  * @param {...string} parts
  */
-export const nameOf = (prefix, ...parts) =>
+export const streamNameOf = (prefix, ...parts) =>
   [`${prefix}tanstack`, ...parts.map((part) => encodeURIComponent(part).replaceAll("%", "="))].join(":");
 
 /**
@@ -41,21 +43,21 @@ export class ValueList {
   }
 
   /**
-   * Makes the list with its first values. It returns false, and changes nothing, if the list is already there.
+   * Creates the list with its first values. It returns false, and changes nothing, if the list exists.
    * @param {unknown[]} values
    * @returns {Promise<boolean>}
    */
   create(values) {
     const init = { method: "PUT", headers: { "Content-Type": "application/json" }, body: JSON.stringify(values) };
     return this.#nodes.send(this.#path, init, async (response) => {
-      await nextOf(response);
+      await requireNextOffset(response);
       return response.status === 201;
     });
   }
 
   /** Returns the number of values. It is 0 if there is no list. */
   async length() {
-    return this.#nodes.send(`${this.#path}?offset=now`, {}, nextOf).catch(fallback(0, "stream_not_found"));
+    return this.#nodes.send(`${this.#path}?offset=now`, {}, requireNextOffset).catch(fallback(0, "stream_not_found"));
   }
 
   /**
@@ -69,7 +71,7 @@ export class ValueList {
     for (;;) {
       const path = `${this.#path}?offset=${offsetOf(index + values.length)}`;
       const { page, last } = await this.#nodes.send(path, {}, async (response, attempt) => {
-        await nextOf(response);
+        await requireNextOffset(response);
         return {
           page: JSON.parse(await attempt.textOf(response)),
           last: response.headers.get("Stream-Up-To-Date") !== null,
@@ -96,7 +98,8 @@ export class ValueList {
   }
 
   /**
-   * Appends a value that is JSON already. With `index`, it appends only if the value gets this index.
+   * Appends a value that is JSON already. With `index`, this is a compare-and-swap: it returns false, and appends
+   * nothing, if another writer has used that index.
    * @param {string} json
    * @param {number} [index]
    * @returns {Promise<boolean>}
@@ -108,7 +111,7 @@ export class ValueList {
     };
     try {
       await this.#nodes.send(this.#path, { method: "POST", headers, body: `[${json}]` }, async (response) => {
-        await nextOf(response);
+        await requireNextOffset(response);
         return response.text();
       });
       return true;
