@@ -1,4 +1,7 @@
-// Translates the UI message stream of the Vercel AI SDK into AG-UI events. It is for agents that use no steps.
+// Translates the UI message stream of the Vercel AI SDK into AG-UI events, for agents that do not use runlog's steps.
+// The stream consists of chunks, such as `text-delta`. In the names of chunks, a "step" is the SDK's word for one model
+// call with its tool calls. This file handles tool results, approvals and the end of the run. ui-message-parts.js
+// handles texts and tool calls.
 import { resultEvent } from "../events.js";
 import { usageByModel } from "../records/terminal-event.js";
 import { iterate } from "../event-sources/iteration.js";
@@ -40,6 +43,7 @@ class Translation {
    * @type {any}
    */
   #metadata;
+  /** Whether an `abort` or `error` chunk has ended the run. */
   ended = false;
 
   /** @param {string} runId */
@@ -48,6 +52,7 @@ class Translation {
   }
 
   /**
+   * Yields the events for one chunk.
    * @param {any} chunk
    * @returns {Generator<any, void, void>}
    */
@@ -111,8 +116,8 @@ class Translation {
 
   /**
    * Ends the run. If the user must approve a call, the run waits for the decision.
-   * @param {any[]} [steps] of the result of `streamText`. A UI message stream has the usage only as metadata of its
-   *   message
+   * @param {any[]} [steps] the model calls, if the source is a result of `streamText`. Without them, the token usage
+   *   comes from the metadata of the message
    * @returns {Generator<any, void, void>}
    */
   *end(steps) {
@@ -146,6 +151,7 @@ class Translation {
   }
 
   /**
+   * Yields the TOOL_CALL_RESULT of a tool call, unless the call has a result already.
    * @param {any} chunk
    * @param {unknown} output
    * @param {Record<string, unknown>} [outcome]

@@ -1,5 +1,9 @@
-// The state of one `invoke`. The AI SDK calls the model and its tools in a loop. durable-model.js and durable-tools.js
-// make those calls steps. This file reads the SDK's stream, and stores the outcomes that no such step has produced.
+// The state of one `invoke`. The AI SDK calls the model and its tools in a loop, and durable-model.js and
+// durable-tools.js make each of those calls a step.
+//
+// But the SDK also settles some tool calls without running a wrapped tool: it rejects invalid input, denies a call, or
+// requests an approval. The log needs those outcomes, too. So this file reads the SDK's stream, stores each such result
+// in a step, and turns approval requests into interrupts.
 import { ChangeTracker } from "../context/change-tracker.js";
 import { needsOf, withNeeds } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
@@ -36,6 +40,7 @@ export class AgentLoop {
    * @type {Promise<unknown>}
    */
   resultsStored = Promise.resolve();
+  /** The permission that a decision on an approval needs, from the option `approvalsNeed`. */
   #needs;
   /**
    * The calls that get their result from the step of a tool. A call leaves the set when the SDK reports its outcome.
@@ -43,12 +48,13 @@ export class AgentLoop {
    */
   executed = new Set();
   /**
-   * The ids of earlier calls that stay without a result.
+   * The ids of earlier tool calls that stay without a result. A new call must not reuse them, or it would replace the
+   * earlier call in the transcript.
    * @type {Set<string>}
    */
   takenIds = new Set();
   /**
-   * The events that give approved calls the input of their approvers.
+   * For each call whose input an approver has edited, the events that write the new input to the log. By call id.
    * @type {Map<string, object[]>}
    */
   edits = new Map();
@@ -59,7 +65,9 @@ export class AgentLoop {
   tools;
   /** Tracks the context objects, in which tools can keep values for later tools. */
   context = new ChangeTracker();
-  /** Whether the signal of a tool can abort while the loop goes on. */
+  /**
+   * Whether the SDK has a timeout for single tools. If so, the abort of a tool's signal must not end the whole loop.
+   */
   limitsTools = false;
   /** Whether the model must not be called, because its reply would close a call that waits for an approval. */
   isIdle = false;
@@ -109,7 +117,8 @@ export class AgentLoop {
   }
 
   /**
-   * Reads the SDK's stream to its end, and throws its first error.
+   * Reads the SDK's stream to its end, and throws its first error. Without an error, it adds the approval requests to
+   * the interrupts with which the run will end.
    * @param {AsyncIterable<any>} parts
    */
   async follow(parts) {
@@ -187,6 +196,7 @@ export class AgentLoop {
   }
 
   /**
+   * Stores the result of a tool call in a step, and adds that write to `resultsStored`.
    * @param {string} toolCallId
    * @param {unknown} value
    * @param {Record<string, unknown> | undefined} metadata
@@ -211,7 +221,8 @@ function normalizeInput(text) {
 }
 
 /**
- * Returns the interrupt for an approval request. Its id differs on each host, so only RUN_FINISHED has it.
+ * Returns the interrupt for an approval request. The SDK generates a new approval id on each host, so the interrupt is
+ * written only with RUN_FINISHED, and not in a step.
  * @param {any} request
  */
 const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, signature }) => ({

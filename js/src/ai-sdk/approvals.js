@@ -1,4 +1,9 @@
-// Guards that keep the AI SDK from running a tool without a real approval.
+// Two guards that keep the AI SDK from running a tool without a real approval:
+//
+//   - Old versions of the SDK silently ignore the options that require an approval. `checkApprovals` throws for them.
+//   - The SDK trusts any approval in its messages, and a frontend can write those messages. `withRealApprovals` checks
+//     the approvals against the interrupts in the log. An interrupt is "restricted" if a decision on it needs the
+//     permission `write`.
 import { asSent } from "../conversation/call-ids.js";
 import { isApprovedBy, isRestricted, denies } from "../conversation/interrupt-options.js";
 /** @import { History } from "../types.js" */
@@ -25,15 +30,16 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
 }
 
 /**
- * Denies forged approvals. The SDK reads approvals from its messages, and a frontend can write those. So an approval
- * counts only if this run has got the decision that it needs. The SDK would also treat the text "false" as a yes.
+ * Returns the messages with each forged approval turned into a denial. An approval is real if the `resume` of this run
+ * has approved the interrupt for that same call. A value such as "false", which the SDK would treat as a yes, is
+ * denied, too.
  * @param {any[]} messages for the model
  * @param {string} runId
  * @param {() => Promise<History>} readHistory
  * @param {boolean} needsResumeForAll whether each approval must come from `resume`, and not only those of restricted
  *   interrupts
- * @param {import("../steps/approved-calls.js").ApprovedCall[]} approvedCalls the calls that the messages have as their
- *   approvers saw them
+ * @param {import("../steps/approved-calls.js").ApprovedCall[]} approvedCalls the calls that this run has approved. The
+ *   caller has already restored them in `messages` to what their approvers saw
  */
 export async function withRealApprovals(messages, runId, readHistory, needsResumeForAll, approvedCalls) {
   const parts = messages.flatMap(({ content }) => (Array.isArray(content) ? content : []));

@@ -1,5 +1,9 @@
 // The log is append-only. So if a frontend edits or removes earlier messages, the conversation continues on a new
 // branch. This file finds the point at which that branch begins, and the messages that its first run must bring.
+//
+// Three forms of a conversation occur here: `branch` has the AG-UI messages of the log, `logged` has the same as UI
+// messages of the AI SDK, and `wanted` has the UI messages after the frontend's edits. A branch point is the option of
+// `ask` that says where the new run attaches: after a parent run, or at the start of the thread.
 import { branchPointFor } from "../cluster/branches.js";
 import { fromUIMessage, resultOf } from "./from-ui-messages.js";
 import { markOf, marked } from "./event-metadata.js";
@@ -38,13 +42,14 @@ export class BranchRewrite {
    * @returns {Promise<{ messages: any[], branchPoint?: BranchPoint }>}
    */
   async to(wanted) {
-    const at = this.logged.findIndex((message, i) => message !== wanted[i]);
-    if (at < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
-    const kept = wanted.slice(0, at).flatMap((message) => this.#sources.get(message) ?? []);
+    const firstChange = this.logged.findIndex((message, i) => message !== wanted[i]);
+    if (firstChange < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
+    const kept = wanted.slice(0, firstChange).flatMap((message) => this.#sources.get(message) ?? []);
+    // `missing` has the kept messages that come after the branch point, so the new run must bring them again.
     const { point: branchPoint, missing } = await branchPointFor(this.#nodes, this.#thread, this.branch, kept);
     return {
       branchPoint,
-      messages: [...missing, ...wanted.slice(at).flatMap((message) => this.#copy(message))],
+      messages: [...missing, ...wanted.slice(firstChange).flatMap((message) => this.#copy(message))],
     };
   }
 

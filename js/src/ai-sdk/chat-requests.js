@@ -1,6 +1,14 @@
-// Runs the requests of one chat: each one sends a message or resumes a reply, and then streams that reply to the SDK.
-// The SDK starts a request for each message at once, and `stop()` aborts only the newest one. So the requests are
-// queued here, and an abort ends all of them.
+// Runs the requests that `useChat` makes to the chat transport. Each request sends a message or resumes a reply, and
+// then streams that reply to the SDK as chunks. The SDK starts a request for each message at once, and its `stop()`
+// aborts only the newest one. So the requests are queued here, and an abort ends all of them.
+//
+// Terms:
+//   - A watcher (thread-watcher.js) keeps a chat up to date with its thread. It "joins" a reply by making the SDK
+//     resume.
+//   - A baseline (message-edits.js) records the messages that a chat was last given, so that its edits can be found.
+//     The fields named `given` hold one.
+//   - A take (inbox-messages.js) is the point at which a running agent takes a queued user message from its inbox. The
+//     reply to that message then comes from the taking run, and not from the run that the request has created.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readThread } from "../cluster/history.js";
@@ -22,12 +30,12 @@ import { replyIdOf, toUIMessages } from "./ui-messages.js";
  * @property {Reply} [reply] the result of `begun`
  * @property {boolean} streams whether the SDK writes the reply into the messages of the chat
  * @property {boolean} [isCut] whether the reply has ended because its run has taken a user message. That run goes on
- * @property {AbortController} over ends the request
+ * @property {AbortController} over is aborted when the request ends, for any reason
  */
 
 /**
- * Chunks that keep the chat looking busy, and leave no part behind. The end of a reply sets the status `ready`,
- * although the next request is open. Only a new part changes the status again.
+ * Chunks that set the chat's status back to `streaming`. The end of the previous reply has set it to `ready`, although
+ * the next request is open, and only a new part changes it again. So these chunks add a part and remove it at once.
  */
 const busyChunks = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
 
@@ -37,8 +45,9 @@ const earlyFinish = { type: "finish", finishReason: "interrupted" };
 /** The open requests and the watchers of one chat. Only the oldest request streams. */
 export class ChatRequests {
   #log;
-  /** Counts the calls of `resume`. */
-  #resumes = 0;
+  /** Counts the calls of `resume`, so that an abort by a second resume is not mistaken for the user's stop. */
+  #resumeCount = 0;
+  /** Whether a `send` has created a run. */
   #hasSent = false;
   /**
    * Resolves when the last message is sent. The next one waits for it, so runs are created in the order of messages.
@@ -60,7 +69,7 @@ export class ChatRequests {
    */
   stopped = Promise.resolve();
   /**
-   * What a watcher wants the next `resume` to stream, or to fail with.
+   * Hands a reply or an error from a watcher to `resume`. The watcher sets it only while it calls `resumeStream`.
    * @type {{ reply: Reply | Error, given: MessageBaseline } | undefined}
    */
   joining;
@@ -70,12 +79,13 @@ export class ChatRequests {
    */
   unsent = new Set();
   /**
-   * The ids of the user messages that would fail each request. They are left out, unless the user sends one again.
+   * The ids of user messages that have failed a request. They stay in the chat, and would fail each later request, too.
+   * So requests leave them out, unless the user sends one again.
    * @type {Set<string>}
    */
-  #rejected = new Set();
+  #rejectedIds = new Set();
   /** The baseline of a chat that is not watched. */
-  #unwatched = new MessageBaseline();
+  #unwatchedBaseline = new MessageBaseline();
 
   /**
    * @param {import("../types.js").Client} log
@@ -90,7 +100,7 @@ export class ChatRequests {
 
   /** The baseline of each chat that shows this conversation. */
   get #baselines() {
-    return this.watchers.size > 0 ? [...this.watchers].map(({ given }) => given) : [this.#unwatched];
+    return this.watchers.size > 0 ? [...this.watchers].map(({ given }) => given) : [this.#unwatchedBaseline];
   }
 
   /**
@@ -111,15 +121,15 @@ export class ChatRequests {
     abortSignal?.throwIfAborted();
     const last = messages.at(-1);
     const { given, edits } = this.#findSender(messages);
-    this.#rejected.delete(last?.id);
-    for (const id of this.#rejected) edits.added.delete(id);
+    this.#rejectedIds.delete(last?.id);
+    for (const id of this.#rejectedIds) edits.added.delete(id);
     const edit = this.#editFunction(edits);
     const undo = given.reset(messages);
     const userMessages = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
     for (const userMessage of userMessages) this.unsent.add(userMessage);
-    const turn = Promise.all([this.#sending, this.stopped]);
+    const previousWork = Promise.all([this.#sending, this.stopped]);
     const begun = this.unlessDown((signal) =>
-      turn.then(() => send(this.#log, { ...request, messages, edit, signal, loaded: this.loaded })),
+      previousWork.then(() => send(this.#log, { ...request, messages, edit, signal, loaded: this.loaded })),
     )
       .then(
         (reply) => {
@@ -128,7 +138,7 @@ export class ChatRequests {
           return reply;
         },
         (error) => {
-          for (const { id } of suspectMessages(userMessages, error)) this.#rejected.add(id);
+          for (const { id } of suspectMessages(userMessages, error)) this.#rejectedIds.add(id);
           // A rejected user message stays in the chat. A rejected edit brings back the messages that followed it.
           undo(last?.role === "user" ? last.id : undefined);
           throw error;
@@ -138,7 +148,7 @@ export class ChatRequests {
         for (const userMessage of userMessages) this.unsent.delete(userMessage);
       });
     this.#sending = begun.catch(() => {});
-    return this.#request(begun, abortSignal, { given, earlier: [...this.requests] });
+    return this.#streamRequest(begun, abortSignal, { given, earlier: [...this.requests] });
   }
 
   /**
@@ -169,7 +179,8 @@ export class ChatRequests {
       }
       if (!isWatched) edits.compare(logged);
       if (isLoading && logged.length > 0) edits.dropInitial();
-      // The frontend may have loaded its messages by itself. They must not bring a deleted thread back.
+      // A frontend can load messages from elsewhere. If the thread was deleted, sending them would bring it back, so
+      // they are dropped.
       const mayBeOld = isWatched ? isLoading : !this.#hasSent || logged.length === 0;
       if (mayBeOld && edits.addsHistoryTo(logged) && (await wasDeleted(this.#log._nodes, thread))) edits.added.clear();
       return edits.apply(logged);
@@ -177,11 +188,11 @@ export class ChatRequests {
   }
 
   /**
-   * Streams the reply to a request that a route has sent.
+   * Streams the reply of a run that a route handler has created already.
    * @param {Reply} reply
    */
   relay(reply) {
-    return this.#request(Promise.resolve(reply), undefined, { given: this.#unwatched });
+    return this.#streamRequest(Promise.resolve(reply), undefined, { given: this.#unwatchedBaseline });
   }
 
   /**
@@ -193,7 +204,7 @@ export class ChatRequests {
     signal?.throwIfAborted();
     const { reply: joining, given = this.#baselines[0] } = this.joining ?? {};
     if (joining instanceof Error) throw joining;
-    this.#resumes++;
+    this.#resumeCount++;
     const begun = this.stopped.then(async () => {
       if (joining) return joining;
       const thread = await readThread(this.#log._nodes, this.threadId);
@@ -203,7 +214,7 @@ export class ChatRequests {
       if (endedTooLongAgo) return undefined;
       return this.#newestReply(thread);
     });
-    return this.#request(begun, signal, { given, replays: true, isShown: joining !== undefined });
+    return this.#streamRequest(begun, signal, { given, replays: true, isShown: joining !== undefined });
   }
 
   /**
@@ -212,10 +223,14 @@ export class ChatRequests {
    * @param {string} id of the reply, or of its user message
    */
   replay(thread, id) {
-    return this.#request(this.#replyFor(thread, id), undefined, { given: this.#unwatched, replays: true });
+    return this.#streamRequest(this.#replyFor(thread, id), undefined, {
+      given: this.#unwatchedBaseline,
+      replays: true,
+    });
   }
 
   /**
+   * Finds the reply for `replay`: in the queue, in the newest run, or finished in the history.
    * @param {Thread} thread
    * @param {string} id
    * @returns {Promise<Reply | undefined>}
@@ -233,7 +248,10 @@ export class ChatRequests {
     return replyMessage && { messageId: replyMessage.id, parts: replyMessage.parts };
   }
 
-  /** @param {Thread} thread */
+  /**
+   * Returns the reply that the newest run writes. After a take, that is the reply to the last taken message.
+   * @param {Thread} thread
+   */
   async #newestReply(thread) {
     const [run] = thread.runs;
     const take = (await this.takes.inNewest(thread)).at(-1);
@@ -246,21 +264,23 @@ export class ChatRequests {
    * @param {Promise<Reply | undefined>} begun
    * @param {AbortSignal | undefined} signal
    * @param {object} options
-   * @param {MessageBaseline} options.given of the chat that reads the reply
-   * @param {Request[]} [options.earlier] they must end first. Their replies would also hide an error of this request
-   * @param {boolean} [options.replays] whether the chat builds the reply from its start
-   * @param {boolean} [options.isShown] whether the chat has the history before the reply
+   * @param {MessageBaseline} options.given the baseline of the chat that reads the reply
+   * @param {Request[]} [options.earlier] the requests that must end first. Even an error of this request waits for
+   *   them,
+   *   because their replies would hide it
+   * @param {boolean} [options.replays] whether the chat builds the reply from its start, and so needs its earlier parts
+   * @param {boolean} [options.isShown] whether the chat already has the history before the reply, and needs no refresh
    */
-  async #request(begun, signal, { given, earlier = [], replays = false, isShown = false }) {
-    const request = this.#open(begun);
+  async #streamRequest(begun, signal, { given, earlier = [], replays = false, isShown = false }) {
+    const request = this.#addRequest(begun);
     const { over } = request;
     const unlessOver = (/** @type {Promise<any>} */ promise) => unlessAborted(promise, over.signal);
-    signal?.addEventListener("abort", () => this.#abort(), { signal: over.signal });
+    signal?.addEventListener("abort", () => this.#abortAll(), { signal: over.signal });
     try {
       await unlessOver(Promise.all(earlier.map(endOf)));
       const reply = await unlessOver(begun);
       if (reply && earlier.length > 0) await unlessOver(this.#followTake(reply, over.signal));
-      if (reply?.runId && !reply.isSilent && !isShown) await unlessOver(this.#refresh());
+      if (reply?.runId && !reply.isSilent && !isShown) await unlessOver(this.#refreshWatchers());
       over.signal.throwIfAborted();
       if (reply) {
         request.streams = true;
@@ -282,10 +302,10 @@ export class ChatRequests {
   }
 
   /**
-   * Counts a request as open until it is over.
+   * Adds a request to `requests`, and removes it when it is over.
    * @param {Promise<Reply | undefined>} begun
    */
-  #open(begun) {
+  #addRequest(begun) {
     /** @type {Request} */
     const request = { begun, streams: false, over: new AbortController() };
     this.requests.push(request);
@@ -294,7 +314,7 @@ export class ChatRequests {
       (reply) => {
         request.reply = reply;
         this.version++;
-        if (this.requests[0] !== request) void this.#refresh();
+        if (this.requests[0] !== request) void this.#refreshWatchers();
       },
       () => {},
     );
@@ -302,12 +322,13 @@ export class ChatRequests {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
       if (request.streams && !request.isCut) this.#markStreamed(request);
-      void this.#refresh();
+      void this.#refreshWatchers();
     });
     return request;
   }
 
-  #refresh() {
+  /** Makes all watchers load the thread again. */
+  #refreshWatchers() {
     return Promise.all([...this.watchers].map((watcher) => watcher.refresh()));
   }
 
@@ -324,24 +345,25 @@ export class ChatRequests {
   }
 
   /** Ends all requests. The runs behind the oldest one stay in the queue, and a watcher joins them at their turn. */
-  #abort() {
+  #abortAll() {
     const [oldest] = this.requests;
     this.#markStreamed(oldest);
-    this.stopped = Promise.all([this.stopped, this.#cancel(oldest)]).then(() => {});
+    this.stopped = Promise.all([this.stopped, this.#cancelIfUserStopped(oldest)]).then(() => {});
     for (const { over } of this.requests) over.abort();
   }
 
   /**
-   * Ends the run of an aborted request, if the user has stopped it. The SDK also aborts when it resumes a second time,
-   * and when React unmounts the chat. An unmount ends `watch` directly after the abort.
+   * Cancels the run of an aborted request, but only if the user has stopped it. The SDK also aborts when it resumes a
+   * second time, and when React unmounts the chat. To tell these apart, this waits one tick: by then, a second resume
+   * has been counted, and an unmount has removed the watcher.
    * @param {Request} request
    */
-  async #cancel({ begun }) {
+  async #cancelIfUserStopped({ begun }) {
     const before = [...this.watchers];
-    const resumes = this.#resumes;
+    const resumes = this.#resumeCount;
     await pause(0);
     const watcher = before.find((watcher) => this.watchers.has(watcher));
-    if (!watcher || resumes !== this.#resumes) return;
+    if (!watcher || resumes !== this.#resumeCount) return;
     const reply = await begun.catch(() => undefined);
     if (!reply?.runId) return;
     const { runId } = reply;
@@ -423,7 +445,7 @@ export class ChatRequests {
       // A run that another run has taken from its inbox ends directly after its start.
       if (offset === 1 && event.type === "RUN_FINISHED" && (await this.#followTake(reply, signal))) {
         request.isCut = reply.isSilent;
-        await this.#refresh();
+        await this.#refreshWatchers();
         if (!reply.isSilent) yield* this.#events(request, reply);
         return;
       }
@@ -431,13 +453,14 @@ export class ChatRequests {
         request.isCut = await this.#streamsReplyTo(event.value.runId);
         if (request.isCut) return;
       }
-      if (from > 0 && overlap.changesEarlier(event)) void this.#refresh();
+      if (from > 0 && overlap.changesEarlier(event)) void this.#refreshWatchers();
       yield event;
     }
   }
 
   /**
-   * Reports whether another request will stream the reply to a taken run. If not, the current reply goes on.
+   * Reports whether a watcher or another request will stream the reply to a taken run. If not, the current request
+   * continues past the take.
    * @param {string} runId
    */
   async #streamsReplyTo(runId) {
@@ -449,7 +472,8 @@ export class ChatRequests {
 
 /**
  * Returns the user messages that can be the reason why their request has failed. A proxy can also reject a large body
- * by closing the connection, or with a response that a browser hides. So after `unreachable`, all files are suspects.
+ * by closing the connection, or with a response that a browser hides. So after `unreachable`, this returns all
+ * messages with files.
  * @param {any[]} userMessages
  * @param {any} error
  */

@@ -1,5 +1,12 @@
 // Turns one request of a chat into a run. The last message of the request is either a user message, which begins a
-// turn, or a reply with approvals and tool outputs, which continues a turn. The transport and the routes both use this.
+// turn, or a reply with approvals and tool outputs, which continues a turn. The chat transport (in the browser) and the
+// route handlers (on an app's server) both use this.
+//
+// A request can also edit or regenerate earlier messages. So `send` first makes a plan, which says which logged
+// messages stay and which are new (posted-messages-plan.js). If logged messages change, the run begins a new branch.
+//
+// "Logged" messages are UI messages built from the log, and "shown" messages are those of the frontend. A "row" is a
+// message that an app has saved in its own database table (history-import.js).
 import { askAsAllowed } from "../client/ask.js";
 import { cancelAhead, cancelsOf, readPlan, unqueue } from "../client/posted-messages.js";
 import { branchPointAfter } from "../cluster/branches.js";
@@ -28,23 +35,23 @@ import { replyIdOf, chosenReplyIds, sameCall } from "./ui-messages.js";
  * @property {AbortSignal} [signal] no run is created after it has aborted
  * @property {object} [body]
  * @property {import("./loaded-history.js").LoadedHistory} [loaded] the part of the thread that the frontend has
- * @property {AskOptions} [asking] the options for `ask`. Only the request of a route has them
+ * @property {AskOptions} [asking] the options for `ask`. They are set if, and only if, a route handler sends the
+ *   request
  * @property {(logged: any[]) => number | undefined} [endIn] finds the end of the frontend's list in the log. With it, a
  *   user message follows that end, on any branch
- * @property {() => any[]} [oldChat] returns the messages for an empty thread
- * @property {(logged: any[], thread: Thread, rewrite: BranchRewrite) => Promise<any[]>} edit applies the frontend's
- *   edits to
- *   the messages of the log
+ * @property {() => any[]} [oldChat] returns the messages of an existing chat, which an empty thread imports
+ * @property {(logged: any[], thread: Thread, rewrite: BranchRewrite) => Promise<any[]>} edit returns the logged
+ *   messages with the frontend's edits
  * @typedef {import("../conversation/posted-messages-plan.js").Plan<BranchRewrite>} Plan
  * @typedef {Object} Reply the reply that a request of a chat streams
  * @property {string} messageId
- * @property {any[]} parts what earlier runs have added to it
- * @property {any[]} [first] the chunks that give the frontend these parts, if it has others
- * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before, or has gone on
- * @property {number} [from] the offset at which the run has taken the user message, if it has not begun with it
- * @property {boolean} [isSilent] whether the user message has no reply of its own, because the run has taken it
- *   together
- *   with the next one
+ * @property {any[]} parts the parts that earlier runs have added to the reply
+ * @property {any[]} [first] chunks to stream first, which correct the frontend's copy of the reply to `parts`
+ * @property {string} [runId] the run's id in the cluster. It is absent if no run was created, because another tab has
+ *   sent the same already, or has continued the chat
+ * @property {number} [from] if the run has taken the user message from its inbox, the offset at which it did so
+ * @property {boolean} [isSilent] whether there is nothing to stream, for example because the run has taken this user
+ *   message together with the next one, and replies to both at once
  */
 
 /**
@@ -188,6 +195,7 @@ async function startTurn(log, request, thread, { parent, before, results, added,
   // If the reply before is a row that the log lacks, the frontend can have outputs for its calls, too.
   if (row?.role === "assistant" && !parent.logged.includes(row))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
+  // A plain new message waits in the queue. A replacement, or a cluster without queues, needs a fixed parent run.
   const appended =
     canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(parent.branch);
   return ask(
@@ -199,8 +207,9 @@ async function startTurn(log, request, thread, { parent, before, results, added,
 }
 
 /**
- * Marks the last of the messages that continue a row of an app's table, so that the row's next version is higher than
- * all before. The runs that have given the row its version may be purged. But they were at most all runs of the thread.
+ * Stores `rowVersion` in the last of the messages that continue a row. An app keeps only the highest version of a row
+ * (saved-reply.js). That version counts runs, and the earlier ones may be purged. So this stores an upper bound for it:
+ * the number of all runs of the thread.
  * @param {any[]} messages
  * @param {Thread} thread
  */
@@ -229,7 +238,7 @@ async function sendDecisions(log, request, thread) {
   const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread);
   const { branch } = rewrite;
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
-  // An imported chat can end with approvals that no run has requested. The reply goes on without those calls.
+  // Case 1: an imported chat ends with approvals that no run has requested. The reply continues without those calls.
   const withoutImported = withoutOldApprovals(edited, replyMessage, thread);
   if (withoutImported) {
     const { messages, branchPoint } = await rewrite.to(withoutImported.messages);
@@ -251,16 +260,18 @@ async function sendDecisions(log, request, thread) {
     );
   }
   checkShownCalls(replyMessage, rewrite.logged, branch);
+  // Case 2: the frontend has also edited messages, so the run rewrites the conversation.
   if (sendsEdits) {
-    // A route has checked its last message, so that one stays. The transport sends the frontend's version.
+    // A route handler does not trust the posted reply, and sends its checked copy. The transport sends the frontend's.
     const { messages, branchPoint } = await rewrite.to(
       request.asking ? edited : [...edited.slice(0, -1), replyMessage],
     );
     const editedInput = { messages: versioned(messages), resume: resumeOf(branch, replyMessage.parts) };
     return { ...reply, runId: await ask(log, request, editedInput, branchPoint ?? {}) };
   }
+  // Case 3: the run only continues the reply. All tabs derive the same idempotency key, so they create only one run.
   if (!input) return reply;
-  const branchPoint = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
+  const branchPoint = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) };
   try {
     return { ...reply, runId: await ask(log, request, input, branchPoint) };
   } catch (error) {
@@ -300,8 +311,8 @@ function resumeOf({ interrupts }, parts) {
 }
 
 /**
- * Returns the input with the frontend's approvals and tool outputs. It returns nothing if the log has them
- * already, unless the reply has stopped after its tools: then the frontend wants the next model call.
+ * Returns the input for a run that continues a reply with the frontend's approvals and tool outputs. If the log has
+ * them already, it returns undefined, unless the reply has stopped after its tools and needs the next model call.
  * @param {Client} log
  * @param {RunInfo} run the last one of the branch
  * @param {Branch} branch
@@ -337,7 +348,10 @@ const outputsIn = (shown, logged) =>
     return hasOutput ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
   });
 
-/** @param {{ parts: any[] }} reply */
+/**
+ * Returns the tool calls of a reply, except those that the provider executes.
+ * @param {{ parts: any[] }} reply
+ */
 const callsOf = ({ parts }) =>
   parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
 
@@ -346,7 +360,7 @@ const callsOf = ({ parts }) =>
  * @param {{ parts: any[] }} reply
  */
 function endsWithResults({ parts }) {
-  // A withdrawal leaves an empty step.
+  // Ignore `step-start` parts at the end. They remain when the parts of a model call were withdrawn.
   const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1);
   const lastStep = used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1);
   const calls = callsOf({ parts: lastStep });

@@ -1,5 +1,8 @@
 // Wraps a language model of the AI SDK, so that each of its calls is a step. The first host streams the reply from the
 // provider and stores it. A later host gives the SDK the stored reply.
+//
+// The SDK gets texts live, as stream parts. But it starts a tool as soon as it gets the tool call, and a tool must not
+// run for a reply that a crash could still lose. So tool calls are buffered until the step record is stored.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 import { unlessAborted } from "../platform/timers.js";
@@ -30,7 +33,7 @@ export function durableModel(loop, model) {
 }
 
 /**
- * Returns a model that says nothing. With it, the SDK makes a result without a request to the provider.
+ * Returns a stub model with an empty reply. With it, the SDK makes a result without a request to the provider.
  * @param {any} model
  */
 export function silentModel({ specificationVersion, provider, modelId }) {
@@ -58,26 +61,25 @@ class ModelCall {
    * The stream that the SDK reads, once it has one.
    * @type {ReadableStreamDefaultController | undefined}
    */
-  #out;
+  #sdkStream;
   /**
    * The stream of the provider.
    * @type {ReadableStreamDefaultReader | undefined}
    */
-  #reader;
+  #providerReader;
   #cancelled = false;
   /** Whether this host has called the provider. */
   #calledProvider = false;
   /**
-   * The parts from the first tool call on. The SDK starts tools when it gets them, so they wait until the record is
-   * stored.
+   * The parts from the first tool call or the `finish` part on. The SDK gets them after the step record is stored.
    * @type {any[]}
    */
-  #withheld = [];
+  #bufferedParts = [];
   /**
    * The reply as this host has got it from the provider.
    * @type {Recorded | undefined}
    */
-  #ownReply;
+  #liveReply;
 
   /**
    * @param {AgentLoop} loop
@@ -90,14 +92,17 @@ class ModelCall {
     this.#options = options;
   }
 
-  /** Resolves when the provider has accepted the request. So the SDK repeats a rejected request as it always does. */
+  /**
+   * Implements `doStream`. It resolves only when the provider has accepted the request, and otherwise rejects, so that
+   * the SDK's usual retries apply.
+   */
   start() {
     return new Promise((respond, reject) => {
       this.#respond = respond;
       this.#sendReply().then(
         () => this.#close(),
         (error) => {
-          if (!this.#out) return reject(error);
+          if (!this.#sdkStream) return reject(error);
           this.#enqueue({ type: "error", error });
           this.#close();
         },
@@ -105,13 +110,15 @@ class ModelCall {
     });
   }
 
+  /** Runs the step, and gives the SDK the parts that it lacks: the buffered ones, or all parts of a stored reply. */
   async #sendReply() {
     const { parts, calls } = await this.#runStep();
-    this.#loop.lastReply = this.#ownReply ?? { parts, calls };
-    if (!this.#calledProvider) this.#open({});
-    for (const part of this.#calledProvider ? this.#withheld : parts) this.#enqueue(part);
+    this.#loop.lastReply = this.#liveReply ?? { parts, calls };
+    if (!this.#calledProvider) this.#openSdkStream({});
+    for (const part of this.#calledProvider ? this.#bufferedParts : parts) this.#enqueue(part);
   }
 
+  /** Returns the reply of the next model step. It skips the failures that earlier hosts have stored. */
   async #runStep() {
     await this.#loop.resultsStored;
     const tokens = (/** @type {Recorded} */ { parts = [] }) =>
@@ -131,12 +138,16 @@ class ModelCall {
     }
   }
 
-  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  /**
+   * The work of the step: streams the provider's reply to the log and to the SDK, and returns the value to store.
+   * @param {import("../steps/attempt.js").Attempt} attempt
+   */
   async #callProvider(attempt) {
     this.#calledProvider = true;
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
+    // The record names the prompt's attachments, so that later runs can find one that the provider has rejected.
     attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
@@ -145,9 +156,9 @@ class ModelCall {
       abortSignal,
     );
     const reader = stream.getReader();
-    this.#reader = reader;
+    this.#providerReader = reader;
     const recorder = new ReplyRecorder(attempt, this.#loop.tools, this.#loop.takenIds);
-    this.#open(response);
+    this.#openSdkStream(response);
     try {
       for (;;) {
         const next = await reader.read();
@@ -160,26 +171,29 @@ class ModelCall {
           throw error;
         }
         const part = recorder.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
-        const mustWait = this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish";
-        if (mustWait) this.#withheld.push(part);
+        const mustWait = this.#bufferedParts.length > 0 || part.type === "tool-call" || part.type === "finish";
+        if (mustWait) this.#bufferedParts.push(part);
         else this.#enqueue(part);
       }
-      this.#ownReply = recorder.end(String(this.#model.provider));
-      return attempt.fitted({ ...this.#ownReply, ...attempt.mark });
+      this.#liveReply = recorder.end(String(this.#model.provider));
+      return attempt.fitted({ ...this.#liveReply, ...attempt.mark });
     } finally {
       reader.cancel().catch(() => {});
     }
   }
 
-  /** @param {object} response */
-  #open(response) {
+  /**
+   * Resolves `doStream` with a new stream for the SDK.
+   * @param {object} response the other fields of the provider's response
+   */
+  #openSdkStream(response) {
     const stream = new ReadableStream({
       start: (controller) => {
-        this.#out = controller;
+        this.#sdkStream = controller;
       },
       cancel: (reason) => {
         this.#cancelled = true;
-        this.#reader?.cancel(reason).catch(() => {});
+        this.#providerReader?.cancel(reason).catch(() => {});
       },
     });
     this.#respond({ ...response, stream });
@@ -191,11 +205,11 @@ class ModelCall {
    * @param {any} part
    */
   #enqueue(part) {
-    if (!this.#cancelled) this.#loop.scope.enter(() => this.#out?.enqueue(part));
+    if (!this.#cancelled) this.#loop.scope.enter(() => this.#sdkStream?.enqueue(part));
   }
 
   #close() {
-    if (!this.#cancelled) this.#out?.close();
+    if (!this.#cancelled) this.#sdkStream?.close();
   }
 }
 
@@ -250,7 +264,7 @@ async function finishAfterError(reader) {
       if (value.type === "finish") return value;
     }
   } catch {
-    // the first error counts
+    // Ignore it: the caller throws the provider's first error.
   } finally {
     clearTimeout(timer);
   }

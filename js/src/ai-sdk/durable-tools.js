@@ -1,4 +1,6 @@
-// Wraps the tools and the `repairToolCall` of the AI SDK, so that each of their calls is a step.
+// Wraps the tools and the `repairToolCall` of the AI SDK, so that each of their calls is a step. After a takeover, the
+// SDK calls them again, and a finished call returns its stored result instead of running twice. (`repairToolCall` is
+// the SDK's callback that corrects an invalid tool call of the model.)
 import { StepFailed } from "../steps/errors.js";
 import { encode } from "../value-codec.js";
 import { outputMetadata } from "./event-metadata.js";
@@ -9,7 +11,7 @@ import { outputMetadata } from "./event-metadata.js";
  * @param {AgentLoop} loop
  * @param {string} name
  * @param {any} tool
- * @param {boolean} repeat
+ * @param {boolean} repeat whether a new host may run a call again that was cut off. The option `noRepeat` turns it off
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
@@ -26,6 +28,7 @@ export function durableTool(loop, name, tool, repeat) {
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     const { toolCallId } = options;
     loop.executed.add(toolCallId);
+    // Without timeouts for single tools, an abort of this signal means that the whole loop ends.
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
     const earlierOutcome = steps.reuse(toolCallId); // this run may have executed an approved call already
     if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
@@ -99,7 +102,8 @@ async function finalOutputOf(returned) {
 }
 
 /**
- * Throws an error again, so that the model reads the text that the log has.
+ * Rethrows an error. The SDK shows the model `error.toString()`, so for a failed step this returns only the message,
+ * which is the text that the log has.
  * @param {unknown} error
  * @returns {never}
  */

@@ -7,6 +7,12 @@
 //   - While user messages wait in the queue, rows are added only at the end. A later turn copies the others.
 //   - If an old tab continues a reply, and the table has later rows, no run starts.
 //   - A purged reply comes back as the app has saved it, so the model gets its redacted form.
+//
+// A row is a UI message. "Logged" messages are those of the thread's branch, also as UI messages. A request calls
+// `keptBefore` (which logged messages stay), then `missingRows` (which rows to copy), then `withRows` (merge both).
+//
+// One special case occurs several times. If retention has purged the start of a turn, the log begins with the rest of a
+// reply. Its real id was stored with the purged user message, so it has the fallback id `replyIdOf()`.
 import { inputLimit } from "../client/input-attachments.js";
 import { otherBranches } from "../cluster/branches.js";
 import { wasDeleted } from "../cluster/deleted-runs.js";
@@ -22,7 +28,7 @@ const reservedBytes = 64 << 10;
 const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.stringify(value)).length;
 
 /**
- * Returns the rows that a branch may gain, by their ids.
+ * Returns the rows that the thread lacks and that may be copied, by their ids.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
@@ -33,8 +39,8 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
   const { branch, logged } = rewrite;
   const lacking = new Map(rows.map((row) => [row?.id, row]));
   const drop = (/** @type {any[]} */ messages) => messages.forEach((message) => lacking.delete(message?.id));
-  // `replyIdOf()` is the default id of a reply without a user message before it. If the rows begin in the middle of the
-  // chat, their first reply can have got this id, although the log has it under another one.
+  // If the rows begin in the middle of the chat, their first reply can have got the fallback id. The log has that reply
+  // under its real id, so do not copy it.
   if (kept.length > 0 && !lacking.has(kept[0].id)) lacking.delete(replyIdOf());
   drop(logged);
   for (const run of thread.queued ?? []) drop(toUIMessages(run.messages));
@@ -49,8 +55,9 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
 }
 
 /**
- * Returns the rows before the cut of the newest summary. If the message at the cut is purged, they reach up to the
- * branch, because a copy of the branch would lose the summary.
+ * Returns the rows that the newest summary covers: those before its cut, which is the first message that it does not
+ * replace. If that message is purged, all rows before the branch count as covered. Copying them would begin a new
+ * branch, which would lose the summary.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
@@ -62,7 +69,7 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
   const { branchPoint } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
   if (branchPoint && "newBranch" in branchPoint) return [];
-  // A summary that an edit has copied does not count.
+  // Read the branch as a model gets it, to find the summary that applies. One that an edit has copied does not apply.
   const short = await readBranch(nodes, thread, { runId: branchPoint?.parentRunId, summarized: true });
   const summary = short.messages.find(({ metadata }) => metadata?.[summaryType]);
   if (!summary) return [];
@@ -99,7 +106,8 @@ export function keptBefore(logged, last, later) {
 }
 
 /**
- * Returns the conversation up to a request's last message, with the newest lacking turns that fit into the request.
+ * Returns the conversation up to a request's last message, with the missing rows merged in. If they exceed the size
+ * limit of an input, the oldest turns among them are left out.
  * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
  * @param {{ kept: any[], rows: any[], lacking: Map<string, any>, last: any, body: unknown, mayBranch: boolean }}
  *   request
@@ -110,22 +118,21 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
   const all = [...insertRows(kept, rows, added), last];
   const room = inputLimit - reservedBytes - bytesOf(body);
   // Returns the conversation without the added rows before an index.
-  const from = (/** @type {number} */ start) => all.filter((message, i) => i >= start || !added.has(message));
+  const withRowsFrom = (/** @type {number} */ start) => all.filter((message, i) => i >= start || !added.has(message));
   const start = firstThatFits(all, room);
-  const end = all.indexOf(kept.at(-1)) + 1;
+  const endOfKept = all.indexOf(kept.at(-1)) + 1;
   // A row in the middle begins a new branch, which can need copies of earlier messages, too.
-  const branches =
+  const beginsBranch =
     mayBranch &&
-    all.slice(start, end).some((message) => added.has(message)) &&
-    bytesOf((await rewrite.to(from(start))).messages) <= room;
-  const wanted = from(branches ? start : Math.max(start, end));
-  return mayBranch && (branches || kept.length === 1) ? withoutRestOfReply(wanted, kept, rows) : wanted;
+    all.slice(start, endOfKept).some((message) => added.has(message)) &&
+    bytesOf((await rewrite.to(withRowsFrom(start))).messages) <= room;
+  const wanted = withRowsFrom(beginsBranch ? start : Math.max(start, endOfKept));
+  return mayBranch && (beginsBranch || kept.length === 1) ? withoutRestOfReply(wanted, kept, rows) : wanted;
 }
 
 /**
- * If the first run of a reply is purged, the log begins with the rest of that reply. The rest has the default id,
- * because the real id was stored with the user message. This removes the rest if the whole reply has been copied from
- * the table.
+ * Removes the rest of a purged reply from the start of a conversation, if the whole reply has been copied from the
+ * table. Otherwise the conversation would have that text twice.
  * @param {any[]} wanted
  * @param {any[]} logged
  * @param {any[]} rows
@@ -160,7 +167,7 @@ function insertRows(logged, rows, added) {
 }
 
 /**
- * Returns the start of the newest turns that have at most so many bytes.
+ * Returns the index of the oldest user message from which on all messages fit into `room` bytes, or 0 if all fit.
  * @param {any[]} messages
  * @param {number} room
  */

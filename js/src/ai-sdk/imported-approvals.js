@@ -1,11 +1,13 @@
-// The imported messages of an app can end with an approval that no run has requested. A frontend could have made up
-// such a call, so it does not run. It is removed from the conversation, and the model can make it again.
+// When an app moves an existing chat to runlog, the imported messages can end with an approval request that no run has
+// raised. The log has no interrupt for it, so a frontend could have forged the tool call. If the user approves such a
+// call, it does not run. It is removed from the conversation, and the model can make it again.
 import { earlierChunks } from "./ui-chunks.js";
 import { withReplyId, sameCall } from "./ui-messages.js";
 
 /**
- * Returns the conversation without these calls, and the chunks that remove them from the frontend.
- * It returns nothing if there are none.
+ * Removes the approved calls without an interrupt from the last reply. It returns the new conversation (`messages`),
+ * the reply's remaining `parts`, and the chunks that make the same change in the frontend (`first`). If there are no
+ * such calls, it returns undefined.
  * @param {any[]} messages that end with the reply
  * @param {any} replyMessage as the frontend has it
  * @param {import("../types.js").Thread} thread
@@ -30,9 +32,10 @@ export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
   const start = last.parts.findLastIndex((/** @type {any} */ { type }) => type === "step-start") + 1;
   const others = last.parts.slice(start).filter((/** @type {any} */ part) => !isOld(part));
   if (start + others.length === last.parts.length) return undefined;
-  // A prompt must not end with the model's text.
+  // A prompt must not end with the model's text. So if no tool call remains, the whole last model call is removed.
   const kept = others.some((/** @type {any} */ { toolCallId }) => toolCallId) ? others : [];
   const parts = [...last.parts.slice(0, start), ...kept];
+  // If the reply is now empty, it is dropped, and the user message stores its id for the new reply.
   const end = parts.some(({ type }) => type !== "step-start")
     ? [userMessage, { ...last, parts }]
     : [withReplyId(userMessage, last.id)];

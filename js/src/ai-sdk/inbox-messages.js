@@ -17,7 +17,8 @@ import { replyIdOf, defined, toUIMessages } from "./ui-messages.js";
  */
 
 /**
- * Returns the UI messages that an event has taken. It returns nothing if the reply in progress goes on.
+ * If an event is a take that begins a new reply, returns the taken messages as UI messages. Otherwise returns
+ * undefined.
  * @param {any} event
  */
 export function takenMessagesIn(event) {
@@ -66,6 +67,7 @@ export class TakeFinder {
   }
 
   /**
+   * Returns the takes of a run so far. It reads only the events after those in the cache.
    * @param {string} runId
    * @param {AbortSignal} [signal]
    */
@@ -100,7 +102,10 @@ function isOutput({ type, role }) {
   return /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type);
 }
 
-/** Notices the events that change an earlier reply: a tool or a text can be in progress when a message is taken. */
+/**
+ * Detects events after a take that still belong to the reply before it. A tool call or a text can be in progress when a
+ * message is taken, so its end or result comes without its start.
+ */
 export class OverlapDetector {
   /** @type {Set<string>} */
   #begun = new Set();
@@ -117,14 +122,15 @@ export class OverlapDetector {
  * the chat streams them next.
  * @param {Reply} reply
  * @param {Branch} branch with all that the run has written
- * @param {Take} [first] the first take, if the run is open. Its calls in earlier replies can still get their results
+ * @param {Take} [first] the first take, if the run is open. From the reply before it on, calls can still get results
  */
 export function splitAt({ messageId }, branch, first) {
   const messages = toUIMessages(branch);
   const at = messages.findIndex(({ id }, i) => id === messageId || replyIdOf(messages[i - 1]) === messageId);
   const start = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
   const idsWithResult = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
-  // A later user message makes a call without a result look failed. In an open run, its result can still come.
+  // `toUIMessages` shows a call without a result as failed if a user message follows it. Undo that, because in an open
+  // run the result can still come.
   const reopened = (/** @type {any} */ part) =>
     part.state === "output-error" && !idsWithResult.has(part.toolCallId)
       ? defined({ ...part, state: "input-available", errorText: undefined })

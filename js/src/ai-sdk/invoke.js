@@ -1,6 +1,12 @@
 // `invoke` runs the agent loop of the AI SDK with steps. A new host runs the loop from its start, and finished model
 // calls and tool calls return their stored results. This file builds the prompt from the history, and wraps the SDK's
 // options.
+//
+// Most of the preparation concerns approvals. A run that needs an approval ends with an interrupt, and the next run
+// gets the decision. That run must execute the approved call exactly once, with the input that the approver saw.
+//
+// `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
+// on its old path.
 import { withoutOverruledDenials } from "../cluster/history.js";
 import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
@@ -97,6 +103,7 @@ export async function invoke(run, agent, given = {}) {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
       });
+      // If this run only closes older interrupts while the newest call still waits, the model must not be called.
       loop.isIdle =
         onlyClosesOlder(conversation, run.runId, await runSteps.decisions()) &&
         (await loop.scope.changed("runlog.idle"));
@@ -157,8 +164,8 @@ async function approvedCallsOf(run, readHistory) {
 }
 
 /**
- * Ends the loop with the caller's signal, and after the total time. The SDK's own timer for that is lost in
- * Node.js 20 when garbage is collected.
+ * Makes the loop end when the caller's signal aborts, or when the total timeout is over. This uses a second timer,
+ * because Node.js 20 can garbage-collect that of the SDK.
  * @param {AgentLoop} loop
  * @param {AbortSignal | undefined} signal
  * @param {number | { totalMs?: number, toolMs?: number, tools?: object } | undefined} timeout
@@ -180,7 +187,7 @@ function followTimeouts(loop, signal, timeout) {
  */
 function attachmentReplacer(steps, history, { taken }) {
   const rejected = new Map();
-  const originals = new WeakMap(); // the SDK keeps the messages of the step before
+  const originals = new WeakMap(); // undoes the notes of the previous model call, which the SDK keeps
   return async (given, { modelId }) => {
     const prompt = given.map((message) => originals.get(message) ?? message);
     if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
@@ -193,16 +200,16 @@ function attachmentReplacer(steps, history, { taken }) {
 }
 
 /**
- * Starts the loop. `invoke` throws its errors, so the SDK need not print them.
+ * Starts `streamText` or the agent. It passes an empty `onError`, so that the SDK does not print what `invoke` throws.
  * @param {any} agent
  * @param {any} options
- * @param {(settings: any) => Promise<any>} change
+ * @param {(settings: any) => Promise<any>} change returns the final options for `streamText`
  */
 async function start(agent, options, change) {
   const onError = () => {};
   if (typeof agent === "function") return agent({ onError, ...(await change(options)) });
   const prepareCall = async (/** @type {any} */ call) => change((await agent.settings.prepareCall?.(call)) ?? call);
-  // Other runs use the same agent at the same time, so it stays as it is.
+  // Other runs use the same agent at the same time. So override the settings on a derived object, and not on the agent.
   return Object.create(agent, { settings: { value: { onError, ...agent.settings, prepareCall } } }).stream(options);
 }
 
@@ -233,9 +240,9 @@ function rejectUnrecordedOptions(options) {
  * @param {Steering} steering
  * @param {any} options
  * @param {string[]} noRepeat
- * @param {ReturnType<typeof attachmentReplacer>} noted
+ * @param {ReturnType<typeof attachmentReplacer>} replaceRejected
  */
-function withSteps(loop, steering, options, noRepeat, noted) {
+function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   rejectUnrecordedOptions(options);
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
@@ -260,14 +267,14 @@ function withSteps(loop, steering, options, noRepeat, noted) {
       checkApprovals(options, step);
       if (loop.isIdle) return { model: silentModel(step.model) };
       const messages = await steering.messagesFor(step);
-      const prepared = await prepareStep?.({ ...step, messages: await noted(messages, step.model) });
+      const prepared = await prepareStep?.({ ...step, messages: await replaceRejected(messages, step.model) });
       trackContexts(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
       if (typeof model === "string")
         throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
       return {
         ...prepared,
-        messages: await noted(prepared?.messages ?? messages, model),
+        messages: await replaceRejected(prepared?.messages ?? messages, model),
         model: durableModel(loop, model),
       };
     },

@@ -1,6 +1,10 @@
 // Finds what a frontend has changed in its messages with `setMessages`. A frontend can also be behind the log, because
 // other tabs write to the same thread. So its messages are not compared with the log. They are compared with a
 // baseline: the messages that it was last given.
+//
+// This is a three-way merge. `shown` is the frontend's list, and `logged` is the log's. `MessageBaseline.editsIn` finds
+// the edits from the baseline to `shown`, and `Edits.apply` applies them to `logged`. The baseline stores only a gist
+// of each message: a fingerprint of its texts, files and tool calls.
 import { asSent } from "../conversation/call-ids.js";
 
 /**
@@ -12,7 +16,8 @@ import { asSent } from "../conversation/call-ids.js";
 /** The messages that a frontend has got from the log, or has sent to it. */
 export class MessageBaseline {
   /**
-   * In the order of the frontend. A reply has no gist while it streams, or if its stream has broken off.
+   * The gists by message id, in the frontend's order. An undefined gist means that changes of this message are not
+   * edits, for example because the reply still streams.
    * @type {Map<string, Gist | undefined>}
    */
   #gists = new Map();
@@ -40,7 +45,7 @@ export class MessageBaseline {
   /**
    * Makes the messages of the log the new baseline. It returns them with the edits of the frontend, which the next
    * request will send.
-   * @param {Message[]} logged it can have messages of `shown`, too
+   * @param {Message[]} logged the new messages. The caller can have mixed in objects of the frontend's list
    * @param {Edits} edits
    */
   show(logged, edits) {
@@ -57,7 +62,8 @@ export class MessageBaseline {
   /**
    * Makes the messages of a request the new baseline. It returns a function that undoes this if the request fails.
    * @param {Message[]} messages
-   * @returns {(lastId?: string) => void} the messages after `lastId` do not count as removed any more
+   * @returns {(lastId?: string) => void} the undo. With `lastId`, it restores the baseline only up to that message, so
+   *   the next request does not count the later ones as removed
    */
   reset(messages) {
     const before = this.#gists;
@@ -80,7 +86,7 @@ export class MessageBaseline {
   }
 
   /**
-   * Records that the SDK is writing a reply. Its changes are then no edits.
+   * Records that the SDK is writing a reply, so that its changes do not count as edits.
    * @param {string} id
    * @param {boolean} [isShown] whether the frontend has it for certain
    */
@@ -88,7 +94,10 @@ export class MessageBaseline {
     if (isShown || this.#gists.has(id)) this.#gists.set(id, undefined);
   }
 
-  /** @param {Message} reply as the SDK has got it */
+  /**
+   * Records that a reply is complete, so that later changes count as edits again.
+   * @param {Message} reply as the SDK has got it
+   */
   streamed(reply) {
     if (this.#gists.has(reply.id)) this.#gists.set(reply.id, gistOf(reply));
   }
@@ -134,8 +143,9 @@ export class Edits {
   }
 
   /**
-   * Finds the edits in messages that the frontend has loaded by itself, for example with `toUIMessages` on a server.
-   * Only the last of them can be out of date.
+   * Adds the edits of a frontend that has no baseline, because it has loaded its messages by itself, for example with
+   * `toUIMessages` on a server. They are compared with the log directly, from the first shared message up to the last.
+   * The last one is excluded, because it can just be out of date.
    * @param {Message[]} logged
    */
   compare(logged) {
@@ -180,7 +190,7 @@ export class Edits {
 }
 
 /**
- * Builds as much of a reply as its gist needs.
+ * Applies a chunk to the parts of a reply, as the SDK does, but only to the fields that a gist needs.
  * @param {any[]} parts
  * @param {any} chunk
  */
@@ -207,6 +217,7 @@ export function addChunk(parts, chunk) {
 }
 
 /**
+ * Returns the gist of a message. Empty texts and other kinds of parts are ignored.
  * @param {Message} message
  * @returns {Gist}
  */
@@ -228,7 +239,8 @@ const gistOf = ({ role, parts }) => ({
 });
 
 /**
- * Reports whether a message was edited. An approval, or the output of a frontend's tool, is no edit.
+ * Reports whether the frontend's gist (`own`) differs from the baseline's (`given`). An approval or the first output of
+ * a tool call does not count as an edit.
  * @param {Gist} given
  * @param {Gist} own
  */

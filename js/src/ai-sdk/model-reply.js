@@ -1,5 +1,8 @@
 // Records the reply of one model call of the AI SDK. Readers of the run get it as events. A later host gets it from the
 // step record, as the stream parts that the provider has sent.
+//
+// AG-UI has no fields for some details of the SDK's parts, such as their order and provider metadata. Events carry
+// those in a "mark", which is `metadata["ai-sdk"]` (event-metadata.js).
 import { callEvents, resultEvent } from "../events.js";
 import { withTexts } from "../records/shared-texts.js";
 import { toBase64 } from "../value-codec.js";
@@ -9,9 +12,11 @@ import { marked, outputMetadata } from "./event-metadata.js";
 
 /**
  * @typedef {Object} Recorded the value of the step of a model call
- * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large. So its part
- *   has only the kind of the content, and in `event` the index of the emitted event that has the content
- * @property {Record<string, { parentMessageId: string, metadata: any }>} calls where each call is in the transcript
+ * @property {any[]} parts the stream parts, with joined deltas. A file or a tool result can be large, so it is not
+ *   stored
+ *   twice. Its part has only the format ("text", "json", "url" or "data") instead of the content, and in `event` the
+ *   index of the step's event that has the content
+ * @property {Record<string, { parentMessageId: string, metadata: any }>} calls each tool call's message and mark, by id
  */
 
 /** Turns the parts of one model call into events, and into the value of its step. */
@@ -24,7 +29,7 @@ export class ReplyRecorder {
   /** @type {Map<string, Recorded["calls"][string]>} */
   #calls = new Map();
   /**
-   * The id in the log of the last call with this id of the model.
+   * Maps the id that the model has given a tool call to its unique id in the log. The newest call wins.
    * @type {Map<string, string>}
    */
   #callIds = new Map();
@@ -32,11 +37,11 @@ export class ReplyRecorder {
    * Texts and reasoning, by kind and id.
    * @type {Map<string, { messageId: string, mark: Mark }>}
    */
-  #blocks = new Map();
+  #textsById = new Map();
   /** The position of the next part in the reply. */
-  #index = 0;
+  #nextIndex = 0;
   /** The message that the next call belongs to. */
-  #parent;
+  #parentMessageId;
 
   /**
    * @param {Attempt} attempt
@@ -47,7 +52,7 @@ export class ReplyRecorder {
     this.#takenIds = takenIds;
     this.#tools = tools;
     this.#attempt = attempt;
-    this.#parent = attempt.id;
+    this.#parentMessageId = attempt.id;
   }
 
   /**
@@ -85,6 +90,7 @@ export class ReplyRecorder {
   }
 
   /**
+   * Returns the value of the step. It throws if the stream has broken off.
    * @param {string} provider
    * @returns {Recorded}
    */
@@ -102,7 +108,7 @@ export class ReplyRecorder {
 
   /** @param {Mark} [more] */
   #nextMark(more) {
-    return { step: this.#attempt.id, index: this.#index++, ...more };
+    return { step: this.#attempt.id, index: this.#nextIndex++, ...more };
   }
 
   /**
@@ -112,16 +118,16 @@ export class ReplyRecorder {
    */
   #addText(kind, part) {
     const { type, id, delta = "", providerMetadata, citations } = part;
-    let block = this.#blocks.get(`${kind} ${id}`);
+    let block = this.#textsById.get(`${kind} ${id}`);
     if (!block || type.endsWith("-start")) {
-      block = { messageId: `${this.#attempt.id}-${this.#index}`, mark: this.#nextMark() };
-      this.#blocks.set(`${kind} ${id}`, block);
+      block = { messageId: `${this.#attempt.id}-${this.#nextIndex}`, mark: this.#nextMark() };
+      this.#textsById.set(`${kind} ${id}`, block);
     }
     const { messageId, mark } = block;
     if (delta !== "" || providerMetadata) {
       // reasoning can consist of its signature only
       this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
-      if (kind === "TEXT") this.#parent = messageId;
+      if (kind === "TEXT") this.#parentMessageId = messageId;
     }
     if (providerMetadata || citations) {
       Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
@@ -150,7 +156,7 @@ export class ReplyRecorder {
     for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${baseId}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
     const location = {
-      parentMessageId: this.#parent,
+      parentMessageId: this.#parentMessageId,
       metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
     };
     this.#calls.set(toolCallId, location);
@@ -184,7 +190,7 @@ export class ReplyRecorder {
     if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
     if (data) content.url = urlOf(part);
     this.#record(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
-    const messageId = `${this.#attempt.id}-${this.#index}`;
+    const messageId = `${this.#attempt.id}-${this.#nextIndex}`;
     this.#attempt.emit({
       type: "ACTIVITY_SNAPSHOT",
       messageId,
@@ -197,9 +203,9 @@ export class ReplyRecorder {
 }
 
 /**
- * Reports whether a stream has broken off, and the provider's package has made up its `finish` part. Packages for
- * earlier versions of the SDK then give no finish reason. Some servers never give one, but a complete stream of theirs
- * ends with the token counts. That proves nothing for Google, which has them in each chunk.
+ * Reports whether a stream has broken off. The provider's package then still sends a `finish` part, and packages for
+ * earlier versions of the SDK leave out its finish reason. But some servers never give a reason. So a stream without
+ * one counts as complete if it has token counts, except for Google, which sends those in each chunk.
  * @param {any} finish
  * @param {string} provider
  */

@@ -1,5 +1,12 @@
 // Validates the body that a frontend has posted to an app's chat route. The route uses its own key, which the cluster
 // trusts. So the limits that the cluster would apply to a frontend's ticket are applied here.
+//
+// The body is `{ id, messages }`, or `{ id, messages, message }` with the new message apart. Three options of the route
+// say how to read it:
+//   - `trusted`: the sender may write system messages and replies, and may decide on restricted interrupts.
+//   - `fromTable`: the earlier messages are rows of the app's database. Those that the thread lacks are copied into it.
+//   - `fromPage`: the earlier messages are the frontend's list. The new message follows its end, even on an older
+//     branch.
 import { isRestricted } from "../conversation/interrupt-options.js";
 import { keptBefore, missingRows, withRows } from "./history-import.js";
 import { replyIdOf, withReplyId, sameCall } from "./ui-messages.js";
@@ -28,8 +35,8 @@ const isInstruction = (/** @type {any} */ message) => ["system", "developer"].in
 const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
 
 /**
- * Returns a request in which only the last message counts. The earlier ones fill an empty thread, or with `fromTable`
- * its gaps. With `fromPage`, they show which logged message it follows.
+ * Converts a posted body into a request for chat-turn.js. Only the last message is sent. Without `fromTable` and
+ * `fromPage`, the earlier ones are used only to fill an empty thread.
  * @param {import("../types.js").Nodes} nodes
  * @param {any} posted
  * @param {import("../../ai-sdk.js").ChatResponseOptions} options
@@ -66,6 +73,7 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
+    // Checks the request against the log. With `fromTable`, it also merges the missing rows into the conversation.
     async edit(logged, thread, rewrite) {
       if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role))
         throw new Refusal(400, "A message with another role has this id.");
@@ -110,7 +118,10 @@ function endInLog(logged, shown) {
   return at < 0 ? undefined : at + 1;
 }
 
-/** @param {any[]} messages that the log will get */
+/**
+ * Returns the messages, or throws if one of them is not a valid UI message.
+ * @param {any[]} messages that the log will get
+ */
 function checked(messages) {
   for (const message of messages) {
     const isValid = isMessage(message) && (isTurn(message) || isInstruction(message));
@@ -121,8 +132,8 @@ function checked(messages) {
 }
 
 /**
- * Returns the messages of a request. A table can number its rows, and by default the SDK saves each reply with the id
- * "". Such a message gets an id that is the same in each request.
+ * Returns the messages of a request, each with a usable id. A table can number its rows, so numbers become strings. By
+ * default the SDK saves each reply with the id "", so such a reply gets an id derived from the message before it.
  * @param {any} posted
  */
 function messagesOf(posted) {

@@ -1,6 +1,10 @@
 // `answerOf` returns a reply as an app saves it in its own table. Several runs can write one reply, for example before
 // and after an approval. Each of them gives it a higher `version`, so that the table can keep the newest save.
 //
+// The result is a "row": `{ message, questionId, version, startedAt }`. `questionId` is the id of the user message.
+// `version` is the number of runs that have written the reply. If the reply was copied back from the table, the
+// `rowVersion` in its metadata is added, which stands for the purged runs.
+//
 // If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
 // forgotten the thread, `version` begins at 1 again, so the table can drop that save.
 import { readBranch, readThread } from "../cluster/history.js";
@@ -29,20 +33,24 @@ export async function answerOf(log, runId, options) {
   if (!run) return null;
   const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
   const id = log._tenant.inCluster(runId);
-  const left = run.skipped ? undefined : await replyAfterRun(log, thread, id).catch(fallback(undefined, "run_deleted"));
-  const message = left && (await unlessReplaced(log, thread, id, left.row.message));
-  if (!left || !message) return null;
-  const previous = await updatedPreviousReply(log, thread, left).catch(fallback(undefined, "run_deleted"));
+  const atRunEnd = run.skipped
+    ? undefined
+    : await replyAfterRun(log, thread, id).catch(fallback(undefined, "run_deleted"));
+  const message = atRunEnd && (await unlessReplaced(log, thread, id, atRunEnd.row.message));
+  if (!atRunEnd || !message) return null;
+  const previous = await updatedPreviousReply(log, thread, atRunEnd).catch(fallback(undefined, "run_deleted"));
   return {
     threadId: run.threadId,
-    ...left.row,
+    ...atRunEnd.row,
     message: filtered(message),
     ...(previous && { previous: { ...previous, message: filtered(previous.message) } }),
   };
 }
 
 /**
- * Returns the reply at the end of a run, the last two turns with their sources, and the run before that reply.
+ * Returns the reply as it was at the end of a run (`row`). For `updatedPreviousReply`, it also returns the UI messages
+ * of the last two turns (`turns`), their AG-UI messages (`sources`), and the run before the reply's first
+ * (`runBefore`).
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
@@ -74,7 +82,8 @@ async function replyAfterRun(log, thread, runId) {
 }
 
 /**
- * Returns a reply if the newest branch has its run, or a copy that `fromTable` has made.
+ * Returns the reply if the newest branch has its run. Otherwise it returns the copy that `fromTable` has made on that
+ * branch, or undefined if an edit or a regeneration has replaced the reply.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
@@ -93,7 +102,7 @@ async function unlessReplaced(log, thread, runId, message) {
  * Returns a new version of the previous reply, if the user message after it has given one of its calls an outcome.
  * @param {Client} log
  * @param {Thread} thread
- * @param {NonNullable<Awaited<ReturnType<typeof replyAfterRun>>>} left
+ * @param {NonNullable<Awaited<ReturnType<typeof replyAfterRun>>>} atRunEnd
  */
 async function updatedPreviousReply(log, thread, { row: next, turns, sources, runBefore }) {
   // The conversation ends with: user message, previous reply, user message, this reply.

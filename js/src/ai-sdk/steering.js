@@ -1,4 +1,8 @@
 // The option `steer` of `invoke`: messages that the user sends during a reply reach the next call of the model.
+//
+// Such a message is a queued run in the inbox of the current run. Before each model call, `Steering` takes the messages
+// from the inbox, and inserts them into the SDK's prompt. Each read of the inbox is a step, so a later host inserts the
+// same messages at the same points.
 import { turn } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { stepsSymbol } from "../steps/scope.js";
@@ -24,8 +28,8 @@ export class Steering {
   /** The AG-UI messages that this loop and the ones before it have taken. */
   taken;
   /**
-   * The model messages that came with an approval. They are withheld, so that they follow the results of the approved
-   * calls.
+   * User messages that came together with an approval. `invoke` holds them back here, because the SDK executes an
+   * approved call only if the approval is the last message. The next model call gets them after the tool results.
    * @type {any[]}
    */
   withheld = [];
@@ -65,11 +69,12 @@ export class Steering {
   async #readInbox() {
     const { scope } = this.#loop;
     const model = scope.nextName("model");
+    // The next model step has a name such as `model#3`. The read before it is named after it: `steer:3`.
     const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
     const hasReadBefore = scope.past.wasCalled(scope.nextName(name));
     const mustRead = hasReadBefore || (this.#options.steer && !scope.past.wasCalled(model));
     if (!mustRead) return [];
-    await turn(); // the loop learns of the last results
+    await turn(); // one turn of the event loop, so that AgentLoop sees the last tool results
     await this.#loop.resultsStored;
     return scope.forUsers().inbox(name);
   }

@@ -1,5 +1,13 @@
-// `watch` of the chat transport. It follows the events of a thread, and loads the thread again whenever a run is
-// queued, starts or ends. To join a reply means to make the chat stream it, with the SDK's `resumeStream`.
+// Implements `watch` of the chat transport. Other tabs write to the same thread, and a chat must show their messages
+// and replies, too. So a watcher follows the thread's events, and loads the thread again whenever a run is queued,
+// starts or ends. Each load first reads, and then applies one synchronous update to the chat.
+//
+// Terms:
+//   - The conversation (chat-requests.js) has the open requests of the SDK. While one streams, the SDK writes that
+//     reply, and the watcher changes only the messages around it.
+//   - To join a reply means to make the chat stream it, with the SDK's `resumeStream`.
+//   - A take (inbox-messages.js) is the point at which a run takes a queued user message. It begins a new reply.
+//   - `shown` is the list of messages that the chat has now.
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { fallback, hasCode } from "../errors.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
@@ -31,17 +39,17 @@ export class ThreadWatcher {
   #onQueue;
   #onOlder;
   /**
-   * What `onOlder` has got last.
+   * The last value that was passed to `onOlder`.
    * @type {boolean | undefined}
    */
   #hadOlder;
   /**
-   * The ids of the runs that `onQueue` has got last.
+   * The ids of the queued runs at the last call of `onQueue`, as JSON.
    * @type {string | undefined}
    */
-  #reported;
+  #reportedQueue;
   #stop = new AbortController();
-  #init = { signal: this.#stop.signal, patienceMs: Infinity };
+  #readOptions = { signal: this.#stop.signal, patienceMs: Infinity };
   /**
    * The last load. Loads run one after the other.
    * @type {Promise<unknown>}
@@ -53,12 +61,13 @@ export class ThreadWatcher {
    * The version of the conversation at which the chat has got the error of an outage.
    * @type {number | undefined}
    */
-  #outageAt;
+  #outageVersion;
   /**
    * The runs that the chat has streamed, or that had ended before it was watched.
    * @type {Set<string>}
    */
   streamed = new Set();
+  /** The messages that the chat was last given. The differences from them are the frontend's edits. */
   given = new MessageBaseline();
   /** Whether the chat has got the history. */
   hasLoaded = false;
@@ -66,7 +75,7 @@ export class ThreadWatcher {
    * The ids of the user messages in the queue.
    * @type {string[]}
    */
-  #queued = [];
+  #queuedMessageIds = [];
   /** Whether the first load has found an empty thread that was deleted. */
   #isDeleted = false;
   /** A hidden tab does not learn of changes of the queue, so it refreshes when it becomes visible. */
@@ -98,13 +107,14 @@ export class ThreadWatcher {
   }
 
   /**
-   * Keeps a chat that could not load from looking empty. The load goes on.
+   * Puts the chat into its error state if the first load takes too long, so that it does not just look empty. The load
+   * continues, and clears the error when it succeeds.
    * @param {Error} error
    */
   #showOutage(error) {
     this.onError(error);
     if (this.#stop.signal.aborted || this.#conversation.requests.length > 0) return;
-    this.#outageAt = this.#conversation.version;
+    this.#outageVersion = this.#conversation.version;
     this.#join(error);
   }
 
@@ -141,19 +151,22 @@ export class ThreadWatcher {
         return;
       }
       conversation.version++;
-      // Only the last reply of a conversation can wait for its tools. A dummy user message shows that this one is
-      // older.
+      // `toUIMessages` leaves tool calls open in the last reply of a list. These replies are all older, so a temporary
+      // user message at the end closes their calls.
       const messages = toUIMessages({
         ...older,
         messages: [...older.messages, { id: "", role: "user", content: "" }],
       }).slice(0, -1);
-      for (const watcher of conversation.watchers) watcher.#show((shown) => joined(messages, shown));
+      for (const watcher of conversation.watchers) watcher.#show((shown) => concatUnique(messages, shown));
     });
     this.#loading = loading.catch(() => {});
     return loading;
   }
 
-  /** @param {string} after */
+  /**
+   * Follows the thread's events, and refreshes whenever a run is queued, starts or ends.
+   * @param {string} after the cursor to begin at
+   */
   async #follow(after) {
     const { query } = conversationCacheOf(this.#nodes); // only the types of the events matter here
     for (;;) {
@@ -170,7 +183,7 @@ export class ThreadWatcher {
       } catch (error) {
         if (!hasCode(error, "offset_out_of_range", "thread_purged")) throw error;
         // A restore or retention has removed the position of the cursor.
-        after = (await readThread(this.#nodes, this.#conversation.threadId, this.#init)).cursor;
+        after = (await readThread(this.#nodes, this.#conversation.threadId, this.#readOptions)).cursor;
         await this.refresh();
       }
     }
@@ -187,14 +200,17 @@ export class ThreadWatcher {
     );
   }
 
-  /** @param {boolean} isFirst */
+  /**
+   * Reads the thread, and updates the chat.
+   * @param {boolean} isFirst
+   */
   async #tryLoad(isFirst) {
     const conversation = this.#conversation;
     for (; ; isFirst = false) {
       // If a request changes during the reads, they are out of date, and the loop reads again.
       const { version } = conversation;
       await conversation.stopped;
-      const thread = await readThread(this.#nodes, conversation.threadId, this.#init);
+      const thread = await readThread(this.#nodes, conversation.threadId, this.#readOptions);
       const [run] = thread.runs;
       if (isFirst && run?.ended) this.streamed.add(run.runId);
       if (isFirst && !run) this.#isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
@@ -203,8 +219,8 @@ export class ThreadWatcher {
       const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
       if (this.#stop.signal.aborted) return thread.cursor;
       if (conversation.version !== version) continue;
-      if (this.#outageAt === version) this.#chat.clearError();
-      this.#outageAt = undefined;
+      if (this.#outageVersion === version) this.#chat.clearError();
+      this.#outageVersion = undefined;
       this.#reportQueue(thread);
       update?.();
       if (failure) this.#join(failure);
@@ -218,12 +234,13 @@ export class ThreadWatcher {
    */
   async #failureOf(run) {
     if (run?.status !== "failed" && run?.status !== "lost") return undefined;
-    const last = await eventAt(this.#nodes, run.runId, run.tail - 1, this.#init);
+    const last = await eventAt(this.#nodes, run.runId, run.tail - 1, this.#readOptions);
     return last?.type === "RUN_ERROR" ? new Error(last.message) : undefined;
   }
 
   /**
-   * Shows a thread in a chat that has no open request.
+   * Prepares the update of a chat that has no open request. If the chat has not streamed the newest run, it joins that
+   * run.
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
    */
@@ -234,27 +251,27 @@ export class ThreadWatcher {
     const takes = joins ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
     if (takes.length > 0) {
       const reply = replyAfter(run.runId, takes[takes.length - 1]);
-      const show = await this.#withTakes(reply, thread, takes);
+      const show = await this.#updateWithTakes(reply, thread, takes);
       return () => {
         show();
         this.#join(reply);
       };
     }
     const messages = toUIMessages(
-      await this.#conversation.loaded.read(thread, { ...this.#init, at: joins ? 1 : undefined }),
+      await this.#conversation.loaded.read(thread, { ...this.#readOptions, at: joins ? 1 : undefined }),
     );
     const waits = run?.status === "waiting" || run?.status === "completed";
     if (!joins)
       return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
     return () => {
       const reply = replyOf(run.runId, messages);
-      this.#show(() => this.#withQueue(withReply(messages, reply), thread));
+      this.#show(() => this.#withQueue(withReplyPlaceholder(messages, reply), thread));
       this.#join(reply);
     };
   }
 
   /**
-   * Shows the messages around the reply of the oldest request. The end of the request refreshes again.
+   * Prepares the update of the messages around the reply of the oldest request. The end of the request refreshes again.
    * @param {import("./chat-requests.js").Request} request
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
@@ -264,7 +281,7 @@ export class ThreadWatcher {
     const { runId, messageId, from = 0 } = reply;
     const isNewest = runId === thread.runs[0]?.runId;
     const takes = isNewest ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
-    if (takes.length > 0) return this.#withTakes(reply, thread, takes, streams);
+    if (takes.length > 0) return this.#updateWithTakes(reply, thread, takes, streams);
     const indexOfReply = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
     if (streams) {
       // The SDK writes the reply, so only the queue behind it changes.
@@ -274,39 +291,41 @@ export class ThreadWatcher {
       };
       return () => isNewest && this.#show(withNewQueue);
     }
-    // The SDK can stop only its newest request. So this one must end before the chat joins the reply of another tab.
+    // The request's run is still queued. End the request, because the SDK can stop only its newest request, and the
+    // chat must join the reply of another tab first.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
-    const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
-    // The request finds the run that has taken its user message.
+    const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#readOptions);
+    // The run has left the queue without starting. If another run has taken its message, the request follows that run
+    // by itself. Otherwise there is no reply, so end the request.
     if (skipped) return takenBy ? undefined : () => over.abort();
-    const branch = await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 });
-    const messages = withReply(toUIMessages(branch), reply);
+    const branch = await this.#conversation.loaded.read(thread, { ...this.#readOptions, runId, at: from + 1 });
+    const messages = withReplyPlaceholder(toUIMessages(branch), reply);
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
     return () =>
       this.#show((shown) => {
         const afterLastReply = shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1);
-        return joined(messages, afterLastReply);
+        return concatUnique(messages, afterLastReply);
       });
   }
 
   /**
-   * Shows the messages around a reply of the newest run, which has taken user messages.
+   * Prepares the update of the messages around a reply, if the newest run has takes.
    * @param {Reply} reply
    * @param {Thread} thread
    * @param {import("./inbox-messages.js").Take[]} takes
    * @param {boolean} [streams] whether the SDK writes the reply
    * @returns {Promise<Update>}
    */
-  async #withTakes(reply, thread, takes, streams) {
+  async #updateWithTakes(reply, thread, takes, streams) {
     const { before, after } = splitAt(
       reply,
-      await this.#conversation.loaded.read(thread, this.#init),
+      await this.#conversation.loaded.read(thread, this.#readOptions),
       thread.runs[0].ended ? undefined : takes[0],
     );
     return () =>
       this.#show((shown) => {
         const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
-        return this.#withQueue([...withReply([...before, ...streamed], reply), ...after], thread);
+        return this.#withQueue([...withReplyPlaceholder([...before, ...streamed], reply), ...after], thread);
       });
   }
 
@@ -316,7 +335,7 @@ export class ThreadWatcher {
    * @param {Thread} thread
    */
   #withQueue(messages, { queued = [] }) {
-    return joined(messages, [...queued.flatMap(userMessagesOf), ...this.#conversation.unsent]);
+    return concatUnique(messages, [...queued.flatMap(userMessagesOf), ...this.#conversation.unsent]);
   }
 
   /**
@@ -325,12 +344,12 @@ export class ThreadWatcher {
    */
   #reportQueue({ queued = [] }) {
     const runIds = JSON.stringify(queued.map(({ runId }) => runId));
-    if (runIds === this.#reported) return;
-    this.#reported = runIds;
+    if (runIds === this.#reportedQueue) return;
+    this.#reportedQueue = runIds;
     const userMessages = queued.flatMap((run) =>
       userMessagesOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })),
     );
-    this.#queued = userMessages.map(({ messageId }) => messageId);
+    this.#queuedMessageIds = userMessages.map(({ messageId }) => messageId);
     this.#onQueue?.(userMessages);
   }
 
@@ -342,7 +361,7 @@ export class ThreadWatcher {
     const withEdits = (/** @type {any[]} */ shown) => {
       const edits = this.given.editsIn(shown);
       const logged = change(shown);
-      for (const id of this.#queued) edits.removed.delete(id); // only a cancel takes it out of the queue
+      for (const id of this.#queuedMessageIds) edits.removed.delete(id); // only a cancel takes it out of the queue
       if (!this.hasLoaded && logged.length > 0) edits.dropInitial();
       if (!this.hasLoaded && this.#isDeleted) edits.added.clear();
       this.hasLoaded = true;
@@ -373,7 +392,7 @@ const userMessagesOf = ({ messages }) => toUIMessages(messages.filter(({ role })
  * @param {any[]} messages
  * @param {any[]} later
  */
-function joined(messages, later) {
+function concatUnique(messages, later) {
   const ids = new Set(messages.map(({ id }) => id));
   const all = [...messages];
   for (const message of later) {
@@ -388,7 +407,8 @@ function joined(messages, later) {
  * @param {any[]} messages
  * @param {Reply} reply
  */
-const withReply = (messages, { messageId, parts }) => joined(messages, [{ id: messageId, role: "assistant", parts }]);
+const withReplyPlaceholder = (messages, { messageId, parts }) =>
+  concatUnique(messages, [{ id: messageId, role: "assistant", parts }]);
 
 /**
  * Returns the messages of the log, with the approvals and tool outputs that the frontend has not sent yet.

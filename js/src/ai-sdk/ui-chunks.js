@@ -1,4 +1,11 @@
 // Translates the AG-UI events of a run into the chunks of a UI message stream, which `useChat` reads.
+//
+// In this file, a "step" is the SDK's word for the parts of one model call, and not a step of runlog. A "mark" is an
+// event's `metadata["ai-sdk"]`, which has the details that AG-UI has no fields for.
+//
+// Two properties of the SDK shape the code. It runs the frontend's tools (`onToolCall`) for each `tool-input-available`
+// chunk, so a call must get that chunk only once. And it can remove parts only with `reset-step`, which removes the
+// whole last step. So the chunks of that step are kept, to send them again after a withdrawal.
 import { findCall } from "../conversation/call-ids.js";
 import { isWithdrawal } from "../events.js";
 import { tryParseJson } from "../json.js";
@@ -25,7 +32,10 @@ export function* earlierChunks(parts) {
   }
 }
 
-/** @param {any} part */
+/**
+ * Yields the chunks that build one tool call, with its approval and its result.
+ * @param {any} part
+ */
 function* earlierCall({
   type,
   callProviderMetadata,
@@ -84,12 +94,12 @@ export class ChunkTranslator {
    * The calls that have not ended.
    * @type {Map<string, { start: any, args: string }>}
    */
-  #calls = new Map();
+  #openCalls = new Map();
   /**
    * The texts and the reasoning that have not ended.
    * @type {Set<string>}
    */
-  #open = new Set();
+  #openMessageIds = new Set();
   /**
    * The last step of the frontend's message. `reset-step` removes all of its chunks.
    * @type {{ id?: string, hasCalls: boolean, chunks: any[] } | undefined}
@@ -102,23 +112,24 @@ export class ChunkTranslator {
   }
 
   /**
+   * Yields the chunks for one event.
    * @param {any} event
    * @returns {Generator<any, void, void>}
    */
   *of(event) {
     const { type, toolCallId } = event;
-    const call = this.#calls.get(toolCallId);
+    const call = this.#openCalls.get(toolCallId);
     const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
     if (kind) return yield* this.#message(kind.toLowerCase(), edge, event);
     switch (type) {
       case "TOOL_CALL_START":
-        this.#calls.set(toolCallId, { start: event, args: "" });
+        this.#openCalls.set(toolCallId, { start: event, args: "" });
         return;
       case "TOOL_CALL_ARGS":
         if (call) call.args += event.delta;
         return;
       case "TOOL_CALL_END":
-        return yield* this.#call(event);
+        return yield* this.#endCall(event);
       case "TOOL_CALL_RESULT":
         return yield* this.#result(event);
       case "ACTIVITY_SNAPSHOT":
@@ -135,8 +146,9 @@ export class ChunkTranslator {
   }
 
   /**
-   * @param {string} kind
-   * @param {string} edge
+   * Yields the chunks for an event of a text or of reasoning.
+   * @param {string} kind "text" or "reasoning"
+   * @param {string} edge "START", "CONTENT" or "END"
    * @param {any} event
    */
   *#message(kind, edge, event) {
@@ -144,13 +156,13 @@ export class ChunkTranslator {
     if (edge === "START") {
       if (kind === "text" && (event.role ?? "assistant") !== "assistant") return;
       yield* this.#newPart(event, { type: `${kind}-start`, id });
-      this.#open.add(id);
+      this.#openMessageIds.add(id);
     } else if (edge === "CONTENT") {
-      if (this.#open.has(id)) yield this.#inStep({ type: `${kind}-delta`, id, delta: event.delta });
-    } else if (this.#open.delete(id)) {
+      if (this.#openMessageIds.has(id)) yield this.#addToStep({ type: `${kind}-delta`, id, delta: event.delta });
+    } else if (this.#openMessageIds.delete(id)) {
       const { providerMetadata, citations } = markOf(event);
       if (isWithdrawal(event)) yield* this.#withdraw("id", id);
-      else yield this.#inStep({ type: `${kind}-end`, id, providerMetadata, citations });
+      else yield this.#addToStep({ type: `${kind}-end`, id, providerMetadata, citations });
     }
   }
 
@@ -171,12 +183,14 @@ export class ChunkTranslator {
    * Yields a tool call when its arguments are complete.
    * @param {any} end
    */
-  *#call(end) {
+  *#endCall(end) {
     const { toolCallId } = end;
-    const call = this.#calls.get(toolCallId);
-    this.#calls.delete(toolCallId);
+    const call = this.#openCalls.get(toolCallId);
+    this.#openCalls.delete(toolCallId);
     if (markOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
-    if (!call || markOf(call.start).parsed) return; // `onToolCall` must not get the call twice
+    // A call that starts again with the input that its schema has parsed is skipped: `onToolCall` must not get it
+    // twice.
+    if (!call || markOf(call.start).parsed) return;
     if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
     const {
       providerMetadata,
@@ -221,7 +235,7 @@ export class ChunkTranslator {
     const { state, ...outcome } = resultState(event);
     const chunk = { type: `tool-${state}`, toolCallId, ...outcome, providerMetadata: markOf(event).providerMetadata };
     const isInLastStep = this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId);
-    yield isInLastStep ? this.#inStep(chunk) : chunk;
+    yield isInLastStep ? this.#addToStep(chunk) : chunk;
   }
 
   /** @param {any} event */
@@ -242,8 +256,9 @@ export class ChunkTranslator {
   }
 
   /**
-   * Yields a chunk that adds a part. Only the last step can lose parts. So no step begins while a message is open,
-   * or when a message starts again: a withdrawal may follow.
+   * Yields a chunk that adds a part, after a `start-step` if the part belongs to a new model call. No step begins while
+   * a message is open, or when a message starts again: its withdrawal may follow, and only the last step can lose
+   * parts.
    * @param {any} event
    * @param {any} chunk
    */
@@ -251,21 +266,22 @@ export class ChunkTranslator {
     const { step: id } = markOf(event);
     const isCall = chunk.toolCallId !== undefined;
     const staysInStep =
-      this.#open.size > 0 || this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
+      this.#openMessageIds.size > 0 ||
+      this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
     if (!this.#step || (this.#step.chunks.length > 0 && !staysInStep && beginsStep(this.#step, id, isCall))) {
       this.#step = { hasCalls: false, chunks: [] };
       yield { type: "start-step" };
     }
     this.#step.id = id;
     this.#step.hasCalls ||= isCall;
-    yield this.#inStep(chunk);
+    yield this.#addToStep(chunk);
   }
 
   /**
    * Adds a chunk to the last step, and returns it.
    * @param {any} chunk
    */
-  #inStep(chunk) {
+  #addToStep(chunk) {
     this.#step?.chunks.push(chunk);
     return chunk;
   }

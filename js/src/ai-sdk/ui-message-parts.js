@@ -1,4 +1,9 @@
-// The texts and tool calls of a UI message stream as AG-UI events. agent-events.js reads the stream and calls this.
+// Translates the texts and tool calls of the AI SDK's UI message stream into AG-UI events. agent-events.js reads the
+// stream and calls this file.
+//
+// A "step" is here the SDK's word for one model call. The SDK can discard the current step with a `reset-step` chunk.
+// The log is append-only, so this file then withdraws the step's parts: it ends each with an event that removes it from
+// transcripts.
 import { withdrawal } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { marked } from "./event-metadata.js";
@@ -12,7 +17,8 @@ import { marked } from "./event-metadata.js";
  * @property {"streaming" | "called" | "withdrawn"} state
  * @property {string} args what the log has of the arguments
  * @property {boolean} isJson whether the pieces of the input add up to JSON
- * @property {Record<string, unknown>} [ending] the END of a call of the provider, which waits for the end of the step
+ * @property {Record<string, unknown>} [ending] the TOOL_CALL_END of a call that the provider executes. It is delayed
+ *   until the step ends
  */
 
 /**
@@ -32,7 +38,7 @@ export function metadataOf(facts, others) {
  */
 export class PartTranslator {
   #runId;
-  #count = 0;
+  #textCount = 0;
   /**
    * The open texts, by their type and the SDK's id.
    * @type {Map<string, Text>}
@@ -60,7 +66,7 @@ export class PartTranslator {
     /** @type {Text} */
     const text = {
       kind,
-      messageId: `${this.#runId}:${++this.#count}`,
+      messageId: `${this.#runId}:${++this.#textCount}`,
       open: true,
       providerMetadata: chunk.providerMetadata,
     };
@@ -137,7 +143,7 @@ export class PartTranslator {
     if (call.args === "") yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(input ?? {}) };
     call.state = "called";
     const end = { type: "TOOL_CALL_END", toolCallId, ...(fits && callMetadata(chunk)) };
-    // The result of a provider's tool belongs to the step, and only an open call can be withdrawn with its result.
+    // Keep a call of the provider open until the step ends, because only an open call can be withdrawn with its result.
     if (chunk.providerExecuted) call.ending = end;
     else yield end;
   }
@@ -177,8 +183,8 @@ export class PartTranslator {
   }
 
   /**
-   * Withdraws the parts of the step. A part that has ended starts again for this. A tool of the application that
-   * has returned has had its effect, so its call stays.
+   * Withdraws the parts of the current step. A withdrawal is an END event, so a part that has ended is started again
+   * first. A call whose tool has returned stays, because it has had its effect.
    */
   *resetStep() {
     const { texts, calls, hasCustom } = this.#step;

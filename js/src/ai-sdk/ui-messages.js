@@ -1,5 +1,11 @@
 // Converts AG-UI messages into UI messages of the AI SDK. AG-UI has a message for each text, reasoning and tool result.
 // The SDK has one message for a whole reply, with parts that are grouped by model call. It calls such a group a step.
+//
+// The SDK also joins a tool call, its approval and its result into one part with a `state`. The log has them as a call,
+// an interrupt and a tool message.
+//
+// A "mark" is the `metadata["ai-sdk"]` of a message or a call (event-metadata.js). It has the SDK's details, such as
+// the model call and the position of a part. Messages that other frameworks have written have no marks.
 import { findCall } from "../conversation/call-ids.js";
 import { tryParseJson } from "../json.js";
 import { isPart, markOf, resultState } from "./event-metadata.js";
@@ -12,7 +18,8 @@ import { isPart, markOf, resultState } from "./event-metadata.js";
  */
 
 /**
- * The model call of each `step-start`, and the position of each other part in the reply of that call.
+ * Where the parts of converted replies came from: `step` (the model call) for each `step-start` part, and `index` (the
+ * position in that model call) for each other part. model-messages.js needs them to restore the order of a prompt.
  * @type {WeakMap<object, Mark>}
  */
 export const partPositions = new WeakMap();
@@ -24,7 +31,7 @@ export const partPositions = new WeakMap();
 export const chosenReplyIds = new WeakMap();
 
 /**
- * Returns the id of the reply to a message.
+ * Returns the id of the reply to a message: the id that an app has chosen, or else one derived from the message's id.
  * @param {any} [userMessage] a UI message
  */
 export const replyIdOf = (userMessage) => chosenReplyIds.get(userMessage) ?? `${userMessage?.id ?? "first"}-answer`;
@@ -41,7 +48,8 @@ export function withReplyId(userMessage, id) {
 }
 
 /**
- * Reports whether a part belongs to a new model call. Without marks, that is anything but a call after a call.
+ * Reports whether a part belongs to a new model call. Marks name the model call. Without marks, a new one begins at the
+ * first part after a tool call that is not a tool call itself.
  * @param {{ id?: string, hasCalls: boolean }} step the current one
  * @param {string | undefined} id the step in the part's mark
  * @param {boolean} isCall
@@ -63,7 +71,11 @@ export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
 export function sourcedMessages(history) {
   const { messages, interrupts = [] } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const calls = new CallOutcomes(messages, interrupts);
-  /** @type {any[]} */
+  /**
+   * Drafts of the UI messages. Each has its AG-UI messages in `sources`. A reply has `steps` instead of `parts`, and
+   * any other message has the id for its reply in `chosen`.
+   * @type {any[]}
+   */
   const converted = [];
   /** The reply that has made each call. */
   const callers = new Map();
@@ -166,6 +178,7 @@ function* replyParts(message, calls) {
 }
 
 /**
+ * Adds a part to the last model call of a reply, or to a new one.
  * @param {ModelStep[]} steps
  * @param {Mark} mark
  * @param {any} part
@@ -182,7 +195,8 @@ function addPart(steps, { step: id, index = 0 }, part) {
 }
 
 /**
- * Returns the parts of a reply. Only the last model call of a conversation can wait for something.
+ * Returns the parts of a reply, with a `step-start` before each model call. Open tool calls are closed, except in the
+ * last model call of the conversation, where they can still get a result or a decision.
  * @param {ModelStep[]} steps
  * @param {boolean} isLast
  */
@@ -235,7 +249,10 @@ class CallOutcomes {
     }
   }
 
-  /** @param {any} call */
+  /**
+   * Returns the UI part for a tool call, with its approval and its result.
+   * @param {any} call
+   */
   partOf(call) {
     const {
       id: toolCallId,
@@ -288,6 +305,7 @@ function stateWithoutResult(approval) {
 }
 
 /**
+ * Returns the `approval` field of a part, from the interrupt about its call.
  * @param {History["interrupts"][number]} asked
  * @param {unknown} inputSchemaInput what the model has sent, if the schema of the tool has changed it
  * @returns {{ id: string, approved?: boolean, reason?: string }}

@@ -1,5 +1,8 @@
-// The requests for a frontend that posts its whole list of messages. conversation/posted-messages-plan.js decides what
-// such a list means, without any I/O. This module reads what that plan needs, and cancels the runs that it replaces.
+// Some frontends post their whole list of messages with each request. conversation/posted-messages-plan.js compares
+// such a list with the thread, and returns a plan: which messages stay, which are new, and which runs are replaced. It
+// does no I/O. This module reads what the plan needs, and cancels the runs that the plan replaces.
+//
+// A `Version` is a branch of the thread, together with its messages in the format of the list (`logged`).
 import { findBranch } from "../cluster/branches.js";
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readBranch, readThread } from "../cluster/history.js";
@@ -101,9 +104,10 @@ async function shownBranch(nodes, thread, newest, runId) {
 }
 
 /**
- * Cancels the queued runs that an edit replaces. First it sends the edit in a form that a busy thread rejects. So a
- * repeated key returns its run, and an invalid request fails, before anything is cancelled. It resolves with the id of
- * that run if there is one. Otherwise the caller must plan again.
+ * Cancels the queued runs that an edit replaces, and resolves with undefined. The caller must then plan again.
+ *
+ * Nothing must be cancelled for an invalid request, or for a retry whose run exists already. So this first sends the
+ * edit with `onBusy: "reject"`. If that returns a run instead of `thread_busy`, this resolves with the run's id.
  * @param {Thread} thread
  * @param {Queued[]} replaced
  * @param {{ ask: (options: AskOptions) => Promise<string>, cancel: (runId: string) => Promise<unknown> }} requests

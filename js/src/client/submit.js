@@ -1,6 +1,10 @@
 // Implements `submit`, for a frontend that posts its whole conversation as a list of AG-UI messages. It compares the
 // list with the thread, and creates the run for what is new or edited. conversation/posted-messages-plan.js has the
 // rules.
+//
+// A request with decisions on interrupts goes to `sendDecisions`. Any other request gets a plan, with one of four
+// outcomes: it repeats an existing run, it adds to the thread (`append`), it edits a queued message (`editQueued`), or
+// it replaces earlier turns on a new branch (`replace`).
 import { branchPointAfter, branchPointFor } from "../cluster/branches.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { listOf } from "../conversation/posted-ag-ui-messages.js";

@@ -1,22 +1,25 @@
-// Decides from the model calls of earlier runs which attachments a model has rejected. Providers have no common error
-// code for that, so this module guesses from the status and the text of each error. The Python package has the same
-// rules:
+// A provider can reject a prompt because of one attachment, such as a damaged image. This module decides, from the
+// model calls of earlier runs, which attachments later prompts must leave out. Providers have no common error code for
+// this, so it guesses from the status and the text of each error. The Python package has the same rules:
 //
-// 1. Each rejected prompt counts against its most likely attachments, and a reply clears the count. After one to four
-// failures, prompts leave them out. While the failures go on, the next likely ones follow.
-// 2. That is final if the error names an attachment, and no longer comes without it. Otherwise the attachment comes
-// back after two runs with replies, for a last try.
-// 3. If a prompt without any attachments fails in the same way, they come back at once.
+// 1. Each rejected prompt counts as a failure of its most likely attachments (the suspects), and a reply resets the
+//    count. After one to four failures, prompts leave the attachment out. If prompts still fail, the next most likely
+//    attachments are left out, too.
+// 2. An attachment stays out for good if the error blamed an attachment, and has stopped since. Otherwise the
+//    attachment is sent again after two runs with replies, as a last try.
+// 3. If a prompt without any attachments fails with the same error, they were not the cause, and are sent again at
+// once.
 /** @import { Json } from "../types.js" */
 
 /**
  * @typedef {Object} Call how a model call has ended. Copies of the package share these objects through a cache
- * @property {string[] | undefined} names of the attachments of its prompt. Records of earlier versions have none
- * @property {string[]} models for which it counts, first the one that was called. Without any, it counts for all
+ * @property {string[] | undefined} names short hashes of its prompt's attachments. Records of earlier versions have
+ *   none
+ * @property {string[]} models the models for which the outcome counts, first the called one. Empty means all models
  * @property {number} status of its error, if that has one
  * @property {string} blames what its error blames: a name from `blamePatterns`, or "" if no attachment can be the cause
  * @property {string} text of its error
- * @property {string} reason that text without numbers and ids
+ * @property {string} reason that text without numbers and ids, so that two errors can be compared
  * @property {boolean} isAnswered whether the model has replied
  * @property {boolean} [isOther] it is the failure of another step or of the agent, which may have called a model
  */
@@ -80,9 +83,11 @@ const blamePatterns = [
 export function callOf(record) {
   const { name, message, members, status = members?.statusCode } = record.cause ?? {};
   const text = String(message).slice(0, 2000);
-  // The AI SDK has failed to download a file. That record has the mark of the call before, so it does not count.
+  // The AI SDK has failed to download a file. That record lists the attachments of the previous call, so ignore the
+  // list.
   const isDownload = name === "AI_DownloadError";
-  // The mark is what `markOf` has returned. If the value is a list of TanStack AI's chunks, it is in the first one.
+  // The mark has the fields that list the prompt's attachments (`markOf` in rejected-attachments.js). It is in the
+  // step's value, in the first chunk of a value of TanStack AI, or else in the record itself.
   const mark = isDownload ? {} : [record.value ?? record].flat()[0];
   const names = Array.isArray(mark?.attachments) ? mark.attachments : undefined;
   return {
@@ -248,6 +253,8 @@ export class AttachmentVerdicts {
         if (rejection.replies === repliesBeforeLastTry && !rejection.isFinal) {
           Object.assign(file, { rejection: undefined, isLastTry: true });
         }
+        // The error persists without this file. Either no attachment is the cause (rule 3), or the rejection is less
+        // certain.
       } else if (rejection.replies === 0) {
         if (this.#unrelatedReasons.length > 0 && suspects.length === 0) {
           Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
@@ -293,8 +300,9 @@ function isQuoted(file, { text }) {
 }
 
 /**
- * Returns a function that tells whether the prompt of a call had an attachment. A library can download or convert a
- * file, which changes its name. So unknown names stand for the last attachments that no call names.
+ * Returns a function that tells whether the prompt of a call had an attachment. Records list attachments by name, which
+ * is a hash of the content. A library can download or convert a file, which changes that hash. So the names that match
+ * no file are paired, from the end, with the files that no record names.
  * @param {Call[]} calls
  * @param {File[]} files
  */

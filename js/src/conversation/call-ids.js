@@ -16,9 +16,8 @@ const maxIdBytes = 1000;
 export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
 
 /**
- * Returns a promise of a short id for an id that is too long, or else undefined. The log and the framework get the
- * short one. LiteLLM puts the thought signature of Gemini into an id, so the call must keep the original for later
- * prompts.
+ * Returns a promise of a short id for an id that is too long for the log, or else undefined. The caller must keep the
+ * original for later prompts, because it can carry data: LiteLLM puts Gemini's thought signature into it.
  * @param {unknown} id
  */
 export const shortIdOf = (id) =>
@@ -41,9 +40,11 @@ export function openCallIds(messages, settled = []) {
 }
 
 /**
- * Returns two functions that give the calls and the results of one prompt their ids, in the order of the prompt.
- * Some providers use an id again. The transcript then adds something to it, but the framework of the same run does not.
- * So the ids must depend on nothing but the prompt so far, or a later prompt would not begin with the earlier one.
+ * Returns two functions that give the tool calls and the results of one prompt unique ids. Call them in prompt order.
+ *
+ * If a provider reuses an id, the call has a suffix in the transcript, but not in the framework's memory during the run
+ * that made it. The same call would then have different ids in two prompts, and the later prompt would not begin with
+ * the earlier one. So the suffixes are removed, and repeated ids are numbered anew: `a`, `a--2`, `a--3`.
  */
 export function numberedCalls() {
   /**

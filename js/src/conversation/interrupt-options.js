@@ -7,8 +7,7 @@ import { openCallIds } from "./call-ids.js";
 
 /**
  * @typedef {import("../../index.js").History["interrupts"][number]} InterruptEntry an interrupt with its run, status
- *   and
- *   decision
+ *   and decision
  */
 
 const needsKey = "runlog.needs";
@@ -73,7 +72,8 @@ export const decisionsIn = (input) => (Array.isArray(input?.resume) ? input.resu
 export const approves = (payload) => payload === true || payload?.approved === true;
 
 /**
- * Reports whether no tool may run after a decision. Forms and databases turn `false` into the other values.
+ * Reports whether a decision is a denial. Forms and databases can turn `false` into null, 0, "" or "false", so those
+ * values count, too.
  * @param {any} payload
  */
 export const denies = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);

@@ -3,6 +3,15 @@
 //
 // `submit` and the adapter of the AI SDK both follow these rules. The module reads and writes nothing:
 // client/posted-messages.js does that. All ids are those of the cluster.
+//
+// The difficulty: if a list lacks logged messages, the user may have removed them, or the tab may only be behind other
+// tabs. Up to three branches of the thread help to tell:
+//   - `newest`: the thread's current branch.
+//   - `shown`: the branch of the last run that this frontend has received.
+//   - `followed`: the branch that contains the last of the list's earlier messages.
+//
+// `planOf` is the entry point. `cutOf` decides which logged messages stay, and `planQueue` which queued runs are
+// replaced.
 import { asSent, findCall } from "./call-ids.js";
 /** @import { Branch, Json, Thread } from "../types.js" */
 
@@ -17,21 +26,22 @@ import { asSent, findCall } from "./call-ids.js";
  * @property {Json[]} earlier the messages before them
  * @property {Json[]} [resume]
  * @property {string} [shownRunId] the last run that the frontend has got
- * @property {(queued: Json) => "same" | "edited" | "resent"} compare tells how the last message differs from its AG-UI
- *   message in the queue
+ * @property {(queued: Json) => "same" | "edited" | "resent"} compare compares the last message with its copy in the
+ *   queue. "resent" means the same content, but another id for the reply
  * @property {(logged: Json[]) => number | undefined} endIn returns the index after the end of `earlier`, if these
  *   messages have that end
  * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns its AG-UI tool messages
  *   for open calls
- * @property {() => Json[]} [oldChat] returns what an empty thread gets of `earlier`
+ * @property {() => Json[]} [oldChat] returns the messages of `earlier` that an empty thread imports
  */
 
 /**
  * @typedef {Object} Rules the intended differences between frontends
- * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed. A
- *   tab can also be behind others
- * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open calls of an ended
- *   reply, or only for those left to it
+ * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed.
+ *   "ifShown" removes them only if this frontend has received them
+ * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open tool calls of an
+ *   ended
+ *   reply, or only for the calls that the agent has left to the frontend
  * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
  */
 
@@ -158,7 +168,7 @@ function firstRemovedMessageId({ earlier, sending, shownRunId }, { thread, newes
 }
 
 /**
- * Returns the branch that a list continues, and the conversation before its new messages.
+ * Returns the branch that a list continues (`parent`), and the messages that stay before its new ones (`kept`).
  * @template {Version} V
  * @param {List} list
  * @param {ThreadState<V>} state
@@ -175,8 +185,8 @@ function cutOf(list, state, rules) {
 }
 
 /**
- * Returns the index of the message that the user has reworded, or wants another reply to. A request that cancels an
- * interrupt also ends with a logged message, if the agent has said nothing since.
+ * Returns the index of the logged message that the user has reworded, or whose reply is to be regenerated. A list that
+ * ends with an unchanged logged message means a regeneration, unless it only cancels an interrupt and has no reply yet.
  * @param {Json[]} messages
  * @param {List} list
  */
@@ -192,7 +202,8 @@ function editIndexIn(messages, { sending, resume }) {
 }
 
 /**
- * Finds the turn to which the user has gone back. It finds none for a tab that is only behind others.
+ * If the user has gone back to an earlier turn, returns its branch (`parent`) and the index after it (`end`). It
+ * returns undefined for a tab that is only behind other tabs.
  * @template {Version} V
  * @param {List} list
  * @param {ThreadState<V>} state
@@ -219,8 +230,8 @@ function returnPointOf(list, state, { removesTurns }) {
 }
 
 /**
- * Reports whether a list lacks at most the last reply, and that reply stays. The tab may have lost its connection,
- * and a model that forgets a call would make it again.
+ * Reports whether the frontend has only missed the last reply, for example after a lost connection, and has not removed
+ * it. A reply with tool calls always counts as missed, because a model that forgets a call would make it again.
  * @param {List} list
  * @param {Version} shown
  * @param {ThreadState} known
@@ -249,8 +260,8 @@ export function turnIn(messages, userMessage) {
 }
 
 /**
- * Reports whether the frontend may give an open call its result. A call is also open while its host works on it, or was
- * cut off.
+ * Reports whether the frontend may send the result of a tool call that has none. Not every such call is the frontend's:
+ * a host may still be running it, or may have been cut off.
  * @param {Json} result
  * @param {Version} parent
  * @param {ThreadState} known

@@ -2,6 +2,9 @@
 // fail, too. This module finds such attachments in the step records of earlier runs, and replaces them in prompts with
 // a short text, the note. attachment-verdicts.js has the rules. The Python package does the same.
 //
+// It has three parts. `markOf` lists a prompt's attachments for the step record, by "names" that are short hashes of
+// their content. `readRejected` reads those records in a later run. `withNotes` replaces the rejected attachments.
+//
 // After an unclear error, such as "Bad request", the model gets the file once more when it has replied to two turns
 // without it. The error of an agent's own step counts for all models. It must name an attachment, and have the status
 // 400, 413, 415 or 422.
@@ -103,8 +106,9 @@ const attachmentNameOf = async (part) => (await digest(sampleOf(part))).slice(0,
  * Returns the fields of a model step's record that name the attachments of its prompt.
  * @param {unknown} prompt
  * @param {string | undefined} model that gets the prompt
- * @param {Set<string>} [expected] the models for which the run has read histories. If it calls another model, that one
- *   gets their notes, so the call counts for them, too
+ * @param {Set<string>} [expected] the models for which the run has read its history. If the run calls another model,
+ *   that
+ *   model gets a history that was prepared for these, so the outcome counts for them, too
  */
 export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
@@ -182,14 +186,15 @@ async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
     }
     if (end < 0 && hasSummary(messages)) break; // the summary covers this run and the older ones
     if (end < 0 || end >= newest) continue; // a retry gets the prompt of the run that has failed
-    runs.unshift({ made: allCalls, calls, end });
+    runs.unshift({ allCalls, calls, end });
     const names = verdicts.files
       .filter(({ at }) => at <= end)
       .map(({ name }) => name)
       .join();
+    // Older runs cannot matter if there were no attachments yet, or if this run has worked with all of them.
     if (!names || (allReplied && calls.some((call) => call.names?.join() === names))) break;
   }
-  for (const { made: allCalls, calls, end } of runs) verdicts.applyRun(allCalls, calls, end);
+  for (const { allCalls, calls, end } of runs) verdicts.applyRun(allCalls, calls, end);
 }
 
 /**
