@@ -57,13 +57,8 @@ export async function withRealApprovals(messages, runId, readHistory, needsResum
     );
     if (!needsResumeForAll && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
     const entry = relevantInterrupts.find(({ interruptId }) => interruptId === approvalId);
-    return (
-      requests.length === 1 &&
-      entry !== undefined &&
-      isAboutCall(entry) &&
-      isApprovedBy(entry, runId) &&
-      approvedCalls.some(({ interrupt }) => interrupt.id === approvalId)
-    );
+    if (requests.length !== 1 || entry === undefined || !isAboutCall(entry)) return false;
+    return isApprovedBy(entry, runId) && approvedCalls.some(({ interrupt }) => interrupt.id === approvalId);
   };
   const content = last.content.map((/** @type {any} */ part) =>
     isYes(part) && (denies(part) || !isReal(part))

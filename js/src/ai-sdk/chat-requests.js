@@ -266,8 +266,7 @@ export class ChatRequests {
    * @param {object} options
    * @param {MessageBaseline} options.given the baseline of the chat that reads the reply
    * @param {Request[]} [options.earlier] the requests that must end first. Even an error of this request waits for
-   *   them,
-   *   because their replies would hide it
+   *   them, because their replies would hide it
    * @param {boolean} [options.replays] whether the chat builds the reply from its start, and so needs its earlier parts
    * @param {boolean} [options.isShown] whether the chat already has the history before the reply, and needs no refresh
    */

@@ -73,10 +73,11 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const short = await readBranch(nodes, thread, { runId: branchPoint?.parentRunId, summarized: true });
   const summary = short.messages.find(({ metadata }) => metadata?.[summaryType]);
   if (!summary) return [];
-  const { before } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
+  const { before: cutId } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
+  // The cut names an AG-UI message, but rows have the ids of UI messages. So find the UI message that contains it.
   const sourced = [...sourcedMessages(branch)];
   const ids = sourced.map(([{ id }]) => id);
-  const cutIndex = sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before));
+  const cutIndex = sourced.findIndex(([, sources]) => sources.some(({ id }) => id === cutId));
   const cut = Math.max(0, cutIndex);
   const older = new Set(ids.slice(0, cut));
   const newer = new Set(ids.slice(cut));
@@ -127,7 +128,8 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
     all.slice(start, endOfKept).some((message) => added.has(message)) &&
     bytesOf((await rewrite.to(withRowsFrom(start))).messages) <= room;
   const wanted = withRowsFrom(beginsBranch ? start : Math.max(start, endOfKept));
-  return mayBranch && (beginsBranch || kept.length === 1) ? withoutRestOfReply(wanted, kept, rows) : wanted;
+  const mayRemoveFirst = mayBranch && (beginsBranch || kept.length === 1);
+  return mayRemoveFirst ? withoutRestOfReply(wanted, kept, rows) : wanted;
 }
 
 /**

@@ -59,11 +59,7 @@ export async function invoke(run, agent, given = {}) {
   } = given;
   const loop = new AgentLoop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
-  if (typeof agent !== "function" && !(agent?.settings && agent.stream))
-    throw new TypeError("invoke: give streamText or a ToolLoopAgent");
-  if (typeof agent !== "function" && !agent.version)
-    throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
-  if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
+  checkAgent(agent);
   rejectMistakes("invoke of the AI SDK", given);
   rejectUnrecordedOptions(options);
   if (loop.scope.isStopped) await loop.scope.ready();
@@ -122,6 +118,7 @@ export async function invoke(run, agent, given = {}) {
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
 
+    // Run the loop, with the approvers' edits applied, and with each model call and tool call as a step.
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
     const allowsUntrusted = flagOf("allowUntrustedEdits", allowUntrustedEdits);
     const edits = new EditedCalls(runSteps.approved, history, allowsUntrusted);
@@ -142,6 +139,19 @@ export async function invoke(run, agent, given = {}) {
     loop.steps.close();
     releaseRun();
   }
+}
+
+/**
+ * Throws unless the agent is `streamText` or a ToolLoopAgent of a supported version.
+ * @param {any} agent
+ */
+function checkAgent(agent) {
+  if (typeof agent !== "function") {
+    if (!agent?.settings || !agent.stream) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
+    if (!agent.version)
+      throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
+  }
+  if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
 }
 
 /**

@@ -13,9 +13,8 @@ import { marked, outputMetadata } from "./event-metadata.js";
 /**
  * @typedef {Object} Recorded the value of the step of a model call
  * @property {any[]} parts the stream parts, with joined deltas. A file or a tool result can be large, so it is not
- *   stored
- *   twice. Its part has only the format ("text", "json", "url" or "data") instead of the content, and in `event` the
- *   index of the step's event that has the content
+ *   stored twice. Its part has only the format ("text", "json", "url" or "data") instead of the content, and in `event`
+ *   the index of the step's event that has the content
  * @property {Record<string, { parentMessageId: string, metadata: any }>} calls each tool call's message and mark, by id
  */
 
@@ -213,7 +212,8 @@ function isCutOff({ finishReason, usage }, provider) {
   const { unified = finishReason, raw } = finishReason ?? {};
   if (unified === "interrupted") return true;
   const hasNoReason = unified === "unknown" || (finishReason?.unified === "other" && !raw);
-  const hasOutputTokens = usage?.outputTokens?.total ?? usage?.outputTokens > 0;
+  const outputTokens = usage?.outputTokens; // an object with `total`, or a plain number in older packages
+  const hasOutputTokens = outputTokens?.total ?? outputTokens > 0;
   return hasNoReason && (provider.startsWith("google") || !hasOutputTokens);
 }
 

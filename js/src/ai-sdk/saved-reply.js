@@ -71,13 +71,14 @@ async function replyAfterRun(log, thread, runId) {
   // Only the runs of this reply count, because retention can purge earlier ones between two versions.
   let first = runIds.length - 1;
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
+  const runsOfReply = runIds.length - first;
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = turns.findLast(({ role }) => role === "user")?.id;
   const copied = turns
     .slice(-2)
     .flatMap((turn) => sources.get(turn))
     .findLast((source) => markOf(source).rowVersion !== undefined);
-  const version = (markOf(copied).rowVersion ?? 0) + runIds.length - first;
+  const version = (markOf(copied).rowVersion ?? 0) + runsOfReply;
   return { row: { message, questionId, version, startedAt }, turns, sources, runBefore: runIds[first - 1] };
 }
 

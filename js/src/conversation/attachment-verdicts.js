@@ -66,6 +66,7 @@ const blamePatterns = [
   ["unknown", /timeout while|timed out/i], // OpenAI and Gemini respond with 400 if a good link is slow
   [
     "attachment",
+    // A whole word for a file, such as "image", "invalid_image_url" or "files", but not within a path or a longer name.
     /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i,
   ],
   ["size", /too (long|large)|context.(length|window)|token count|payload size/i],
@@ -248,6 +249,7 @@ export class AttachmentVerdicts {
       if (!rejection) continue;
       const errorPersists = reasons.includes(rejection.reason);
       if (!errorPersists) {
+        // Rule 2: count the runs that work without the file, up to its last try.
         if (!hasReplied) continue;
         rejection.replies++;
         if (rejection.replies === repliesBeforeLastTry && !rejection.isFinal) {

@@ -40,8 +40,7 @@ import { asSent, findCall } from "./call-ids.js";
  * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed.
  *   "ifShown" removes them only if this frontend has received them
  * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open tool calls of an
- *   ended
- *   reply, or only for the calls that the agent has left to the frontend
+ *   ended reply, or only for the calls that the agent has left to the frontend
  * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
  */
 

@@ -107,8 +107,7 @@ const attachmentNameOf = async (part) => (await digest(sampleOf(part))).slice(0,
  * @param {unknown} prompt
  * @param {string | undefined} model that gets the prompt
  * @param {Set<string>} [expected] the models for which the run has read its history. If the run calls another model,
- *   that
- *   model gets a history that was prepared for these, so the outcome counts for them, too
+ *   that model gets a history that was prepared for these, so the outcome counts for them, too
  */
 export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
