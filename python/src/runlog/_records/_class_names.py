@@ -1,4 +1,7 @@
-"""The names under which records store classes. A name never makes this process import anything."""
+"""Converts between a class and the name under which a step record stores it, such as `shop.models:Order`.
+
+A stored name is data from the log. So the lookup searches only the classes that are loaded, and imports nothing.
+"""
 
 import sys
 from typing import Any
@@ -10,14 +13,15 @@ def class_name(cls: type) -> str:
 
 
 def loaded_class(name: str, base: type = object) -> type | None:
-    """Returns the subclass of `base` with a name, if this process has it."""
+    """Returns the subclass of `base` that has this `class_name`, or None if this process has not loaded it."""
     module, _, qualified = name.partition(":")
     found: Any = sys.modules.get(module)
     for part in qualified.split("."):
         found = getattr(found, "__dict__", {}).get(part)
     if isinstance(found, type):
         return found if issubclass(found, base) else None
-    # A function has defined the class, maybe once for each of its calls. Python lists the newest subclass last.
+    # A class that was defined inside a function is not an attribute of its module, so search all subclasses of `base`.
+    # Each call of that function defines the class again. Python lists the newest subclass last, and that one wins.
     classes: list[type] = [base]
     seen: set[int] = set()
     for cls in classes:

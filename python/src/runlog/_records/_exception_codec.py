@@ -1,10 +1,14 @@
-"""Encodes an exception as the `cause` of a step record, and recreates it from that on another host.
+"""Encodes an exception as JSON, and recreates the exception from that JSON on another host.
 
-All languages know `name`, `message`, `code`, `status`, and `refusal`: a text of runlog itself, which readers may see.
-`public` has the `code` and the `message` of a PublicError.
-Python adds `class`, `bases`, `args`, `attributes`, and the `exceptions` of a group.
+A new host does not run a failed step again, but its agent must get the same error. So the record of the step stores
+the exception in its field `cause`, which has these fields:
 
-A host calls no constructor of a class that a record names, only that of its built-in base.
+- `name`, `message`, `code`, `status`: all languages write and read these.
+- `refusal`: an error message of runlog itself, which readers of the run may see.
+- `public`: the `code` and the `message` of a PublicError. `_failures.py` adds this field.
+- `class`, `bases`, `args`, `attributes`, and the `exceptions` of a group: only Python has these.
+
+Decoding never calls the constructor of a user's class, only the constructor of its built-in base class.
 """
 
 import contextlib
@@ -19,27 +23,29 @@ from ._class_names import class_name, loaded_class
 
 MAX_TEXT_BYTES = 32 << 10
 
-_MAX_VALUE_CHARACTERS = 2000  # of the `args`, and of each attribute: of a text, or else of the JSON
+# The size limit for `args` and for each attribute: the length of a string, or else of the value's JSON.
+_MAX_VALUE_CHARACTERS = 2000
 _MAX_ATTRIBUTES = 32
 _MAX_EXCEPTIONS = 10  # in a group and the groups inside it
 _GROUP_MODULES = ("builtins", "exceptiongroup")
 
 
 def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
-    """Returns what a record keeps of an exception. `room` is how many exceptions that may include.
+    """Encodes an exception. `room` is the most exceptions that the result may contain, including this one.
 
     A group with only one exception gets the `code` and `status` of that exception.
     """
     error = original_of(error)
-    cls, inside = type(error), exceptions_in(error)[: room - 1]
-    inner_causes = [cause_of(one, (room - 1) // len(inside)) for one in inside]
-    only = inner_causes[0] if len(inner_causes) == 1 else {}
+    cls = type(error)
+    inner_errors = exceptions_in(error)[: room - 1]
+    inner_causes = [cause_of(inner, (room - 1) // len(inner_errors)) for inner in inner_errors]
+    sole_inner_cause = inner_causes[0] if len(inner_causes) == 1 else {}
     bases = [base for base in cls.__mro__[1:] if issubclass(base, BaseException)]
     cause = {
         "name": cut(cls.__name__),
         "message": cut(message_of(error)),
-        "code": only.get("code", _code_of(error)),
-        "status": only.get("status", _status_of(error)),
+        "code": sole_inner_cause.get("code", _code_of(error)),
+        "status": sole_inner_cause.get("status", _status_of(error)),
         "refusal": cut(error.detail) if isinstance(error, RunlogError) and error.code == "too_large" else None,
         "class": class_name(cls),
         "bases": None if cls.__module__ == "builtins" else [class_name(base) for base in bases],
@@ -51,7 +57,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
 
 
 def exception_of(cause: JsonObject) -> BaseException:
-    """Makes an exception again. For a class that this process lacks, it makes a subclass of the nearest base."""
+    """Decodes an exception. If this process lacks its class, the result is of a new subclass of the nearest base."""
     names = [cause.get("class") or f"builtins:{cause['name']}", *(cause.get("bases") or ()), "builtins:Exception"]
     for name in names:
         with contextlib.suppress(Exception):  # for example, the class belongs to a C extension
@@ -61,7 +67,7 @@ def exception_of(cause: JsonObject) -> BaseException:
 
 
 def cut(text: str) -> str:
-    """Returns the start of a text that fits into a record."""
+    """Truncates a string to MAX_TEXT_BYTES, so that it fits into a record."""
     return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
 
 
@@ -95,9 +101,11 @@ def _instance(cls: Any, cause: JsonObject) -> BaseException:
 
 
 def _args_of(error: BaseException) -> list[Any] | None:
-    """The `args` of an OSError lack the name of its file."""
-    args = [*(OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args)]
-    args = args[:1] if exceptions_in(error) else args
+    """Returns the constructor arguments of an exception, or None if they are not small JSON."""
+    # The `args` of an OSError lack its file name. The arguments that it gives to pickle include that name.
+    args = list(OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args)
+    if exceptions_in(error):
+        args = args[:1]  # only the message of a group: its exceptions have their own field
     return args if _is_small_json(args) else None
 
 
@@ -109,6 +117,7 @@ def _attributes_of(error: BaseException) -> JsonObject:
 
 
 def _is_small_json(value: object) -> bool:
+    """Returns whether a value is within the size limit, and is unchanged after a round trip through JSON."""
     try:
         return len(as_text(value)) <= _MAX_VALUE_CHARACTERS and bool(json.loads(to_bytes(value)) == value)
     except Exception:
@@ -123,6 +132,7 @@ def _code_of(error: BaseException) -> str | float | None:
 
 
 def _status_of(error: BaseException) -> int | None:
+    """Returns the HTTP status of an exception or of its `response`, as HTTP libraries provide it."""
     for owner in (error, _attribute(error, "response")):
         for name in ("status", "status_code"):
             status = _attribute(owner, name)
@@ -138,6 +148,6 @@ def _is_number(value: Any) -> bool:
 def _attribute(owner: object, name: str) -> Any:
     try:
         value = getattr(owner, name, None)
-    except Exception:  # it is a property
+    except Exception:  # a property can raise anything
         return None
     return value.value if isinstance(value, enum.Enum) else value

@@ -1,4 +1,12 @@
-"""What step records say about failures, and the errors that agents get from these records."""
+"""Converts between exceptions and the records of failed steps.
+
+When the function of a step raises, the host stores the exception in the step's record (the `*_fields` functions). The
+agent then gets a StepFailed that is built from that record (`error_of`), so it gets the same error on each host.
+
+That error can propagate, and fail an outer step or the whole run. Their records must name the original failure. So
+this module tags exceptions with hidden attributes, and later searches the chain of causes for these tags.
+In this file, a "stored cause" is an exception as JSON: see `_exception_codec.py`.
+"""
 
 import traceback
 from collections.abc import Iterator
@@ -18,10 +26,15 @@ from .._errors import (
 from .._events import INTERRUPTED, TIMED_OUT
 from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
-_MAX_BY = 100  # step names in the field `by` of a record
-_STEP = "_runlog_step"  # an attribute of an exception: the run and the name of the step that has failed with it
-_STORED = "_runlog_stored"  # an attribute of a StepFailed: the `cause`, `code` and `runId` of its record
-_PUBLIC = "_runlog_public"  # an attribute of a StepFailed and of its `__cause__`: the `public` of the stored cause
+_MAX_BY = 100  # the most step names in the field `by`, which lists the failed steps that have caused a failure
+
+# The names of the hidden attributes.
+# On any exception with which a step has failed: the tuple (run id, step name).
+_STEP = "_runlog_step"
+# On a StepFailed: a dict with the `cause`, `code` and `runId` of the step's record.
+_STORED = "_runlog_stored"
+# On a StepFailed and on its `__cause__`: the `code` and `message` of a PublicError in the stored cause, or None.
+_PUBLIC = "_runlog_public"
 
 
 def attempt_fields(error: BaseException) -> JsonObject:
@@ -31,8 +44,14 @@ def attempt_fields(error: BaseException) -> JsonObject:
 
 def error_fields(error: BaseException, run_id: str) -> JsonObject:
     """Returns what the record of a failed step says about its exception."""
+    # The error of an inner step passes its stored cause on. Any other exception is encoded now.
     stored: JsonObject = vars(error).get(_STORED) or {"cause": cause_of(error)}
-    return attempt_fields(error) | stored | {"cause": _with_public(stored["cause"], error)} | _by(error, run_id)
+    return {
+        **attempt_fields(error),
+        **stored,
+        "cause": _with_public(stored["cause"], error),
+        **_by_field(error, run_id),
+    }
 
 
 def unstored_fields(error: BaseException) -> JsonObject:
@@ -43,7 +62,7 @@ def unstored_fields(error: BaseException) -> JsonObject:
 def is_unstored(record: JsonObject) -> bool:
     """Returns whether the step's own function has returned a value that could not be stored.
 
-    A step around it, or the call of a child, only inherits the error code.
+    An outer step (its record has `by`) and the call of a child run (`runId`) only inherit that error code.
     """
     return record.get("code") == RESULT_NOT_STORED and "by" not in record and "runId" not in record
 
@@ -56,7 +75,10 @@ def timeout_error(name: str, seconds: float) -> TimeoutError:
 
 
 def timeout_fields(error: TimeoutError, *, repeat: bool) -> JsonObject:
-    """Returns the fields for the record of a step that has timed out. Its function may still have its effect."""
+    """Returns the record fields of a step that has timed out.
+
+    Its function may still have its effect. So a step that must not repeat counts as interrupted, and not as failed.
+    """
     outcome: JsonObject = {"error": str(error), "cause": cause_of(error)} if repeat else {"interrupted": True}
     return outcome | {"code": STEP_TIMEOUT}
 
@@ -67,8 +89,8 @@ def failure_of(error: BaseException, run_id: str) -> JsonObject:
     failure = cause_of(error) | {"stack": _stack_of(error)}
     if cause := _cause_of_step_in(error):
         failure = {name: failure[name] for name in ("name", "message", "stack", "code", "status") if name in failure}
-        failure["cause"] = _with_public(cause, error)  # the caller of a child gets this
-    return {"failure": _with_public(failure, error)} | _by(error, run_id)
+        failure["cause"] = _with_public(cause, error)  # if this run is a child, its caller gets this cause
+    return {"failure": _with_public(failure, error)} | _by_field(error, run_id)
 
 
 def public_in(error: BaseException) -> JsonObject | None:
@@ -85,7 +107,7 @@ def public_in(error: BaseException) -> JsonObject | None:
 
 
 def refusal_in(error: BaseException) -> str | None:
-    """Returns the text with which runlog itself has made an agent fail, also in a step or in a child."""
+    """Returns runlog's own error message, if runlog has rejected a value as too large, also in a step or a child."""
     return (_cause_of_step_in(error) or cause_of(error)).get("refusal")
 
 
@@ -95,7 +117,10 @@ def failed_result(record: JsonObject) -> str:
 
 
 def error_of(record: JsonObject, run_id: str, raised: BaseException | None = None) -> StepFailed:
-    """Returns the error of a failed or interrupted step. `raised` is the exception, if the function has run here."""
+    """Builds the error that the agent gets for a failed or interrupted step.
+
+    `raised` is the original exception, if the function has run on this host. Otherwise it is decoded from the record.
+    """
     name = record["step"]
     stored = {field: record[field] for field in ("code", "runId") if record.get(field)}
     if record.get("interrupted"):
@@ -128,6 +153,7 @@ def has_failed_a_step(error: BaseException) -> bool:
 
 
 def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
+    """Returns a stored cause whose field `public` describes the PublicError in `error`, or is absent without one."""
     private = {name: value for name, value in cause.items() if name != "public"}
     if public := public_in(error):
         return private | {"public": public}
@@ -135,11 +161,12 @@ def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
 
 
 def _cause_of_step_in(error: BaseException) -> JsonObject | None:
+    """Returns the stored cause of the first failed step in an exception's chain."""
     return next((vars(one)[_STORED]["cause"] for one in _tree_of(error) if _STORED in vars(one)), None)
 
 
 def _stored_cause(record: JsonObject) -> JsonObject:
-    """Earlier versions have stored only the text."""
+    """Returns the `cause` of a record. For a record of an earlier version, it parses `error`: "ValueError: text"."""
     cause = record.get("cause")
     if isinstance(cause, dict) and isinstance(cause.get("name"), str) and isinstance(cause.get("message"), str):
         return cause
@@ -148,7 +175,7 @@ def _stored_cause(record: JsonObject) -> JsonObject:
     return {"name": name, "message": cut(message)} if is_named else {"name": "Error", "message": cut(record["error"])}
 
 
-def _by(error: BaseException, run_id: str) -> JsonObject:
+def _by_field(error: BaseException, run_id: str) -> JsonObject:
     """Returns the field `by`: the steps of this run whose failures have led to an exception."""
     steps = (vars(one)[_STEP] for one in _tree_of(error) if _STEP in vars(one))
     names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_BY]
@@ -156,7 +183,7 @@ def _by(error: BaseException, run_id: str) -> JsonObject:
 
 
 def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[BaseException]:
-    """Yields an exception, its causes and the exceptions in its groups. It stops at the error of a step."""
+    """Yields an exception, its causes and the exceptions in its groups. It does not descend into a step's error."""
     found, seen = [error], {id(error)}
     for one in found:
         yield one
@@ -170,9 +197,10 @@ def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[Ba
 
 
 def _stack_of(error: BaseException) -> str:
-    """A traceback begins with the first cause and ends with the exception. So a long one loses its middle."""
+    """Formats a traceback. A long one loses its middle, so that the first cause and the final exception remain."""
     data = "".join(traceback.format_exception(error)).encode(errors="backslashreplace")
     if len(data) > MAX_TEXT_BYTES:
-        half = MAX_TEXT_BYTES // 2 - 8
-        data = data[:half] + b"\n[...]\n" + data[-half:]
+        marker = b"\n[...]\n"
+        half = MAX_TEXT_BYTES // 2 - 8  # leaves room for the marker
+        data = data[:half] + marker + data[-half:]
     return data.decode(errors="ignore")

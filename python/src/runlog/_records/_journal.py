@@ -1,6 +1,20 @@
-"""The journal: what the earlier hosts of a run have stored, indexed by the names of the steps.
+"""The journal: what the earlier hosts of a run have stored, indexed by step name.
 
-A host reads it once when it gets the run. The replay then looks up each step here.
+A host that takes over a run executes the agent from its start, and skips the finished steps. So it first reads the
+run's events and step records into a Journal (`read_journal`). The replay then looks up each step there.
+
+One field of a step record tells its kind, and holds the step's name:
+
+- `begin`: an attempt has begun.
+- `retry`: an attempt has failed, and another one will follow.
+- `step`: the step has ended. This record is its outcome: a value, an error, or `interrupted`.
+- `cancelled`: the agent has cancelled the step.
+
+A name is a path: `outer#1/inner#2` is the second call of `inner` in the function of `outer`. Its scope prefix is
+`outer#1/`. A step named `tool:…` executes a tool call.
+
+Two kinds of other runs contribute records: the failed runs that this run retries ("retried runs"), and the incomplete
+runs that have resumed the same interrupts ("earlier runs", see `_unfinished_steps.py`).
 """
 
 import math
@@ -8,7 +22,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from .._api_types import JsonObject
+from .._api_types import EventEnvelope, JsonObject
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import StepRecords, read_input, read_other_events, read_step_records
 from .._events import WITHDRAWN
@@ -18,7 +32,8 @@ from ._scope_history import TimedRecord, name_of, scope_of
 from ._shared_texts import with_texts
 from ._unfinished_steps import EarlierStep, EarlierSteps, with_content
 
-# Stand-ins for offsets in the failed runs before a retry. There, the tools count as begun before the calls started.
+# Placeholder offsets for the records and tool calls of retried runs. Both sort before all offsets of this run. The
+# records sort first, so `continue_earlier_tool` does not take such a tool call for a new one.
 _RETRIED_RECORD_OFFSET = -2
 _RETRIED_CALL_OFFSET = -1
 
@@ -30,43 +45,53 @@ _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL
 class Journal:
     """The state of a run at the moment when this host got it."""
 
+    # The input.
     first_input: JsonObject | None = None
     """For a run that resumes an interrupt, or a deferred child: the input with which its work began, if known."""
     first_unset: object = None
     """The fields of `first_input` that were not set."""
     started: JsonObject | None = None
     """The RUN_STARTED event."""
+
+    # The steps.
     scopes: defaultdict[str, list[TimedRecord]] = field(default_factory=lambda: defaultdict(list))
     """The records of the steps in each scope, by the prefix of their names."""
     begun: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step."""
     begins: dict[str, JsonObject] = field(default_factory=dict)
-    """The newest `begin` of each step."""
+    """The newest `begin` record of each step."""
     failures: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step that have ended with a `retry` record."""
     retry_times: dict[str, int] = field(default_factory=dict)
     """When the next attempt is due, for each step that is between two attempts."""
     finished: dict[str, JsonObject] = field(default_factory=dict)
-    """The record of each finished step. That of a tool also has the `content` of its result."""
+    """The outcome of each finished step. The outcome of a tool also has the `content` of its result."""
     cancelled: dict[str, JsonObject] = field(default_factory=dict)
     """The record of each step that the agent has cancelled."""
     has_graph: bool = False
     """Whether the run has records of LangGraph."""
     earlier: EarlierSteps = field(default_factory=EarlierSteps)
+    """The steps of earlier runs, which this run continues."""
+
+    # The messages and tool calls.
     withdrawals: dict[tuple[str, str], JsonObject] = field(default_factory=dict)
-    """For each message and call that is still open, the event that withdraws it."""
+    """For each message and tool call that has no end event, the event that withdraws it. The key is (kind, id)."""
     calls: dict[str, bool] = field(default_factory=dict)
     """For each tool call, whether it has a result."""
     retried_calls: set[str] = field(default_factory=set)
-    """The calls among them that belong to the failed runs before a retry."""
+    """The ids in `calls` that belong to retried runs."""
     has_turns: bool = False
-    """Whether those runs have optional records, and the node has numbered them with a `turn`."""
+    """Whether the node has numbered the optional outcomes (see `is_optional`) with a `turn`, which is their order."""
+
+    # What must not be counted or stored twice.
     usage: list[JsonObject] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
     instruction_digests: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
     published_keys: set[str] = field(default_factory=set)
     """The keys of the events that were stored once, outside steps."""
+
+    # What has happened to the earlier hosts.
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
     cut_offs: int = 0
@@ -74,11 +99,16 @@ class Journal:
     releases_to_wait: int = 0
     """The number of hosts that have released the run because it waited."""
     first_read_at: float = math.inf
-    """The monotonic time at which the first records came."""
-    _closed: Counter[str] = field(default_factory=Counter)  # the attempts that are known to have failed
-    _failed_here: set[str] = field(default_factory=set)  # the inner steps whose error this host has stored
-    _first_begins: dict[str, int] = field(default_factory=dict)  # the offset for each step
-    _first_starts: dict[str, float] = field(default_factory=dict)  # the offset for each tool call
+    """The monotonic time at which the first records arrived. It is the start of the replay."""
+
+    # For each step: the number of its last attempt that is known to have failed.
+    _last_failed_attempts: Counter[str] = field(default_factory=Counter)
+    # The inner steps that have failed on this host, and that the next attempt of their outer step runs again.
+    _failed_here: set[str] = field(default_factory=set)
+    # For each step: the offset of its first `begin`.
+    _first_begins: dict[str, int] = field(default_factory=dict)
+    # For each tool call: the offset of its first TOOL_CALL_START.
+    _first_starts: dict[str, float] = field(default_factory=dict)
 
     @property
     def has_decisions(self) -> bool:
@@ -92,7 +122,6 @@ class Journal:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
                 continue
-            # A tool that has begun there is not the tool of a later call.
             self.add_record(record, _RETRIED_RECORD_OFFSET)
             if stored.get("optional"):
                 record["optional"] = True
@@ -118,7 +147,7 @@ class Journal:
     def add_record(self, record: JsonObject, offset: int | None = None) -> str:
         """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
 
-        A record that was read in this run has an offset.
+        `offset` is None for a record that was not read from the log of this run.
         """
         name = name_of(record)
         if "begin" in record:
@@ -132,26 +161,26 @@ class Journal:
         elif "retry" in record:
             self.failures[name] += 1
             self.retry_times[name] = record.get("until") or 0
-            self._closed[name] = self.begun[name]
+            self._last_failed_attempts[name] = self.begun[name]
             self._reset_inside(f"{name}/")
         elif name:
             self.finished[name] = record
         return name
 
     def add_inner_outcome(self, record: JsonObject) -> None:
-        """Records what this host has stored for a step that it may call again."""
+        """Records the outcome that this host has just stored for an inner step. The outer step may run again."""
         if _is_repeated_by_retry(record):
             self._failed_here.add(record["step"])
         else:
             self.finished[record["step"]] = record
 
     def is_optional(self, name: str) -> bool:
-        """Returns whether a step has an outcome from a failed run that the agent of the retry need not call."""
+        """Returns whether a step has an optional outcome: one from a retried run, which the agent need not request."""
         return name in self.finished and "optional" in self.finished[name]
 
     def is_cut_off(self, name: str) -> bool:
-        """Returns whether nobody knows how the last attempt at a step without an outcome has ended."""
-        return self.begun[name] > self._closed[name]
+        """Returns whether the last attempt at an unfinished step has begun, and no record says how it has ended."""
+        return self.begun[name] > self._last_failed_attempts[name]
 
     def has_ended(self, name: str, attempt: int) -> bool:
         """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
@@ -167,13 +196,14 @@ class Journal:
         """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
 
         The tool's attempts and inner steps then count as those of this run, and they keep their keys. The tool's own
-        outcome is left to the caller. It returns None for a new call: models use ids again.
+        outcome is left to the caller. It returns None if this run has made the tool call itself, because a model can
+        use the id of an earlier tool call again.
         """
         if name in self.earlier.taken:
             return self.earlier.taken[name]
         start = self._first_starts.get(call_id)
-        made_here = start is not None and (name not in self._first_begins or start < self._first_begins[name])
-        if made_here or not (tool := self.earlier.tool(call_id)):
+        is_new_call = start is not None and (name not in self._first_begins or start < self._first_begins[name])
+        if is_new_call or not (tool := self.earlier.tool(call_id)):
             return None
         self.continue_tool(name, tool)
         return tool
@@ -193,9 +223,9 @@ class Journal:
             self.scopes[prefix][:0] = records
 
     def _reset_inside(self, prefix: str) -> None:
-        """Prepares the steps inside a step for its next attempt, which has a new order.
+        """Resets the state of the steps below a scope prefix, for the next attempt of their outer step.
 
-        That attempt reuses the values of inner steps, and repeats those that failed.
+        That attempt has a new replay order. It reuses the values of inner steps, and repeats the steps that failed.
         """
         for scope in [scope for scope in self.scopes if scope.startswith(prefix)]:
             del self.scopes[scope]
@@ -203,19 +233,31 @@ class Journal:
             if name in self._failed_here or _is_repeated_by_retry(self.finished.get(name, {})):
                 self.finished.pop(name, None)
                 self._failed_here.discard(name)
-                self._closed[name] = self.begun[name]
+                self._last_failed_attempts[name] = self.begun[name]
             for by_step in (self.begins, self.cancelled, self.failures, self.retry_times):
                 by_step.pop(name, None)
 
 
+@dataclass
+class _RunEvents:
+    """What the reader of the step records needs from the run's other events."""
+
+    by_offset: dict[int, JsonObject] = field(default_factory=dict)
+    """The events to which a record can refer."""
+    wait_offsets: list[int] = field(default_factory=list)
+    """The offsets at which hosts have released the run to wait."""
+    tail: float = math.inf
+    """The end of the run's log when the events were read."""
+
+
 async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
-    """Reads a run that this host has acquired, unless the response to its claim contains everything."""
+    """Reads a run that this host has acquired. It skips each request whose data came with the claim's response."""
     run_id, claim = held_run.run_id, held_run.claim or {}
     journal = Journal(takeovers=held_run.lease_number - 1)
-    events: dict[int, JsonObject] = {}  # those to which a record can refer, by offset
-    waits: list[int] = []  # the offsets at which hosts have released the run to wait
-    tail: float = math.inf
-    if claim.get("tail") == 1 and claim.get("input") is not None:
+
+    has_only_run_started = claim.get("tail") == 1 and claim.get("input") is not None
+    if has_only_run_started:
+        events = _RunEvents()
         journal.started = {
             "type": "RUN_STARTED",
             "threadId": held_run.thread_id,
@@ -224,63 +266,92 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
         }
     else:
         envelopes, tail = await read_other_events(nodes, run_id)
-        for envelope in envelopes:
-            offset, event = envelope["offset"], envelope["event"]
-            if event["type"] == "RUN_STARTED":
-                journal.started = event
-            elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
-                waits.append(offset)
-            elif not event["type"].endswith("_CONTENT"):
-                events[offset] = event
-            journal.add_events([event], offset)
-            _track_open_streams(journal.withdrawals, event)
+        events = _index_events(journal, envelopes, tail)
         if held_run.is_retry and journal.started:
             journal.started["input"] = claim.get("input") or await read_input(nodes, held_run.first_run_id)
 
-    if claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry:
+    has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry
+    if has_no_records:
         read = StepRecords()
     else:
         read = await read_step_records(nodes, run_id, held_run.thread_id, resumes=journal.has_decisions)
-    earlier_records = [stored for step in read.earlier for stored in step.get("records") or ()]
-    for stored in (*read.retried, *earlier_records):
-        held_run.clock.convert(stored["event"])
-    journal.earlier = EarlierSteps(read.earlier)
     journal.first_read_at = read.first_read_at
-    journal.add_retried_runs(read)
-    last_result = -1
-    for offset, its_epoch, time, record in read.rows:
-        if held_run.is_read_only and offset >= tail:  # the run's host has gone on meanwhile
-            break
-        if "clock" in record:
-            held_run.clock.convert(record)
-        if "usage" in record:
-            journal.usage += _tokens_in(record)
-        if "told" in record and "instructions" in record:
-            journal.instruction_digests.add(str(record.get("digest")))
-        if "shown" in record:
-            journal.published_keys.add(str(record["shown"]))
-        if name := journal.add_record(record, offset):
-            journal.scopes[scope_of(name)].append(TimedRecord(record, its_epoch, time))
-        if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
-            journal.takeovers = held_run.lease_number - its_epoch % EPOCHS_PER_CYCLE
-            last_result = offset
-            journal.cut_offs = 0
-            if "emitted" in record or "result" in record:
-                _complete_from_events(record, offset, events)
-        elif record.get("released"):
-            journal.takeovers -= 1
-            if record.get("cutOff") is True:
-                journal.cut_offs += 1
-    journal.releases_to_wait = len(waits)
-    journal.takeovers -= sum(offset > last_result for offset in waits)
+    _index_records_of_other_runs(journal, held_run, read)
+    _index_records_of_this_run(journal, held_run, read, events)
+
     journal.has_graph = any(_is_of_graph(timed.record) for timed in journal.scopes[""])
     if journal.has_graph:
         journal.scopes[""] = _without_graphs(journal.scopes[""])
     return journal
 
 
+def _index_events(journal: Journal, envelopes: Iterable[EventEnvelope], tail: float) -> _RunEvents:
+    """Adds the events that are not step records to the journal."""
+    events = _RunEvents(tail=tail)
+    for envelope in envelopes:
+        offset, event = envelope["offset"], envelope["event"]
+        if event["type"] == "RUN_STARTED":
+            journal.started = event
+        elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
+            events.wait_offsets.append(offset)
+        elif not event["type"].endswith("_CONTENT"):
+            events.by_offset[offset] = event
+        journal.add_events([event], offset)
+        _track_open_streams(journal.withdrawals, event)
+    return events
+
+
+def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: StepRecords) -> None:
+    """Adds the records of retried runs and of earlier runs to the journal."""
+    earlier_records = [stored for step in read.earlier for stored in step.get("records") or ()]
+    for stored in (*read.retried, *earlier_records):
+        held_run.clock.convert(stored["event"])
+    journal.earlier = EarlierSteps(read.earlier)
+    journal.add_retried_runs(read)
+
+
+def _index_records_of_this_run(journal: Journal, held_run: HeldRun, read: StepRecords, events: _RunEvents) -> None:
+    """Adds the run's own records to the journal, and counts the hosts that have died since the last progress."""
+    last_progress_offset = -1
+    for offset, epoch, time, record in read.rows:
+        if held_run.is_read_only and offset >= events.tail:  # the run's real host has appended this meanwhile
+            break
+        if "clock" in record:
+            held_run.clock.convert(record)
+        if "usage" in record:
+            journal.usage += _tokens_in(record)
+        if "told" in record and "instructions" in record:  # the instructions that a model has got
+            journal.instruction_digests.add(str(record.get("digest")))
+        if "shown" in record:  # the key of events that were published outside steps
+            journal.published_keys.add(str(record["shown"]))
+        if name := journal.add_record(record, offset):
+            journal.scopes[scope_of(name)].append(TimedRecord(record, epoch, time))
+
+        # An interrupted step is not progress. Otherwise a run that kills its host in each step would never fail.
+        is_progress = "step" in record and not record.get("interrupted")
+        if is_progress:
+            lease_number_of_writer = epoch % EPOCHS_PER_CYCLE
+            journal.takeovers = held_run.lease_number - lease_number_of_writer
+            last_progress_offset = offset
+            journal.cut_offs = 0
+            if "emitted" in record or "result" in record:
+                _complete_from_events(record, offset, events.by_offset)
+        elif record.get("released"):  # this host has given the run up, and has not died
+            journal.takeovers -= 1
+            if record.get("cutOff") is True:
+                journal.cut_offs += 1
+
+    journal.releases_to_wait = len(events.wait_offsets)
+    # A host that has released the run to wait has not died either.
+    journal.takeovers -= sum(offset > last_progress_offset for offset in events.wait_offsets)
+
+
 def _complete_from_events(record: JsonObject, offset: int, events: dict[int, JsonObject]) -> None:
-    """Adds the data that a record does not repeat, because the events right before it contain that data."""
+    """Adds the data that a record omits because the events right before it contain that data.
+
+    The value of a record with `emitted` refers to strings in that many events. A record with `result` belongs to a
+    tool, and its value is the content of the preceding TOOL_CALL_RESULT.
+    """
     before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
     if "emitted" in record:
         record["value"] = with_texts(record["value"], before)
@@ -289,7 +360,11 @@ def _complete_from_events(record: JsonObject, offset: int, events: dict[int, Jso
 
 
 def _tokens_in(record: JsonObject) -> list[JsonObject]:
-    """Earlier versions used `usage` for pairs of an invocation and tokens, and for the tokens of a tool's agents."""
+    """Returns the token counts in a record's `usage`.
+
+    Earlier versions wrote two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
+    old tool record has the tokens of the tool's agents, and is ignored.
+    """
     usage = record.get("usage")
     is_old_tool = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record and "tookMs" not in record
     if not isinstance(usage, list) or (is_old_tool and "graph" not in record):
@@ -299,9 +374,10 @@ def _tokens_in(record: JsonObject) -> list[JsonObject]:
 
 
 def _is_repeated_by_retry(outcome: JsonObject) -> bool:
-    """Returns whether the next attempt of the outer step runs an inner step again. That is so for most errors.
+    """Returns whether the next attempt of the outer step runs an inner step again. It does so after most errors.
 
-    But the error of a tool is the only result of its call, and a function that has returned has had its effect.
+    There are two exceptions. The error of a tool is the final result of its tool call. And a function whose value
+    could not be stored has had its effect.
     """
     is_tool = outcome.get("step", "").rpartition("/")[2].startswith("tool:")
     return "error" in outcome and not is_tool and not is_unstored(outcome)
@@ -312,9 +388,9 @@ def _is_of_graph(record: JsonObject) -> bool:
 
 
 def _without_graphs(records: list[TimedRecord]) -> list[TimedRecord]:
-    """LangGraph continues at its checkpoint, so no host calls the steps of its records and its tools again.
+    """Removes the steps of LangGraph from the replay order, because a graph continues at its checkpoint instead.
 
-    Its tools look like those of `Run.tool`. So these have no order either in a run with a graph.
+    The tools of a graph cannot be told from those of `Run.tool`, so this removes all tools.
     """
     return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
 

@@ -1,7 +1,10 @@
-"""Decides which recorded model calls a new host may leave out.
+"""Decides which recorded model calls a new host may leave out ("drop").
 
-The step of a model call is named after its request. So after a deploy that changes a prompt, the agent calls another
-step than the recorded one. That is no divergence if nothing has used the old reply.
+Normally a new host must repeat each recorded call of a step, or the run fails as diverged. But the step of a model
+call is named after hashes of its request. After a deploy that changes a prompt, the agent therefore calls a step with
+another name. That is harmless if no later step has used the old reply, so the old model call is then dropped.
+
+The field `dropped` of a `begin` record tells later hosts about this.
 """
 
 import itertools
@@ -11,11 +14,12 @@ from collections.abc import Sequence
 from .._api_types import JsonObject
 from ._scope_history import TimedRecord, name_of
 
+# For example: model:0a1b2c3d:4e5f6a7b:8c9d0e1f#1
 _MODEL_CALL = re.compile(r"model(:[0-9a-f]{8}){3,4}#\d+")
 
 
 def is_model_call(name: str) -> bool:
-    """Returns whether a step is a request of the durable transport."""
+    """Returns whether a step is an HTTP request to a model's API, which runlog has made durable."""
     return bool(_MODEL_CALL.fullmatch(name.rpartition("/")[2]))
 
 
@@ -27,21 +31,22 @@ class Replies:
     """
 
     def __init__(self, prefix: str = "", records: Sequence[TimedRecord] = ()) -> None:
+        """`prefix` begins the names of the scope's steps. It is empty for the agent's scope, which drops nothing."""
         contents = [timed.record for timed in records] if prefix else []
         steps = dict.fromkeys(map(name_of, contents))
         self.droppable = set(itertools.takewhile(is_model_call, reversed(steps)))
-        """The calls that this host has not made, and may drop."""
+        """The recorded model calls that this host has not repeated, and may drop."""
         stored: list[str] = next((record["dropped"] for record in reversed(contents) if "dropped" in record), [])
         self.dropped = {prefix + name for name in stored}
-        """The calls that no host needs to make."""
+        """The dropped model calls. No host needs to repeat them."""
         self.has_new_request = False
-        """Whether this host has sent a request that the last host has not."""
+        """Whether this host has sent a request that the previous host has not sent."""
         self._prefix, self._has_called_model = prefix, False
         self._stored = {*self.dropped}
 
     def add_call(self, name: str, *, is_recorded: bool) -> set[str]:
         """Records a model call, and returns the recorded calls that are dropped because of it."""
-        is_new = not is_recorded or name in self.dropped  # as after a rollback
+        is_new = not is_recorded or name in self.dropped  # a rollback of the deploy brings a dropped call back
         self._has_called_model = True
         self.droppable.discard(name)
         self.dropped.discard(name)
@@ -60,5 +65,8 @@ class Replies:
         return {"dropped": sorted(name.removeprefix(self._prefix) for name in self.dropped)}
 
     def acts_on_reply(self, name: str) -> bool:
-        """Returns whether the `begin` of a step is what keeps a later host from dropping a reply."""
+        """Returns whether a step may use a reply.
+
+        Only its stored `begin` keeps a later host from dropping that reply.
+        """
         return self._has_called_model and bool(self._prefix) and not is_model_call(name)

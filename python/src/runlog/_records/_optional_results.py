@@ -1,6 +1,8 @@
-"""Orders the optional results of a retry.
+"""Returns the optional results of a retried run in their original order.
 
-A retry inherits the results of the failed run. Some are optional: the agent need not call their steps again.
+A retry of a run inherits the step results of the failed run. Some are optional: the agent need not call their steps
+again, so the normal replay order does not wait for them. But if the agent races two such steps, the same step must win
+as before. So the node numbers these results (their `turn`), and this queue releases them by that number.
 """
 
 import asyncio
@@ -9,26 +11,27 @@ from collections.abc import Callable
 
 
 class OptionalResults:
-    """They have no position in the replay order. But they keep their own order, so a race keeps its winner."""
+    """A priority queue of the steps that wait to return an optional result."""
 
     def __init__(self, after_reactions: Callable[[Callable[[], None]], None]) -> None:
+        """`after_reactions` calls a callback when the agent's code has had time to react to the last result."""
         self._after_reactions = after_reactions
-        self._waiting: list[tuple[float, int, asyncio.Future[None]]] = []
-        self._is_busy = False
+        self._waiting: list[tuple[float, int, asyncio.Future[None]]] = []  # a heap of (turn, tiebreaker, future)
+        self._is_release_scheduled = False
 
     async def wait(self, turn: float) -> None:
-        """Returns when the code has reacted to each result with an earlier turn whose step it has called."""
+        """Returns when the agent's code has reacted to all waiting results with a lower `turn`."""
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._waiting, (turn, id(future), future))
-        if not self._is_busy:
-            self._is_busy = True
-            self._after_reactions(self._hand_over)
+        if not self._is_release_scheduled:
+            self._is_release_scheduled = True
+            self._after_reactions(self._release_next)
         await future
 
-    def _hand_over(self) -> None:
-        self._is_busy = bool(self._waiting)
+    def _release_next(self) -> None:
+        self._is_release_scheduled = bool(self._waiting)
         if self._waiting:
             _turn, _id, future = heapq.heappop(self._waiting)
             if not future.done():
                 future.set_result(None)
-            self._after_reactions(self._hand_over)
+            self._after_reactions(self._release_next)

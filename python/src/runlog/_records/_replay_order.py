@@ -1,8 +1,13 @@
-"""The order in which the code of one scope calls steps, cancels them and gets their results.
+"""Makes a new host see the results of parallel steps in the same order as the earlier hosts.
 
-With parallel steps, the agent's decisions can depend on which result comes first. So a new host returns the stored
-results in their recorded order, and lets the code react to each before the next. If the code does not repeat a
-recorded call or cancel in time, the run has diverged.
+What an agent does can depend on which of two parallel steps returns first. On a new host both results are already
+stored, so either could come first. Each scope (the agent, or the function of one step) therefore has a history: the
+list of its step calls, cancels and results. `ReplayOrder` works through that list:
+
+- At a call or a cancel, it waits until the code repeats it. If the code does not do so in time, the run has diverged.
+- At a result, it hands the result over to the waiting step, and lets the code react before it continues.
+
+When the list is empty, the host has caught up. New results are then also handed over one at a time.
 """
 
 import asyncio
@@ -18,14 +23,15 @@ from ._same_name_order import EarlyCalls
 from ._scope_history import HistoryEntry, scope_of
 
 GRACE = 10.0
-"""How many seconds more than an earlier host the code may need for a recorded call or cancel."""
+"""How many seconds longer than an earlier host the code may take to repeat a recorded call or cancel."""
 
-_HURRIED_GRACE = 2.0  # instead of GRACE, in a test or a check
+_HURRIED_GRACE = 2.0  # instead of GRACE, in a crash test or in a read-only check of a run
 # A turn is one iteration of the event loop. asyncio cannot tell when code has reacted to a result, so we wait for so
 # many turns. Each task, gather or wait between the step and the code needs up to 3.
 _TURNS = 20
-_RESULTS_IN_TURN = 32  # a task that is alone gets so many stored results. Then timers and the network have a turn
-_MAX_DUE = 32  # an event loop with more due callbacks counts as busy, without inspecting them
+# A task that runs alone gets this many stored results without yielding. Then timers and the network get a turn.
+_RESULTS_IN_TURN = 32
+_MAX_DUE = 32  # an event loop with more ready callbacks counts as busy, without inspecting them
 
 
 class FatalState:
@@ -39,7 +45,7 @@ class FatalState:
         self.late_calls = 0
         """The number of steps that the agent has called after the error."""
         self.waiting: set[asyncio.Future[None]] = set()
-        """The futures that get their result when the run must fail."""
+        """The futures of waiting steps. `fail` resolves them, so that these steps wake up and raise the error."""
         self.is_hurried = False
         """Whether a test or a check waits only briefly for a missing call."""
         self.on_divergence: Callable[[RunlogError], None] = lambda _: None
@@ -61,10 +67,10 @@ class FatalState:
 
 
 class StepsByName:
-    """Matches the steps of a scope with their records only by name, without an order.
+    """The base class of `ReplayOrder`. It matches steps with their records by name, and enforces no order.
 
-    That is needed inside a framework that skips and retries parts of the agent. `ReplayOrder` adds the order for all
-    other scopes.
+    It is used on its own inside a framework that skips and retries parts of the agent, such as LangGraph. So its
+    methods that would wait for the order return at once.
     """
 
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:
@@ -72,12 +78,12 @@ class StepsByName:
         """The steps that earlier hosts have called."""
         self.replies = Replies()
         self.changes: dict[str, bool] = {}
-        """The results of `Run.changed`."""
+        """The results of `Run.changed` in this scope, by step name."""
         self.deciding = 0
-        """The number of races that are choosing their winner. No result may overtake them."""
+        """The number of races that are choosing their winner. Meanwhile, new results are delayed."""
         self.last_outcome = ""
-        """The step whose result or failure the code has got last."""
-        # For each kind of entry: the steps with such a record that this host has not repeated yet.
+        """The name of the step whose result or error the code has received last."""
+        # For each kind of history entry: the names of the steps whose entry this host has not replayed yet.
         self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
@@ -92,11 +98,14 @@ class StepsByName:
 
     @property
     def is_call_due(self) -> bool:
-        """Whether such a call or cancel comes before the next stored result."""
+        """Whether the next entry to replay is a call or a cancel, and not a result."""
         return self.owes_calls
 
     def call(self, name: str) -> JsonObject:
-        """Records a call, which `stored_result` must follow at once. It returns fields for the step's first `begin`."""
+        """Records that the code calls a step, and returns extra fields for the step's first `begin` record.
+
+        The caller must call `stored_result` next, without an `await` in between.
+        """
         self._unused["call"].discard(name)
         return {}
 
@@ -113,7 +122,7 @@ class StepsByName:
         """Returns when a step may hand over its stored result, or may run if it has none."""
 
     async def optional_result(self, turn: float) -> None:
-        """Returns when a step may hand over a result that has no position in the order."""
+        """Returns when a step may hand over an optional result of a retried run. `turn` orders such results."""
 
     async def new_result(self, name: str) -> None:
         """Returns when a step may hand over the result that it has just stored."""
@@ -127,37 +136,45 @@ class StepsByName:
 
 
 class ReplayOrder(StepsByName):
-    """Hands over results one by one in the order of their records, and repeats what earlier hosts have recorded."""
+    """Replays the history of one scope, and records the order of the new calls, cancels and results."""
 
     def __init__(
         self, entries: Sequence[HistoryEntry], replies: Replies, fatal: FatalState, on_reordered: Callable[[str], None]
     ) -> None:
         super().__init__(entries)
-        self.replies, self.early_calls = replies, EarlyCalls(self.recorded, on_reordered)
-        self._result_before: dict[str, str] = {}  # the last result before the call of each step
-        result = ""
+        self.replies = replies
+        self.early_calls = EarlyCalls(self.recorded, on_reordered)
+        self.on_replayed: Callable[[], None] = lambda: None
+        """Is called when this host has caught up with the earlier ones."""
+        self._fatal = fatal
+        self._entered = time.monotonic()  # when this host entered the scope
+
+        # The history.
+        self._entries = deque(entries)  # the entries that are left to replay
+        self._result_before: dict[str, str] = {}  # for each step: the step whose result came last before its call
+        last_result = ""
         for entry in entries:
             if entry.kind == "call":
-                self._result_before[entry.name] = result
+                self._result_before[entry.name] = last_result
             else:
                 self._unused[entry.kind].add(entry.name)
                 if entry.kind == "result":
-                    result = entry.name
-        self._ended = self._unused["cancel"] | self._unused["result"]
+                    last_result = entry.name
+        self._ended = self._unused["cancel"] | self._unused["result"]  # the steps with a recorded cancel or result
         self._drop(replies.dropped)
-        self._entries, self._fatal = deque(entries), fatal
-        self._entered = time.monotonic()
+
+        # The progress of the code. A record stores `_seen` as `seen`, which gives its position in the history.
         self._seen = 0  # the number of results that were handed over
-        # `_new_result_lock` lets new results pass one at a time. `_pausing` is set while the code reacts to a stored
-        # result.
-        self._open: dict[str, int] = {}  # `_seen` at the call of each step that has not ended
-        self._new_result_lock, self._optional = asyncio.Lock(), OptionalResults(_after_reactions)
-        self._replaying, self._pausing = bool(entries), False
-        self._waiting: dict[object, asyncio.Future[None]] = {}
+        self._open: dict[str, int] = {}  # for each step in progress: the value of `_seen` at its call
+        self._new_result_lock = asyncio.Lock()  # lets new results pass one at a time
+        self._optional = OptionalResults(_after_reactions)
+
+        # The state of the replay.
+        self._replaying = bool(entries)
+        self._pausing = False  # whether the replay pauses, so that the code can react to a stored result
+        self._waiting: dict[object, asyncio.Future[None]] = {}  # by the `key` of `_wait`
         self._divergence_timer: asyncio.TimerHandle | None = None  # ends the wait for a missing call or cancel
-        self._last_taker: object = None  # the task that has last waited in `_take_next`
-        self.on_replayed: Callable[[], None] = lambda: None
-        """Is called when this host has caught up with the earlier ones."""
+        self._last_taker: object = None  # the task that has last yielded in `_take_next`
 
     @property
     def missing(self) -> HistoryEntry | None:
@@ -174,13 +191,14 @@ class ReplayOrder(StepsByName):
         if is_model_call(name):
             self._drop(self.replies.add_call(name, is_recorded=name in self.recorded))
             if name not in self._unused["result"] and name not in self._unused["cancel"]:
-                self._ended.discard(name)  # the turn of a dropped call can be over
-        alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
+                self._ended.discard(name)  # the replay can have passed the result of a dropped call already
+        # If no other step is open, the record's position in the log shows which results the code has seen.
+        is_only_step = not self._open and not self._replaying
         self._open[name] = self._seen
         if name in self.recorded:
             return {}
-        fields: JsonObject = {} if alone else {"seen": self._seen}
-        return fields | self._time() | self.replies.take_fields()
+        fields: JsonObject = {} if is_only_step else {"seen": self._seen}
+        return fields | self._elapsed_field() | self.replies.take_fields()
 
     def cancel(self, name: str) -> JsonObject | None:
         self._open.pop(name, None)
@@ -188,7 +206,7 @@ class ReplayOrder(StepsByName):
         self._advance()
         if name in self._ended:
             return None
-        return {"cancelled": name, "seen": self._seen} | self._time()
+        return {"cancelled": name, "seen": self._seen} | self._elapsed_field()
 
     def forget(self, name: str) -> None:
         super().forget(name)
@@ -220,17 +238,17 @@ class ReplayOrder(StepsByName):
 
     async def caught_up(self) -> None:
         if self._replaying:
-            await self._wait(object())
+            await self._wait(object())  # a key that matches no step
 
     def _drop(self, names: set[str]) -> None:
-        """Nothing waits for these calls. Their results still have a turn, because `seen` counts them."""
+        """Stops expecting some model calls. Their results stay in the history, because `seen` counts them."""
         self._unused["call"] -= names
         self._unused["cancel"] -= names
 
-    def _time(self) -> JsonObject:
+    def _elapsed_field(self) -> JsonObject:
         """Returns the field `ms`: how long this host has been in the scope, if that is a second or more.
 
-        A later host needs time for the earlier records before it writes its first. No time in the log shows that.
+        A later host replays the history before it writes its first record, so the log's timestamps omit that time.
         """
         milliseconds = round((time.monotonic() - self._entered) * 1000)
         return {"ms": milliseconds} if self.recorded and milliseconds >= 1000 else {}
@@ -239,21 +257,24 @@ class ReplayOrder(StepsByName):
         """Returns whether no result and no call comes before the stored result of a step."""
         if self._pausing:
             return False
-        self._pass_repeated()
+        self._skip_repeated()
         return bool(self._entries) and self._entries[0].kind == "result" and self._entries[0].name == name
 
     async def _take_next(self) -> bool:
-        """Gives the next result to the caller after at most one turn, unless other code still has something to do."""
+        """The fast path for the step whose result is next: consumes that result after at most one turn.
+
+        It returns False if other code is ready to run. The step must then use `_wait`.
+        """
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         self._pausing = True
         try:
-            # Another task can be an eager one, whose creator goes on at its first turn.
+            # Yield at least once for a new task: it can be an eager task, whose creator continues only at that yield.
             if task is not self._last_taker or self._seen % _RESULTS_IN_TURN == 0 or _has_work(loop):
                 self._last_taker = task
                 await asyncio.sleep(0)
             if self._fatal.error or _has_work(loop):
                 return False
-            self._pass_result()
+            self._consume_result()
             return True
         finally:
             self._pausing = False
@@ -274,14 +295,17 @@ class ReplayOrder(StepsByName):
         self._fatal.check()
 
     def _advance(self) -> None:
-        """Passes the entries that the code has repeated, up to the next result."""
+        """Drives the replay: skips the repeated entries, and then acts on the next entry.
+
+        A result, or the end of the history, is scheduled for `_hand_over`. A missing call or cancel starts the timer.
+        """
         if not self._replaying or self._pausing:
             return
-        self._pass_repeated()
+        self._skip_repeated()
         if not self._entries or self._entries[0].kind == "result":
             self._pausing = True
             _after_reactions(self._hand_over)
-        elif not self._waiting:  # the code is busy with something else than steps
+        elif not self._waiting:  # no step is blocked, so the code may still be working
             self._stop_divergence_timer()
         elif not self._divergence_timer:
             entry = self._entries[0]
@@ -294,12 +318,13 @@ class ReplayOrder(StepsByName):
     def _is_unused(self, entry: HistoryEntry) -> bool:
         return entry.name in self._unused[entry.kind]
 
-    def _pass_repeated(self) -> None:
+    def _skip_repeated(self) -> None:
         while self._entries and not self._is_unused(self._entries[0]):
             self._entries.popleft()
             self._stop_divergence_timer()
 
-    def _pass_result(self) -> str:
+    def _consume_result(self) -> str:
+        """Removes the result at the front of the history, and returns the name of its step."""
         name = self._entries.popleft().name
         self._unused["result"].discard(name)
         self._seen += 1
@@ -309,7 +334,7 @@ class ReplayOrder(StepsByName):
         """Gives the next stored result to its step, or ends the replay if none is left."""
         self._pausing = False
         if self._entries:
-            _resolve(self._waiting.pop(self._pass_result(), None))
+            _resolve(self._waiting.pop(self._consume_result(), None))
             self._advance()
         else:
             self._replaying = False
@@ -352,6 +377,7 @@ def _resolve(future: asyncio.Future[None] | None) -> None:
 
 
 def _after_turns(callback: Callable[[], None], turns: int = _TURNS) -> None:
+    """Calls a callback after some iterations of the event loop."""
     if turns:
         asyncio.get_running_loop().call_soon(_after_turns, callback, turns - 1)
     else:
@@ -359,7 +385,7 @@ def _after_turns(callback: Callable[[], None], turns: int = _TURNS) -> None:
 
 
 def _after_reactions(callback: Callable[[], None], turns: int = _TURNS) -> None:
-    """Like `_after_turns`, but it leaves out the turns in which no code would run."""
+    """Like `_after_turns`, but it calls the callback early once the event loop has nothing else to run."""
     loop = asyncio.get_running_loop()
     if turns == _TURNS or (turns and _has_work(loop)):
         loop.call_soon(_after_reactions, callback, turns - 1)
@@ -374,4 +400,5 @@ def _has_work(loop: asyncio.AbstractEventLoop) -> bool:
     """
     if (due := getattr(loop, "_ready", None)) is None or len(due) > _MAX_DUE:
         return True
-    return bool(due) and any(handle._callback is not _after_reactions for handle in [*due])  # threads can add some
+    ready = [*due]  # a copy, because other threads can add callbacks
+    return any(handle._callback is not _after_reactions for handle in ready)

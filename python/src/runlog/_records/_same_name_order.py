@@ -1,7 +1,9 @@
-"""Detects when steps with the same name may get each other's results.
+"""Detects when steps with the same name may get each other's results on a new host.
 
-Such steps are numbered in the order of their calls. A call is early if it comes before a result that it has followed
-on an earlier host. It can then come from another parallel branch of the code, and get the wrong number.
+Such steps are numbered in the order of their calls: `fetch#1`, `fetch#2`. If parallel branches of the agent call them
+in another order than on an earlier host, each branch gets the stored result of the other one.
+
+The symptom is an "early" call: it comes before a result that it has followed on the earlier host.
 """
 
 from collections.abc import Callable, Collection
@@ -19,7 +21,7 @@ class EarlyCalls:
 
     def __init__(self, recorded: Collection[str], on_reordered: Callable[[str], None]) -> None:
         self._recorded, self._on_reordered = recorded, on_reordered
-        self._early: dict[str, str] = {}  # the first early step with each name
+        self._early: dict[str, str] = {}  # from a name ("fetch") to its first early step ("fetch#2")
         self.reordered: str | None = None
         """The first early step whose name repeats."""
 
@@ -30,7 +32,8 @@ class EarlyCalls:
         name, _, number = step.rpartition("#")
         if is_early and not is_model_call(step):  # model calls with one name have the same request
             self._early[name] = step
-        if number != "1" or f"{name}#2" in self._recorded:
+        is_name_repeated = number != "1" or f"{name}#2" in self._recorded
+        if is_name_repeated:
             self.reordered = self._early.get(name)
         if self.reordered:
             self._on_reordered(self.reordered)

@@ -1,6 +1,9 @@
-"""What the code of one scope has done on earlier hosts, in the order in which it did so.
+"""Turns the step records of one scope into its history: the calls, cancels and results, as the code saw them.
 
-A scope is the agent, or the function of one step.
+A scope is the agent, or the function of one step. A new host replays this history (see `_replay_order.py`).
+
+The order of the log is not always the order that the code saw: a call can be stored after a result that the code had
+not received yet. Such a record has the field `seen`, the number of results that the code had received by then.
 """
 
 from collections.abc import Sequence
@@ -26,7 +29,7 @@ class HistoryEntry(NamedTuple):
     kind: Literal["call", "cancel", "result"]
     name: str
     seconds: float
-    """How long the host had been in the scope."""
+    """How long the earlier host had been in the scope. A new host gets at least as long to repeat the entry."""
 
 
 def name_of(record: JsonObject) -> str:
@@ -36,42 +39,46 @@ def name_of(record: JsonObject) -> str:
 
 
 def scope_of(name: str) -> str:
-    """Returns the prefix that all steps in the scope of this one have."""
+    """Returns the scope prefix of a step's name: "outer#1/" for "outer#1/inner#2", and "" for a step of the agent."""
     return name[: name.rfind("/") + 1]
 
 
 def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
-    """Orders the records of a scope. A call or a cancel can be stored after results that the code had not seen yet."""
+    """Returns the history of a scope. It lists the entries in log order, and then sorts them by the results seen."""
     names = [name_of(timed.record) for timed in records]
     endings = _endings_of(records, names)
     entries: list[HistoryEntry] = []
-    positions: list[int] = []  # of each entry: how many results the code had seen with it
-    results = 0
-    starts: dict[int, int] = {}  # of each host. Time without a host does not count
+    positions: list[int] = []  # the sort key of each entry: the number of results seen
+    result_count = 0
+    host_starts: dict[int, int] = {}  # by epoch: the time of each host's first record
     called: set[str] = set()
-    # A model call that was once dropped has lost its position. A later host can have made it at any time.
+    # A host can have dropped a model call after a change of the prompt (see `_model_calls.py`). A later host can have
+    # made that call at any time, so it sorts last.
     without_position = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
     for (record, epoch, time), name in zip(records, names, strict=True):
-        milliseconds = time - starts.setdefault(epoch, time)
+        milliseconds = time - host_starts.setdefault(epoch, time)
         if "ms" in record:
             milliseconds = max(record["ms"], milliseconds)
         seconds = milliseconds / 1000
-        seen = min(record["seen"], results) if "seen" in record else results
+        seen = min(record["seen"], result_count) if "seen" in record else result_count
         if name not in called:
             called.add(name)
             entries.append(HistoryEntry("call", name, seconds))
             positions.append(len(records) if name in without_position else seen)
         if endings.get(name) is record:
             if "step" in record:
-                results += 1
-                seen = results
+                result_count += 1
+                seen = result_count
             entries.append(HistoryEntry("result" if "step" in record else "cancel", name, seconds))
             positions.append(seen)
     return [entries[index] for index in sorted(range(len(entries)), key=positions.__getitem__)]
 
 
 def _endings_of(records: Sequence[TimedRecord], names: Sequence[str]) -> dict[str, JsonObject]:
-    """Returns the result or the cancel of each step. A step that is cancelled during its last append has both."""
+    """Returns the record that has ended each step: its result or its cancel.
+
+    A step that is cancelled while its result is being stored has both records. Then the cancel counts.
+    """
     endings: dict[str, JsonObject] = {}
     for (record, _, _), name in zip(records, names, strict=True):
         cancelled = name in endings and "cancelled" in endings[name]

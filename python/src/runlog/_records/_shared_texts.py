@@ -1,6 +1,8 @@
-"""The value of a model call repeats texts of its events, such as signatures and arguments.
+"""Deduplicates long strings between the record of a model call and the events in the same append.
 
-An append has room for only one large event. So the value can refer to a text of an event instead of copying it.
+The value in such a record repeats strings of the events, such as signatures and tool arguments. But an append has room
+for only one large event. So the record can store a reference instead: {"runlog.textAt": [2, "delta"]} stands for the
+field `delta` of the third event. The record's field `emitted` says how many events before it belong to that list.
 """
 
 import functools
@@ -11,16 +13,17 @@ from typing import Any
 from .._api_types import JsonObject
 from .._events import step_record, to_bytes
 
-_REFERENCE = "runlog.textAt"  # the only field of a reference. It has the path of the text in the list of events
-_WRAPPER = "runlog.shared"  # around such a value. Earlier versions fail on it. They would take a reference for the text
-_LONG_TEXT = 16_000
-_ROOM = 1 << 20  # for all events of an append except the largest
+_REFERENCE = "runlog.textAt"
+# Wraps a value that contains references. It makes earlier versions fail, instead of returning references as data.
+_WRAPPER = "runlog.shared"
+_LONG_TEXT = 16_000  # only a string with more characters is replaced
+_ROOM = 1 << 20  # the bytes for all events of an append except the largest
 
 
 def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
-    """Returns the fields of a record that let its value fit into one append with some events.
+    """Returns the fields to overwrite in a record, so that it fits into one append with the events.
 
-    There are none if it fits as it is, because earlier versions of this package cannot read references.
+    The result is empty if the record fits as it is, because earlier versions of this package cannot read references.
     """
     paths = dict(_long_texts(events, []))
     if not paths:
@@ -45,10 +48,12 @@ def with_texts(value: Any, events: list[Any]) -> Any:
 
 
 def _long_texts(value: Any, path: list[str | int]) -> Iterator[tuple[str, list[str | int]]]:
+    """Yields each long string in a JSON value, with its path."""
     if isinstance(value, str) and len(value) > _LONG_TEXT:
         yield value, path
     elif isinstance(value, dict | list):
-        for key, inner in value.items() if isinstance(value, dict) else enumerate(value):
+        children = value.items() if isinstance(value, dict) else enumerate(value)
+        for key, inner in children:
             yield from _long_texts(inner, [*path, key])
 
 

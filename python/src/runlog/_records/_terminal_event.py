@@ -1,4 +1,7 @@
-"""Builds the terminal event of a run: RUN_FINISHED or RUN_ERROR."""
+"""Builds the terminal event of a run: RUN_FINISHED or RUN_ERROR.
+
+While the agent works, it collects "notes" for RUN_FINISHED. A note is a dict with an `interrupt` or with `metadata`.
+"""
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
@@ -27,7 +30,10 @@ def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> Json
 
 
 def usage_field(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
-    """Returns the field `usage` of the terminal event. Earlier versions have stored the tokens as notes."""
+    """Returns the field `usage` of the terminal event, from the token counts of the model calls.
+
+    It also counts notes with `usage`, because earlier versions have stored token counts as notes.
+    """
     sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
     usage = [total for total in sums if total.keys() - {"provider", "model"}]
     return {"usage": usage} if usage else {}
@@ -46,6 +52,7 @@ def error_event(error: Exception) -> JsonObject:
 
 
 def _sum_by_model(calls: list[JsonObject]) -> list[JsonObject]:
+    """Adds up the token counts for each pair of provider and model."""
     sums: dict[tuple[object, object], JsonObject] = {}
     for call in calls:
         total = sums.setdefault((call.get("provider"), call.get("model")), {})

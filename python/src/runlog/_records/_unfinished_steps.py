@@ -23,21 +23,21 @@ class StepOrigin(NamedTuple):
 
 
 class EarlierStep:
-    """One item of the field `earlier` in a page of step records."""
+    """A step of an earlier run. The node returns it as an item of the field `earlier`, beside the step records."""
 
     def __init__(self, item: JsonObject) -> None:
         self.run_id: str = item["runId"]
         self.name: str = item["name"]
-        """The step's name in the run in which it first began. Its key comes from these two."""
+        """The step's name in the run in which it first began. Its idempotency key comes from `run_id` and `name`."""
         self.call_id: str | None = item.get("toolCallId")
-        """The id of a tool's call, as the transcript has it."""
+        """For a tool: the id of its tool call, as the transcript has it. None for other steps."""
         self.original_id: str | None = item.get("originalId")
         self.has_result_in_branch = bool(item.get("answered"))
-        """Whether the branch before this run has a result for the call."""
+        """Whether the conversation before this run has a result for the tool call."""
         self.result: JsonObject | None = item.get("result")
-        """The TOOL_CALL_RESULT that the branch lacks."""
+        """The TOOL_CALL_RESULT that the earlier run has stored, if the conversation lacks it."""
         self.records = _without_last_cancels([with_content(stored) for stored in item.get("records") or ()])
-        """Its records, and for a tool those of the steps inside it. One with `result` also has the `content`."""
+        """The step's records. For a tool, this includes the records of the steps inside it."""
 
     @property
     def outcome(self) -> JsonObject | None:
@@ -50,7 +50,7 @@ class EarlierStep:
         return any("call" in record or "graph" in record for record in self.records)
 
     def copy_of_outcome(self, name: str) -> JsonObject | None:
-        """Returns a record with the step's outcome that refers to no other event."""
+        """Returns a self-contained copy of the step's outcome, for the step `name` of this run."""
         if (outcome := self.outcome) is None:
             return None
         copied = {"step": name} | {field: outcome[field] for field in _OUTCOME if field in outcome}
@@ -83,21 +83,21 @@ class EarlierSteps:
         """The tools that steps of this run continue, by the names of these steps."""
 
     def tool(self, call_id: str) -> EarlierStep | None:
-        """Returns the earlier tool of a call, unless a step has taken it."""
+        """Returns the earlier tool for a tool call, unless a step of this run continues that tool already."""
         free = [step for step in self.tools if step not in self.taken.values()]
         by_id = (step for step in free if step.call_id == call_id)
         return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
 
     def origin_of(self, name: str) -> StepOrigin | None:
         """Returns the run and the name with which a step of this run first began, if that was an earlier run."""
-        for taken in sorted(self.taken, key=len, reverse=True):
+        for taken in sorted(self.taken, key=len, reverse=True):  # the innermost tool first
             if f"{name}/".startswith(f"{taken}/"):
                 tool = self.taken[taken]
                 return StepOrigin(tool.run_id, tool.name + name[len(taken) :])
         return StepOrigin(self.others[name].run_id, name) if name in self.others else None
 
     def add_results(self, messages: list[JsonObject]) -> None:
-        """Inserts the results that a conversation lacks, each behind its call."""
+        """Inserts the tool results that a conversation lacks, each after its tool call."""
         for step in self.tools:
             if not step.result:
                 continue
@@ -133,7 +133,10 @@ def _index_for_result(messages: list[JsonObject], call_id: str | None) -> int:
 
 
 def _without_last_cancels(records: list[JsonObject]) -> list[JsonObject]:
-    """The cancel of a tool also cancels the steps inside it. They count as cut off, unless their scope went on."""
+    """Removes each `cancelled` record after which no step has begun in the same scope.
+
+    Cancelling a tool also cancels the steps inside it. Without these records, such steps count as cut off instead.
+    """
     last_begins = {scope_of(record["begin"]): n for n, record in enumerate(records) if "begin" in record}
     return [
         record
