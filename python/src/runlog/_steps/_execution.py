@@ -1,4 +1,14 @@
-"""An execution is the work of one host on one run. It holds the state that all steps of that run share."""
+"""An execution is the work of one host on one run. It holds the state that all steps of that run share.
+
+`Run`, the kinds of steps and the integrations with frameworks all use it to begin attempts and to store records.
+An attempt is one call of a step's function. Some more terms:
+
+- A note is an interrupt or some metadata for the run's RUN_FINISHED event.
+- A drain is a graceful shutdown: the host lets running steps finish, and leaves new steps to the next host.
+- A check replays a run read-only, to test whether new code still fits the run's records.
+- A graph is a LangGraph graph. It continues at its checkpoint, and is not replayed.
+- An earlier run has resumed the same interrupts as this run, and has not completed.
+"""
 
 import asyncio
 import itertools
@@ -42,50 +52,62 @@ class Execution:
     def __init__(
         self, nodes: Nodes, levels: Levels, held_run: HeldRun, writer: RunWriter, journal: Journal, branch: JsonObject
     ) -> None:
-        self.nodes, self.held_run, self.writer, self.journal, self.branch = nodes, held_run, writer, journal, branch
-        self.levels = levels
+        self.nodes, self.levels, self.held_run, self.writer = nodes, levels, held_run, writer
+        self.journal = journal
+        """What earlier hosts have stored."""
+
+        # The conversation.
+        self.branch = branch
+        """The messages and the runs that lead up to this run."""
         self.view: JsonObject = {"head": held_run.first_run_id}
-        """The parameters of a prompt that has the messages of `branch`."""
-        self.notes: list[JsonObject] = []
-        """What RUN_FINISHED will contain."""
+        """The request parameters that select the messages of `branch` as a prompt."""
         self.calls = journal.calls
         """For each tool call of the run, whether it has a result."""
         self.begun_calls: set[str] = set()
-        """The calls whose tools this host has begun."""
+        """The ids of the tool calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
-        """The models that the run has made histories for."""
-        self.integrations: dict[object, Any] = {}
-        """What an integration keeps for the whole run."""
+        """The models for which the run has built a message history."""
+        self._message_numbers = itertools.count(1)
+
+        # The end of the run.
+        self.notes: list[JsonObject] = []
         self.last_checks: list[Callable[[], None]] = []
-        """They run when the agent has returned and its steps have ended. Each can call `fail`."""
+        """Callbacks that run when the agent has returned and its steps have ended. Each can call `fail`."""
         self.result_is_stored = bool(held_run.run.get("callerRunId"))
-        """Whether the log gets what the agent returns."""
+        """Whether the log gets the agent's return value. It does for a child run, whose caller needs the value."""
+        self.declared: AnyAgent | None = None
+        """The TypedAgent that declares the types of the run's input and result, if there is one."""
+        self._result_substitutes: list[tuple[object, Callable[[], Any]]] = []  # the arguments of `return_as`
+
+        # The integrations with frameworks.
+        self.integrations: dict[object, Any] = {}
+        """The state that each integration keeps for the whole run."""
         self.owes_graph = journal.has_graph
-        """Whether the run has the records of a graph, and the agent has not come to their end yet."""
+        """Whether the run has the records of a graph, and the agent has not reached their end yet."""
         self.skips_graph = False
         """Whether a check cannot compare that graph: a new step comes before it, or `invoke` does not run it."""
-        self.declared: AnyAgent | None = None
-        """The TypedAgent that the run is served for."""
+
+        # The steps.
         self.fatal = FatalState()
         self.scopes = Scopes(held_run, writer, journal, self.fatal)
         self.scopes.agent.on_replayed = self._check_replay
         self.open_steps = OpenSteps(held_run)
         self.provisional = ProvisionalTexts(writer)
         self.gate = DrainGate(held_run)
+        self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
+        self._has_named_host = False
+
+        # The waits and the races.
         self.requests = WaitRequests(nodes, levels, held_run)
         self.waits = Waits(self.requests, held_run, self.gate, replayed_steps=len(journal.begun))
-        self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
         self.inbox_lock = asyncio.Lock()
         self.racers: set[asyncio.Task[Any]] = set()
         """The tasks that races have started. They end with the run."""
         self.callers: dict[str, tuple[asyncio.Future[Any], ...]] = {}
-        """For each open step, its task and the branches of races around it. A step that has lost a race is left out."""
-        self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
-        self._message_numbers = itertools.count(1)
-        self._has_named_host = False
+        """For each open step that has not lost a race: the race branches around it, and its own task."""
 
     def shared(self, make: Callable[["Execution"], T]) -> T:
-        """Returns the one object of a class that this run has."""
+        """Returns this run's single instance of a class, and creates it at the first call."""
         instance: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
         return instance
 
@@ -109,17 +131,17 @@ class Execution:
         return self.journal.earlier.origin_of(name) or StepOrigin(self.held_run.first_run_id, name)
 
     def with_host(self, begin: JsonObject) -> JsonObject:
-        """Returns a `begin` as it is stored. The first one of this host has its name."""
+        """Adds the host's name to the first `begin` record that this host stores. Later ones stay as they are."""
         if self._has_named_host:
             return begin
         self._has_named_host = True
         return begin | {"host": self.held_run.holder}
 
     async def begin(self, record: JsonObject, call_id: str | None, *, may_defer: bool) -> None:
-        """Stores the `begin` of an attempt. It waits for that only if a later host or run must know of the attempt.
+        """Stores the `begin` record of an attempt. With `may_defer`, it only queues the record if that is safe.
 
-        In a run that resumes an interrupt, it always waits. The `begin` gives the step its key if the interrupt is
-        resumed again, and limits what that run may do.
+        A run that resumes an interrupt always waits for the append. If the interrupt is resumed again, the next run
+        needs this record: it gives the step its idempotency key, and limits what that run may do.
         """
         if call_id:
             self.begun_calls.add(call_id)
@@ -134,7 +156,10 @@ class Execution:
         self.writer.defer(instructions_record(step, request, self.journal.instruction_digests))
 
     async def retire(self, attempt: Attempt, time_left: float | None) -> None:
-        """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
+        """Ends a failed attempt, and waits for its inner steps, because the next attempt reuses their names.
+
+        After `time_left` seconds, it cancels the inner steps.
+        """
         attempt.is_superseded = True
         self.waits.recheck()
         limit = None if time_left is None else self.held_run.call_later(time_left, self.open_steps.cut_off, attempt)
@@ -143,12 +168,13 @@ class Execution:
         finally:
             if limit:
                 limit.cancel()
-        gone = {id(note) for note in attempt.notes}  # a new host would not have them
+        # Remove the attempt's notes, because a new host would not have them either.
+        removed_ids = {id(note) for note in attempt.notes}
         for notes in (self.notes, *(outer.notes for outer in self.scopes.enclosing())):
-            notes[:] = [note for note in notes if id(note) not in gone]
+            notes[:] = [note for note in notes if id(note) not in removed_ids]
 
     def surroundings(self) -> Surroundings:
-        """Returns where the caller is."""
+        """Returns the steps and the framework parts (such as graph nodes) that enclose the calling code."""
         if self.scopes.is_in_agent():
             return IN_AGENT
         framework, context = current_framework.get(), copy_context()
@@ -156,16 +182,20 @@ class Execution:
         return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
 
     def return_as(self, result: object, value: Callable[[], Any]) -> None:
-        """If the agent returns `result`, which is not JSON, its caller gets `value`."""
+        """Registers a substitute for a result that is not JSON: if the agent returns `result`, `value()` is stored."""
         if self.result_is_stored:
-            self._stand_ins.append((result, value))
+            self._result_substitutes.append((result, value))
 
     def for_caller(self, result: object) -> Any:
         """Returns what the caller of this run gets for the result of its agent."""
-        return next((value() for original, value in self._stand_ins if original is result), result)
+        return next((value() for original, value in self._result_substitutes if original is result), result)
 
     async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
-        """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
+        """Returns when a new step may begin. In a check it never returns, because a check runs no steps.
+
+        During a drain, only a step inside a running step may begin. Any other step is left to the next host, unless
+        `cut_off` (by default that of the current framework) returns False.
+        """
         if self.held_run.is_read_only:
             self.skips_graph = True
             await asyncio.wait([self.held_run.stopped])
@@ -205,7 +235,7 @@ class Execution:
         try:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:
-            if not self.held_run.has_stopped:  # the append goes on
+            if not self.held_run.has_stopped:  # the append continues despite the cancel
                 self.journal.add_events(events)
             raise
         self.journal.add_events(events)
@@ -225,9 +255,10 @@ class Execution:
         await self.store_failure([], {"step": attempt.name, **fields, "tookMs": took}, call_id)
 
     async def publish_earlier_results(self) -> None:
-        """Gives readers and the agent the results that earlier runs have got for the calls of this branch."""
+        """Appends the tool results that earlier runs have got, and adds them to the agent's messages."""
         has_decisions = self.journal.has_decisions
-        # A call has one result in a run. A graph may run its tool again after a new decision, so its results wait.
+        # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
+        # again. So the old results of a graph's tools are published only in `finish`.
         await self._publish_results(
             [tool for tool in self.journal.earlier.tools if not (has_decisions and tool.is_of_graph)]
         )
@@ -259,5 +290,6 @@ class Execution:
                 await self.commit([tool.result])
 
     def _check_replay(self) -> None:
+        """Warns if the replay was slow."""
         if not self.held_run.is_read_only and not self.held_run.probe.is_test:
             check_replay(self.held_run.run_id, len(self.journal.begun), time.monotonic() - self.journal.first_read_at)

@@ -1,4 +1,11 @@
-"""A step that runs a function of the user: its attempts, their timeouts and retries, and the records of these."""
+"""A step that runs a function of the user, as `Run.step` and `Run.tool` do.
+
+The base class `StepCall` returns a stored outcome if there is one. Otherwise this module runs attempts. Each attempt
+stores a `begin` record, calls the function, and then stores one of three records: the value, the final failure, or
+`retry`. After `retry`, the step waits for its backoff and begins the next attempt.
+
+An "escaped" name is a step's name after `escape`, without its scope prefix and its number.
+"""
 
 import asyncio
 import functools
@@ -28,24 +35,25 @@ class StepOptions:
     """How a step runs its function."""
 
     repeat: bool = True
+    """Whether the function may run again after a crash has cut it off."""
     call_id: str | None = None
     """The id of a tool call. With it, the step is a tool."""
     backoff: Backoff = field(default_factory=Backoff)
     timeout: float | None = None
     may_be_left: bool = False
-    """Whether the step ends after a cancel even if its function does not. One with a timeout always does."""
+    """Whether a cancel ends the step even if its function keeps running. A step with a timeout always ends."""
     recall: Callable[[JsonObject], None] = lambda _: None
     """Gets the record with which the step has ended on another host, or in an earlier run."""
     keeps_types: bool = False
-    """Whether the result can be more than JSON."""
+    """Whether the result may contain types that JSON lacks, such as dataclasses."""
     is_exact: bool = False
-    """Whether a result keeps its tuples and keys even if JSON could take it."""
+    """Whether tuples and non-string keys in the result keep their types, although JSON could convert them."""
 
 
 async def perform(
     execution: Execution, escaped: str, fn: Callable[[Step], Any], options: StepOptions | None = None
 ) -> Any:
-    """Returns the result of the next step with an escaped name."""
+    """Runs or replays a step, and returns its result."""
     if not callable(fn):
         raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
     return await _FunctionStep(execution, escaped, fn, options or StepOptions()).run()
@@ -55,7 +63,8 @@ async def changed(execution: Execution, escaped: str) -> bool:
     """Implements `Run.changed`. Returns False if an earlier host has passed this point without that call."""
     scopes, name = execution.scopes, f"%changed:{escaped}"
     order = scopes.order()
-    # A call that is due can come from a parallel task now. For a later call, a wait would let other results overtake.
+    # If the history expects another call now, let parallel tasks make it first. Do not wait for a later call, because
+    # other results could then overtake this one.
     if name not in order.changes and order.is_call_due and not scopes.is_recorded(name):
         await let_code_run()
     if name not in order.changes:
@@ -70,11 +79,12 @@ class _FunctionStep(StepCall):
 
     def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: StepOptions) -> None:
         super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
-        self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
+        self._fn, self._options = fn, options
+        self._pause_exceptions = current_framework.get().pauses
 
     @functools.cached_property
     def _results(self) -> ResultCodec:
-        """A replay rarely needs it."""
+        """The codec for the function's results. It is created lazily, because a replay rarely needs it."""
         return ResultCodec(self._fn, exact=self._options.is_exact)
 
     async def _produce(self, begin: JsonObject) -> Any:
@@ -96,16 +106,17 @@ class _FunctionStep(StepCall):
         self._cancel_fields = attempt.record_fields
         if not self._repeat:
             begin = begin | {"once": True}
-        # The scope in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
+        # Inside a graph, the idempotency key depends on a checkpoint that may not be stored yet. Waiting for the
+        # `begin` ensures that the checkpoint is in the log before the function runs.
         may_defer = self._repeat and not attempt.framework_scope and not self.order.replies.acts_on_reply(self.name)
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
         try:
-            value = await self._call(attempt)
+            value = await self._call_function(attempt)
         except BaseException as error:
             if not isinstance(error, Exception) or not self._is_outcome(error):
                 attempt.abandon()
                 raise
-            if attempt.has_output:
+            if attempt.has_output:  # the user's code has returned, so it must not run again
                 return await self._store_failure(attempt, unstored_fields(error)), error
             if self._may_retry(attempt, error):
                 return await self._store_retry(attempt, error), error
@@ -121,23 +132,28 @@ class _FunctionStep(StepCall):
         value = super()._result_of(record, raised)
         return self._results.read(self.name, value, record["shape"]) if "shape" in record else value
 
-    async def _call(self, attempt: Attempt) -> Any:
+    async def _call_function(self, attempt: Attempt) -> Any:
+        """Calls the user's function, and returns its value when the steps inside it have been replayed."""
         execution, call_id, options = self.execution, self._call_id, self._options
         execution.fatal.check()
-        if call_id and execution.calls.get(call_id):  # the log would reject the result after the effect
-            if f"result {call_id}" not in execution.journal.published_keys or not self.name.endswith("#1"):
+        if call_id and execution.calls.get(call_id):
+            # The tool call has a result, and the log would reject a second one. So fail before the tool has its effect,
+            # unless that result is only a placeholder that was published for a model request.
+            has_placeholder = f"result {call_id}" in execution.journal.published_keys and self.name.endswith("#1")
+            if not has_placeholder:
                 raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
-            attempt.withholds_result = True  # no tool has given that result, but a model request with a placeholder
+            attempt.withholds_result = True  # the value then goes only into the record
         if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
         work = functools.partial(call, self._fn, attempt.step)
+        # Only a function in a separate task can be left behind after a timeout or a cancel.
         try:
             if options.timeout or options.may_be_left or (attempt.outer and attempt.outer.is_detached):
                 value = await detached(execution.open_steps, execution.held_run, attempt, work, options.timeout)
             else:
                 value = await attached(attempt, work)
         except Exception:
-            if execution.held_run.has_stopped:  # the function has made an error of its cancel
+            if execution.held_run.has_stopped:  # the function has turned its cancel into another exception
                 raise asyncio.CancelledError from None
             if attempt.fails_run:
                 execution.fatal.check()
@@ -149,7 +165,8 @@ class _FunctionStep(StepCall):
         return value
 
     def _is_outcome(self, error: Exception) -> bool:
-        return not isinstance(error, self._pauses) and error is not self.execution.fatal.error
+        """Returns whether an exception fails the step. A framework's pause and the run's fatal error do not."""
+        return not isinstance(error, self._pause_exceptions) and error is not self.execution.fatal.error
 
     def _may_retry(self, attempt: Attempt, error: Exception) -> bool:
         if attempt.timeout and not self._repeat:  # the function may still have its effect
@@ -159,12 +176,13 @@ class _FunctionStep(StepCall):
         return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
 
     async def _store_value(self, attempt: Attempt, value: Any) -> JsonObject:
+        """Stores the function's value. For a tool, the value goes into a TOOL_CALL_RESULT instead of the record."""
         call_id = self._call_id
         text, shape = self._results.write(value) if self._options.keeps_types else (to_text(value), {})
         if shape:
             self._results.warn_of_losses(self.name)
         if call_id is not None and isinstance(value, str) and not attempt.withholds_result:
-            text = json.loads(text)
+            text = json.loads(text)  # a tool's string is stored without JSON quotes
         events = attempt.success_events()
         if call_id is None or attempt.withholds_result:
             record = attempt.record(value=json.loads(text))
@@ -174,14 +192,15 @@ class _FunctionStep(StepCall):
         if shape:
             record["shape"] = shape
         stored = (record | shared(record, events)) if attempt.is_model_call else record
-        return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
+        return await self._await_append(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, fields: JsonObject) -> JsonObject:
         record = attempt.record(**fields, **attempt.prompt_mark)
         storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
-        return await self._storing(attempt, record, storing)
+        return await self._await_append(attempt, record, storing)
 
     async def _store_retry(self, attempt: Attempt, error: Exception) -> JsonObject:
+        """Ends a failed attempt, and stores a `retry` record with the time of the next attempt."""
         execution, clock, measures = self.execution, self.execution.held_run.clock, attempt.measures()
         try:
             timeout = self._options.timeout
@@ -191,13 +210,13 @@ class _FunctionStep(StepCall):
             raise
         until = clock.after(self._options.backoff.pause(execution.journal.failures[self.name] + 1, error))
         record = {"retry": self.name, **clock.wait_fields(until), **attempt_fields(error), **measures}
-        await self._storing(attempt, record, execution.commit(attempt.failure_events(), record))
+        await self._await_append(attempt, record, execution.commit(attempt.failure_events(), record))
         execution.journal.add_record(record)
         return record
 
-    async def _storing(self, attempt: Attempt, record: JsonObject, append: Awaitable[None]) -> JsonObject:
-        """Awaits the append with a record. It goes on if the step is cancelled or cut off meanwhile."""
-        # The tokens must count only once, so the record of a cancel leaves them out.
+    async def _await_append(self, attempt: Attempt, record: JsonObject, append: Awaitable[None]) -> JsonObject:
+        """Awaits the append of a record, and returns the record. A cancel ends only this wait, and not the append."""
+        # This record has the `usage` already. A `cancelled` record must omit it, or the tokens would count twice.
         self._cancel_fields = {name: value for name, value in attempt.record_fields.items() if name != "usage"}
         try:
             await append

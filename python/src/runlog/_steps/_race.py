@@ -1,7 +1,11 @@
-"""Implements `Run.race`: a race that cancels the inboxes of its losers, and loses no message.
+"""Implements `Run.race`: waits for the first of several branches, without losing a message.
 
-An inbox removes messages from the queue. So if a branch has begun to take some, it wins, even if another branch has
-finished first.
+A branch (a "racer") can read the inbox, which removes messages from the thread's queue. If that branch then lost, the
+agent would never get these messages. So the race cancels ("dismisses") the inbox steps of its losers. And a branch
+that has already begun to take messages wins, even if another branch has finished first.
+
+Normally the replay order gives a new host the same winner. A scope inside a framework has no replay order, so there
+the race stores its winner as the step `%race`.
 """
 
 import asyncio
@@ -18,18 +22,23 @@ from ._execution import Execution
 from ._race_inboxes import Listener, Racer, racers_around
 from ._scope import Scopes
 
-_TURNS = 10  # for messages to pass through gather or an inner race. `ReplayOrder` hands over no other result so soon
+# The iterations of the event loop that a branch gets to return its messages through `gather` or an inner race.
+# `ReplayOrder` waits longer than this before it hands over another result.
+_TURNS = 10
 
 
 async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tuple[int, Any]:
     """Returns the index and the result of the winner, when the inboxes of the others have ended."""
-    inboxes, name = execution.scopes.inboxes(), _name_for_winner(execution.scopes)
+    inboxes = execution.scopes.inboxes()
+    winner_step = _name_for_winner(execution.scopes)
     racers = [branch if asyncio.isfuture(branch) else _start(execution, branch) for branch in branches]
     started_here = [racer for racer in racers if racer not in branches]
     for racer in racers:
-        unwatch(racer)
+        unwatch(racer)  # this race knows its losers, so `_race_detection` need not guess
+
+    # If an earlier host has stored the winner, only that branch can win.
     candidates = racers
-    if stored := execution.journal.finished.get(name):
+    if stored := execution.journal.finished.get(winner_step):
         candidates = [racers[stored["value"]]]
         inboxes.dismiss({*started_here, *(racers[at] for at in stored["dismissed"])} - {*candidates})
 
@@ -43,6 +52,7 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
     # The program can still await the tasks that it has passed in, so their later inboxes must work.
     inboxes.losers -= set(racers) - set(started_here)
 
+    # A branch with messages wins. It even wins against a cancel of the race, which is then delivered later.
     with_messages = [
         racer for racer in (*unfinished, *finished) if racer in inboxes.with_messages and _has_returned(racer)
     ]
@@ -54,21 +64,26 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         cancel_again(cancel)
     winner = (with_messages or finished)[0]
     index = racers.index(winner)
-    if name and not stored and _has_returned(winner):
+    if winner_step and not stored and _has_returned(winner):
         dismissed = [at for at, racer in enumerate(racers) if any(racer in one.owners for one in listeners)]
-        execution.writer.stream(step_record({"begin": name}))
-        record = {"step": name, "value": index, "dismissed": dismissed}
-        execution.writer.stream(step_record(record))
-        execution.journal.add_inner_outcome(record)
+        _store_winner(execution, winner_step, index, dismissed)
     if _has_returned(winner):
         _store_losses(execution, {*racers} - {winner}, started_here)
     return index, winner.result()
 
 
-def _store_losses(execution: Execution, losers: set[Racer], started_here: list[Racer]) -> None:
-    """Tells a retry which steps have lost.
+def _store_winner(execution: Execution, step: str, index: int, dismissed: list[int]) -> None:
+    """Stores the index of the winner, and the indexes of the branches whose inboxes were dismissed."""
+    execution.writer.stream(step_record({"begin": step}))
+    record = {"step": step, "value": index, "dismissed": dismissed}
+    execution.writer.stream(step_record(record))
+    execution.journal.add_inner_outcome(record)
 
-    The program can still await its tasks, but not the `started_here` ones of a race.
+
+def _store_losses(execution: Execution, losers: set[Racer], started_here: list[Racer]) -> None:
+    """Stores a `lost` record for each open step of a losing branch. A retry of the run needs these records.
+
+    A step is `awaitable` if the program has passed in its task, because the program can still await that task.
     """
     order = execution.scopes.order()
     if not order.last_outcome or order.behind:
@@ -81,6 +96,8 @@ def _store_losses(execution: Execution, losers: set[Racer], started_here: list[R
 
 
 def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
+    """Starts a task for a branch that is not a task yet."""
+
     async def run(caller: Racer) -> Any:
         racers_around.set((*racers_around.get(), caller, this_task()))
         return await branch
@@ -93,7 +110,10 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
 
 
 async def _deliver(scopes: Scopes, listeners: list[Listener], unfinished: list[Racer]) -> asyncio.CancelledError | None:
-    """Lets the branches return the messages that their inboxes have begun to take, also after a cancel."""
+    """Lets the branches return the messages that their inboxes have begun to take.
+
+    A cancel does not end this wait. It is returned, so that the caller can raise it afterwards.
+    """
     inboxes, order, cancel = scopes.inboxes(), scopes.order(), None
     order.deciding += 1
     for listener in listeners:
@@ -107,7 +127,7 @@ async def _deliver(scopes: Scopes, listeners: list[Listener], unfinished: list[R
 
 
 def _name_for_winner(scopes: Scopes) -> str:
-    """A scope without an order cannot repeat a race, so it stores the winner as a step. Others need no name."""
+    """Returns the name of the step that stores the winner, or "" in a scope whose replay order makes that needless."""
     order = scopes.order()
     if isinstance(order, ReplayOrder):
         return ""

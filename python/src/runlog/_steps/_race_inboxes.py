@@ -1,6 +1,10 @@
-"""Tracks the open inboxes of a scope, so that a race can cancel those of its losers.
+"""Tracks the open inbox steps of a scope, so that `Run.race` can cancel those of its losing branches.
 
-A race cancels no inbox inside a step. That inbox belongs to the step, which a new host may skip.
+An inbox step removes messages from the thread's queue. In a losing branch, nobody would get these messages. So the
+race cancels ("dismisses") such a step, unless the step is already taking messages.
+
+A race sees only the inbox steps of its own scope. An inbox inside another step belongs to that step, which a new host
+may skip.
 """
 
 import asyncio
@@ -13,17 +17,21 @@ from typing import Any
 from .._runtime._agent_tasks import this_task
 
 Racer = asyncio.Future[Any]
+"""The task or future of one branch of a race."""
 
 racers_around: ContextVar[tuple[Racer, ...]] = ContextVar("runlog_racers", default=())
 """The branches in which the caller runs, and the tasks that wait for their races."""
 
 
 class Listener:
-    """One open inbox."""
+    """One open inbox step."""
 
     def __init__(self, *, is_taking: bool) -> None:
         self.owners = (*racers_around.get(), this_task())
-        self.is_taking, self.is_dismissed = is_taking, False
+        """The race branches and tasks around the step, the outermost first. The last one is the step's own task."""
+        self.is_taking = is_taking
+        """Whether the log has the step's messages, or is about to get them."""
+        self.is_dismissed = False
         self.ended = asyncio.Event()
 
     def dismiss(self) -> None:
@@ -38,7 +46,9 @@ class Inboxes:
 
     def __init__(self) -> None:
         self.losers = weakref.WeakSet[Racer]()
+        """The branches that have lost. Their later inbox steps are dismissed at once."""
         self.with_messages = weakref.WeakSet[Racer]()
+        """The branches in which an inbox step has returned messages."""
         self._open: list[Listener] = []
 
     @contextmanager

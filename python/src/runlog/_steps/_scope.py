@@ -1,6 +1,10 @@
-"""Finds the scope in which a caller runs. That decides the name and the replay order of its next step.
+"""Finds the scope in which the calling code runs. The scope decides the name and the replay order of the next step.
 
-A scope is the agent, or the function of one step.
+A scope is the agent, or the function of one step. A step's full name is the scope's prefix, its own escaped name, and
+a counter: `outer#1/inner#2` is the second call of `inner` inside `outer`. So a new host arrives at the same names.
+
+A framework such as LangGraph does not run the agent again from its start, but only some parts, such as graph nodes.
+Each such part is a scope too. Its steps are matched with their records by name, without a replay order.
 """
 
 import weakref
@@ -26,14 +30,14 @@ from ._race_inboxes import Inboxes
 class Framework:
     """How steps behave inside a framework that does not run the agent again from its start."""
 
-    scope: Callable[[], str] = str
-    """Returns the part of the agent in which the caller runs. Names count only inside that part."""
+    scope: Callable[[], str] = lambda: ""
+    """Returns the name of the part in which the caller runs, or "". Step names are counted per part."""
     pauses: tuple[type[BaseException], ...] = ()
     """The exceptions with which the framework pauses. They are not the result of a step."""
     cut_off: Callable[[], bool] = lambda: True
-    """Gives up the caller's part of the agent for a drain. It returns False if that part must finish."""
+    """Abandons the caller's part because the host shuts down (drains). It returns False if that part must finish."""
     encloses: Callable[[object], bool] = lambda _: True
-    """Returns whether a part that the gate knows is around the caller."""
+    """Returns whether a running part, as listed in `DrainGate.steps`, encloses the caller."""
     can_release: Callable[[], bool] = lambda: False
     """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
 
@@ -57,13 +61,13 @@ class Scopes:
         self.agent = self.new_order("")
         """The order of the steps outside other steps."""
         self.agent_has_raised = False
-        self._frameworks: dict[str, StepsByName] = {}
-        self._uses: Counter[str] = Counter()
+        self._unordered_scopes: dict[str, StepsByName] = {}  # the scopes inside frameworks, by prefix
+        self._uses: Counter[str] = Counter()  # how often each name was used outside steps
         self._inboxes = weakref.WeakKeyDictionary[StepsByName, Inboxes]()
-        self._branches: dict[str, object] = {}
+        self._branches: dict[str, object] = {}  # the state of the warning in `check_name`
 
     def attempt(self) -> Attempt | None:
-        """Returns the step in whose function the caller is."""
+        """Returns the attempt of the step in whose function the caller runs, or None outside steps."""
         attempt = current_attempt.get()
         return attempt if attempt and attempt.writer is self._writer else None  # it can belong to another run
 
@@ -98,7 +102,7 @@ class Scopes:
         return uses[self._prefix() + escaped]
 
     def is_next(self, escaped: str) -> bool:
-        """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
+        """Returns whether the caller can call a step without diverging: it is recorded, or the replay is over."""
         return not self.order().behind or self.is_recorded(escaped)
 
     def is_recorded(self, escaped: str) -> bool:
@@ -112,9 +116,9 @@ class Scopes:
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
             return order
         prefix = self._prefix()
-        if prefix not in self._frameworks:
-            self._frameworks[prefix] = StepsByName(entries_of(self._journal.scopes.get(prefix, ())))
-        return self._frameworks[prefix]
+        if prefix not in self._unordered_scopes:
+            self._unordered_scopes[prefix] = StepsByName(entries_of(self._journal.scopes.get(prefix, ())))
+        return self._unordered_scopes[prefix]
 
     def is_replaying(self) -> bool:
         """Returns whether an earlier host has got further in the caller's scope. Any thread may call this."""
@@ -123,9 +127,9 @@ class Scopes:
         outer = self.attempt()
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
             return order.behind
-        if not (prefix := self._prefix()):  # a graph goes on from its checkpoint
+        if not (prefix := self._prefix()):  # a graph continues at its checkpoint, and replays nothing
             return False
-        by_name = self._frameworks.get(prefix)
+        by_name = self._unordered_scopes.get(prefix)
         return by_name.behind if by_name else bool(self._journal.scopes.get(prefix))
 
     def inboxes(self) -> Inboxes:
@@ -138,7 +142,10 @@ class Scopes:
         return ReplayOrder(entries_of(records), Replies(prefix, records), self._fatal, self._warn_of_order)
 
     def leave_to_framework(self, name: str) -> None:
-        """Takes a framework's step out of the agent's order. A host can die before the first record of a graph."""
+        """Removes a step from the agent's replay order if a framework calls it.
+
+        The step can be in that order if a host has died before it stored the first record of a graph.
+        """
         if current_framework.get() is not _NO_FRAMEWORK:
             self.agent.forget(name)
 

@@ -1,6 +1,11 @@
 """One call of a step, from the call to its result. This is the base class of all kinds of steps.
 
-It decides whether the call replays a stored outcome, adopts that of an earlier run, or produces a new one.
+A step ends with an outcome: a record with its value or its error. `StepCall.finish` chooses where that comes from:
+
+1. An earlier host has stored the outcome. The call replays it, in the recorded order.
+2. An earlier run, which resumed the same interrupts and did not complete, has the outcome. The call copies it.
+3. A crash has cut the step off, and the step must not repeat. The call stores that it was interrupted.
+4. Otherwise the subclass produces a new outcome.
 """
 
 import asyncio
@@ -20,7 +25,7 @@ from ._execution import Execution
 from ._race_inboxes import racers_around
 from ._wait import Abandoned
 
-_MAX_LATE_CALLS = 100  # an agent that calls so many steps after a fatal error catches it in a loop
+_MAX_LATE_CALLS = 100  # an agent that calls more steps after a fatal error is catching it in a loop
 
 
 class StepCall(ABC):
@@ -35,7 +40,10 @@ class StepCall(ABC):
         repeat: bool = True,
         call_id: str | None = None,
     ) -> None:
-        """`recall` gets the record with which the step has ended elsewhere. Only a tool has a `call_id`."""
+        """`escaped` is the step's name after `escape`. Only a tool has a `call_id`: the id of its tool call.
+
+        `recall` gets the step's last record if the step has ended on another host or in an earlier run.
+        """
         scopes = execution.scopes
         self.execution = execution
         self.name = scopes.next_name(escaped)
@@ -47,7 +55,10 @@ class StepCall(ABC):
         self._cancel_fields: JsonObject = {}  # what an integration adds to the record of a cancel
 
     async def run(self) -> Any:
-        """Returns the step's result when it is its turn."""
+        """Registers the step as open while `finish` runs, and returns its result.
+
+        It rejects a call that is too late.
+        """
         execution, open_steps, fatal = self.execution, self.execution.open_steps, self.execution.fatal
         if fatal.error:
             fatal.late_calls += 1
@@ -62,35 +73,39 @@ class StepCall(ABC):
             with execution.held_run.probe.step(
                 self.name, repeat=self._repeat, ordered=isinstance(self.order, ReplayOrder)
             ):
-                return await self._finish_or_record_why()
+                return await self._finish_or_record_abort()
         except Abandoned:
             pass
         finally:
             execution.callers.pop(self.name, None)
             execution.waits.end_step(self.name, of_agent=not self._outer)
             open_steps.end(running)
+        # Only an abandoned wait gets here: the agent or the outer step has returned without awaiting it.
         await open_steps.count_rejection()
         raise asyncio.CancelledError
 
     async def finish(self) -> Any:
-        """Chooses what the call does."""
+        """Returns the step's result, from one of the four sources that the module's docstring lists."""
         journal, earlier = self.execution.journal, self._earlier_step()
+        # A retry of a run inherits some outcomes as optional. They are outside the replay order.
         if journal.is_optional(self.name):
             self.order.forget(self.name)
             if journal.has_turns:
                 await self.order.optional_result(journal.finished[self.name].get("turn", 0))
-            return self._recalled(journal.finished[self.name])
+            return self._replay_outcome(journal.finished[self.name])
 
-        begin, stored = self._begin(), journal.finished.get(self.name)
+        begin = self._register_call()
+        stored = journal.finished.get(self.name)
         await self.order.stored_result(self.name, finished=stored is not None)
         if not stored and journal.has_turns and journal.begun[self.name]:
-            await self.order.optional_result(math.inf)  # the code may cancel the step again after such a result
+            # Let all optional results go first. The code may react to one by cancelling this step, as it did before.
+            await self.order.optional_result(math.inf)
         self.execution.fatal.check()
         if stored:
-            return self._recalled(stored)
+            return self._replay_outcome(stored)
         if earlier and (outcome := earlier.copy_of_outcome(self.name)):
             return await self._adopt(begin, outcome)
-        if not self._repeat and (journal.is_cut_off(self.name) or (earlier and not journal.failures[self.name])):
+        if not self._repeat and self._may_have_had_effect(earlier):
             return await self._interrupt(begin, earlier)
         return await self._produce(begin)
 
@@ -98,8 +113,8 @@ class StepCall(ABC):
     async def _produce(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
-    async def _finish_or_record_why(self) -> Any:
-        """Records why a step gets no outcome, if a later host or the steps around it must know that."""
+    async def _finish_or_record_abort(self) -> Any:
+        """Calls `finish`. It records a cancel by the agent, and passes a fatal error on to the enclosing steps."""
         execution = self.execution
         try:
             return await self.finish()
@@ -120,7 +135,13 @@ class StepCall(ABC):
         elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
             self._recall(record)
 
+    def _may_have_had_effect(self, earlier: EarlierStep | None) -> bool:
+        """Returns whether an attempt without a known outcome has begun, in this run or in an earlier run."""
+        journal = self.execution.journal
+        return journal.is_cut_off(self.name) or (earlier is not None and not journal.failures[self.name])
+
     def _is_cut_off(self) -> bool:
+        """Returns whether the outer step was cut off. Its inner steps then store nothing more."""
         return self._outer is not None and self._outer.is_cut_off
 
     def _earlier_step(self) -> EarlierStep | None:
@@ -130,16 +151,17 @@ class StepCall(ABC):
             return journal.continue_earlier_tool(self._call_id, self.name)
         return None if self._repeat else journal.earlier.others.get(self.name)
 
-    def _begin(self) -> JsonObject:
-        """Records the call, and returns the record with which the step would begin."""
+    def _register_call(self) -> JsonObject:
+        """Adds the call to the replay order, and returns the `begin` record that a first attempt would store."""
         begin = {"begin": self.name, **self.order.call(self.name)}
+        # `late` marks a step that another task calls after the function of its scope has raised.
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 
     async def _adopt(self, begin: JsonObject, outcome: JsonObject) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
         await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
         await self.order.new_result(self.name)
-        return self._recalled(outcome)
+        return self._replay_outcome(outcome)
 
     async def _interrupt(self, begin: JsonObject, earlier: EarlierStep | None) -> Any:
         """Stores that the step was cut off and must not run again."""
@@ -157,14 +179,15 @@ class StepCall(ABC):
         self.execution.fatal.check()
         return self._result_of(record, raised)
 
-    def _recalled(self, record: JsonObject) -> Any:
-        """Returns the result of a record from another host or run, and restores its notes and other side effects."""
+    def _replay_outcome(self, record: JsonObject) -> Any:
+        """Returns the result of a record from another host or run, and restores its `notes` for RUN_FINISHED."""
         for note in record.get("notes") or ():
             self.execution.add_note(note)
         self._recall(record)
         return self._result_of(record)
 
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
+        """Returns the value in an outcome, or raises its error. An interrupted tool returns a message instead."""
         self.order.last_outcome = self.name
         if record.get("interrupted") and self._call_id is not None:
             return failed_result(record)

@@ -1,4 +1,8 @@
-"""Follows the time of a temporary node, which a test can move (POST /v1/test/clock)."""
+"""Keeps a host's clock in step with a test node, whose time a test can skip forward.
+
+The node must not skip while a run still works, and the host must learn of each skip. One long poll does both
+(POST /v1/test/clock): the request lists the idle runs, and the response has the total skipped time.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -12,39 +16,36 @@ _WAIT = 20.0  # seconds for which the node keeps the request open
 
 
 class TestClockFollower:
-    """Keeps a request open while a client has runs at such a node.
-
-    The request reports which runs are idle. Its response says how much time the test has skipped.
-    """
+    """Keeps that long poll open while a client has runs at a test node."""
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
         self._runs: dict[HeldRun, Callable[[], Waits | None]] = {}
-        self._skipped = 0
+        self._skipped = 0  # milliseconds
         self._task: asyncio.Task[None] | None = None
 
     def watch(self, held_run: HeldRun, waits: Callable[[], Waits | None]) -> None:
-        """`waits` returns the waits of the run, if they are all that is left of its work."""
+        """Adds a run. `waits` returns the run's waits if they are all that is left of its work, and otherwise None."""
         if held_run.clock.can_skip:
             self._runs[held_run] = waits
             held_run.clock.skip_to(self._skipped)  # the skip can be faster than the response that gives the run
             self._task = self._task or asyncio.create_task(self._follow())
 
     def forget(self, held_run: HeldRun) -> None:
-        """Ends the request with the last run."""
+        """Removes a run. After the last run, it ends the long poll."""
         if self._runs.pop(held_run, None) and not self._runs and self._task:
             self._task.cancel()
             self._task, self._skipped = None, 0
 
     async def _follow(self) -> None:
-        number = 0
+        round_number = 0
         while self._task is asyncio.current_task():
             waiting = []
             for held_run, get_waits in self._runs.items():
                 waits = get_waits()
                 if waits and waits.is_idle:
                     waiting.append({"runId": held_run.run_id, "epoch": held_run.epoch})
-            body = {"round": number, "waiting": waiting, "waitMs": milliseconds(_WAIT)}
+            body = {"round": round_number, "waiting": waiting, "waitMs": milliseconds(_WAIT)}
             try:
                 response = await self._nodes.send("POST", "/v1/test/clock", body, retry_timeout=0, wait=_WAIT)
             except RunlogError as error:
@@ -52,6 +53,6 @@ class TestClockFollower:
                     return
                 await asyncio.sleep(0.5)
                 continue
-            number, self._skipped = response["round"], response["skippedMs"]
+            round_number, self._skipped = response["round"], response["skippedMs"]
             for held_run in self._runs:
                 held_run.clock.skip_to(self._skipped)

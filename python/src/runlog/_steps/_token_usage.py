@@ -10,7 +10,10 @@ from ._execution import Execution
 
 
 async def spent_so_far(execution: Execution) -> UsageSoFar:
-    """Only the children's tokens come from the cluster, because a graph stores its own ones later."""
+    """Adds this host's counts for the run to the cluster's counts for the children.
+
+    The cluster's counts for the run itself can be behind, because a LangGraph graph stores its tokens later.
+    """
     await execution.levels.require(LEVEL_11_JOBS, "run.usage", retry_timeout=execution.held_run.retry_timeout)
     family = await execution.nodes.read(run_path(execution.held_run.run_id, "/usage"), retry_timeout=math.inf)
     counts = [*usage_field(execution.journal.usage, execution.notes).get("usage", []), family["endedChildren"]]

@@ -1,4 +1,11 @@
-"""The state of a step that waits for a time, a message or a child, and the set of a run's open waits."""
+"""The data structures for steps that wait: for a time (sleep), for a message (inbox), or for a child run (call).
+
+A `Wait` describes one such step, and `OpenWaits` indexes the waits of a run. `_wait_polling.py` records in them what
+has happened, and `_waits.py` ends them. All times are milliseconds on the run's clock.
+
+An inbox has "lost a race" if the agent has stopped awaiting it. It must then take no message, because nobody would get
+that message.
+"""
 
 import asyncio
 import itertools
@@ -10,7 +17,7 @@ from .._api_types import JsonObject
 from .._step import Attempt
 from .._warnings import warn_once
 
-_MAX_KEYS = 10_000  # that the cluster watches for one run
+_MAX_KEYS = 10_000  # the most children that the cluster watches for one run
 
 
 class Abandoned(asyncio.CancelledError):
@@ -24,7 +31,7 @@ class Surroundings:
     attempts: list[Attempt]
     """The steps around it, the innermost first."""
     parts: Collection[object]
-    """The running parts of a framework around it."""
+    """The running parts of a framework around it, such as the nodes of a graph."""
     can_release: Callable[[], bool]
     """Returns whether the next host can run these parts again."""
 
@@ -40,10 +47,11 @@ class Wait:
     name: str
     around: Surroundings
     until: int | None = None
+    """The time at which the wait ends at the latest."""
     has_lost: Callable[[], bool] | None = None
     """Only an inbox has this. It returns whether the inbox has lost a race, and so must take nothing."""
     call: JsonObject | None = None
-    """What creates the child."""
+    """For the call of a child run: the request that creates the child. Its `key` identifies the child."""
     is_retry: bool = False
     """Whether it is the pause between two attempts of a step."""
     checked: bool = False
@@ -53,9 +61,9 @@ class Wait:
     happened: float = math.inf
     """When the message was noticed, or the child has ended."""
     ending: JsonObject = field(default_factory=dict)
-    """The state of a call that has ended."""
+    """The final state of the child, as the cluster has reported it."""
     over: asyncio.Future[bool] = field(default_factory=asyncio.Future)
-    """Gets False if the wait is abandoned."""
+    """Resolves to True when the wait is over, and to False if it is abandoned."""
 
     @property
     def message(self) -> bool:
@@ -85,7 +93,8 @@ class OpenWaits:
         self.by_name: dict[str, Wait] = {}
         self.running: dict[str, Wait] = {}
         """The calls whose children exist and are not known to have ended, by their keys."""
-        self._plain_calls: dict[str, Wait] = {}  # those of them outside all steps and frameworks
+        # Each wait is in exactly one of these two dicts, by name.
+        self._plain_calls: dict[str, Wait] = {}  # the running calls outside all steps and frameworks
         self._others: dict[str, Wait] = {}
 
     def add(self, wait: Wait) -> None:
@@ -119,18 +128,19 @@ class OpenWaits:
         return [wait for wait in self.by_name.values() if not wait.over.done()]
 
     def distinct(self) -> list[Wait]:
-        """Like `all`, but one call stands for all children of the agent that still run."""
-        calls = (wait for wait in reversed(self._plain_calls.values()) if not wait.over.done())
-        return [*(wait for wait in self._others.values() if not wait.over.done()), *itertools.islice(calls, 1)]
+        """Like `all`, but with only one of the plain calls. They are all alike for the decision to keep the run."""
+        others = [wait for wait in self._others.values() if not wait.over.done()]
+        plain_calls = (wait for wait in reversed(self._plain_calls.values()) if not wait.over.done())
+        return [*others, *itertools.islice(plain_calls, 1)]
 
 
 def warn_of_held_message(inbox: str) -> None:
-    """Reports that the guess about races keeps a message from an inbox."""
+    """Warns that an inbox leaves a message in the queue, because it seems to have lost a race."""
     warn_once("the inbox %s seems to have lost a race, and leaves a message. Use run.race or keep_listening", inbox)
 
 
 def conditions_of(keys: Iterable[str], *, message: bool) -> JsonObject:
-    """Returns what the cluster must watch for some calls and inboxes."""
+    """Returns the body of a wait request: the keys of the children to watch, and whether to watch for a message."""
     conditions: JsonObject = {}
     if message:
         conditions["message"] = True

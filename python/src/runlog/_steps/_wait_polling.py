@@ -1,4 +1,10 @@
-"""Polls the cluster for the messages and children that a run waits for, while its host keeps the run."""
+"""Polls the cluster for the messages and child runs that a run waits for, while its host keeps the run.
+
+The poller only records what it learns, in `Wait.happened`. `_waits.py` then ends the waits. One long poll (the "open
+request") serves all waits of the run. It is replaced when a new wait begins, or when the client changes its node.
+
+In this file, a call is the step that waits for a child run, and an inbox is the step that waits for a message.
+"""
 
 import asyncio
 import math
@@ -20,10 +26,10 @@ class WaitPoller:
     def __init__(self, requests: WaitRequests, clock: Clock, waits: OpenWaits, notify: Callable[[], None]) -> None:
         self._requests, self._clock, self._waits, self._notify = requests, clock, waits, notify
         self._task: asyncio.Task[None] | None = None
-        self._inboxes: set[Wait] = set()  # that the open request serves
-        self._lacks_calls = False  # whether children are newer than the open request
-        self._node = ""  # that has got the open request
-        self._known_until = -math.inf  # a response has reported everything that had happened by then
+        self._inboxes: set[Wait] = set()  # the inboxes that the open request serves
+        self._lacks_calls = False  # whether a child was created after the open request began
+        self._node = ""  # the node that has the open request
+        self._known_until = -math.inf  # everything that happened up to this time is recorded in the waits
 
     async def check_new(self) -> None:
         """Creates the children of new calls, and checks the inbox for new waits."""
@@ -42,7 +48,10 @@ class WaitPoller:
             self._known_until = began
 
     async def check_before(self, moment: float) -> None:
-        """Asks what has happened before a time that ends a wait. The open request can be at a node that is silent."""
+        """Fetches the messages and ended children up to `moment`, so that they can win against a timer due then.
+
+        It does not rely on the open request, whose node may have stopped responding.
+        """
         running = self._waits.running
         inboxes = [one for one in self._waits.distinct() if one.checked and one.happened == math.inf and one.message]
         if not (running or inboxes) or moment <= self._known_until:
@@ -52,11 +61,11 @@ class WaitPoller:
             response = await self._requests.watch(conditions_of(running, message=False), 0)
             self._record_ended_calls(response.get("calls") or (), running)
         if any(wait.message for wait in inboxes) and await self._requests.has_message():
-            self._record_message(inboxes, moment - 1)
+            self._record_message(inboxes, latest=moment - 1)  # so that the message sorts before the timer
         self._known_until = began
 
     def watch(self) -> bool:
-        """Returns whether the waits need a request, and keeps one open at the node that the client uses now.
+        """Starts, keeps or stops the open request, as the waits require. It returns whether a request is open.
 
         It raises what the last request has raised.
         """
@@ -80,6 +89,7 @@ class WaitPoller:
         self._task, self._inboxes = None, set()
 
     def _covers(self, inboxes: set[Wait]) -> bool:
+        """Returns whether the open request still serves all waits, at the node that the client uses now."""
         return inboxes <= self._inboxes and not self._lacks_calls and self._node == self._requests.nodes.current
 
     async def _poll(self, inboxes: Collection[Wait]) -> None:
@@ -103,6 +113,7 @@ class WaitPoller:
                 self._waits.update_child(wait)
 
     def _record_message(self, waits: Collection[Wait], latest: float = math.inf) -> None:
+        """Records in the inboxes that a message has arrived, now or at `latest` if that is earlier."""
         now = self._clock.now()
         for wait in waits:
             if wait.message:

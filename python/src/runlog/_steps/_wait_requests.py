@@ -1,4 +1,10 @@
-"""The requests of a host for the steps that wait: /calls, /inbox, /wait and /place."""
+"""The HTTP requests that a host sends for the steps that wait.
+
+- /calls creates child runs. A "call" is the description of one child, with a `key` that makes it idempotent.
+- /inbox reads the messages that are queued behind the run.
+- /wait long-polls for a message or the end of a child, or releases the run until then.
+- /place gives up or takes the run's slot in its concurrency limit.
+"""
 
 import asyncio
 import math
@@ -15,8 +21,9 @@ from .._lease._leases import HeldRun
 from .._records._exception_codec import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
-_MAX_AHEAD = 399 * 86_400_000  # the cluster takes 400 days. For a later time, the run is released again
-_WRONG_CALL = ("bad_request", "invalid_event", "too_large")
+# The cluster accepts a wait of at most 400 days. For a longer wait, the run wakes up and is released again.
+_MAX_AHEAD = 399 * 86_400_000
+_WRONG_CALL = ("bad_request", "invalid_event", "too_large")  # the error codes for an invalid call
 
 
 class WaitRequests:
@@ -27,7 +34,7 @@ class WaitRequests:
         self._headers = {"Run-Epoch": held_run.epoch}
 
     async def require(self, level: int, what: str) -> None:
-        """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new field of a call."""
+        """Raises RunlogError (`upgrade_pending`) if the cluster is below the level that the feature `what` needs."""
         while not self._held_run.has_stopped:
             try:
                 return await self._levels.require(level, what)
@@ -58,7 +65,7 @@ class WaitRequests:
         return await self._send("POST", "/wait", what | {"waitMs": milliseconds(wait)}, wait=wait)
 
     async def release(self, what: JsonObject) -> None:
-        """Gives the run up until the first of some things happens. It raises RunlogError if that fails."""
+        """Releases the run until a time, a message or the end of a child. It raises RunlogError if that fails."""
         if "until" in what:
             clock = self._held_run.clock
             what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
@@ -80,6 +87,7 @@ class WaitRequests:
                 pause = min(2 * pause, 1.0)
 
     async def _create(self, calls: list[JsonObject]) -> list[JsonObject]:
+        """Creates children in one request. If the node rejects it, this bisects the list to find the invalid calls."""
         post = partial(self._send, "POST", "/calls", raises=_WRONG_CALL)
         try:
             response = await post({"calls": calls}, look_up=partial(look_up_calls, post, calls))
@@ -101,6 +109,7 @@ class WaitRequests:
         raises: Sequence[str] = (),
         look_up: LookUp | None = None,
     ) -> JsonObject:
+        """Sends a request about the run. An error whose code is in `raises` is raised. Any other stops the run."""
         nodes, run_id = self.nodes, self._held_run.run_id
 
         async def send() -> JsonObject:

@@ -1,4 +1,11 @@
-"""The steps without a function: sleep, inbox, call and defer."""
+"""The steps that wait instead of running a function: sleep, inbox, and the call of a child run.
+
+Each stores one `begin` record, waits (see `_waits.py`), and stores its outcome. The host can release the run during
+the wait. The next host then finds the `begin`, and continues the same wait with the same deadline.
+
+A message is a run that is queued behind this run in the thread. An inbox step "takes" it: it removes that run from the
+queue, and returns the run's input.
+"""
 
 import asyncio
 import json
@@ -28,14 +35,17 @@ _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 async def take_inbox(
     execution: Execution, escaped: str, wait: float = 0.0, *, listens: bool = False
 ) -> list[JsonObject]:
-    """Returns the inputs that the next inbox step with an escaped name takes."""
+    """Runs an inbox step that waits up to `wait` seconds, and returns the inputs that it takes.
+
+    With `listens`, the step takes messages even if it seems to have lost a race.
+    """
     until = execution.held_run.clock.after(wait) if wait else None
     inputs: list[JsonObject] = await _InboxStep(execution, escaped, until, listens).run()
     return inputs
 
 
 class _WaitStep(StepCall):
-    """Has one `begin`, however many hosts continue the wait."""
+    """The base class of the steps that wait. `until` is the deadline, if there is one."""
 
     def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
         super().__init__(execution, escaped)
@@ -77,7 +87,10 @@ class SleepStep(_WaitStep):
 
 
 class CallStep(_WaitStep):
-    """Creates a child run. It ends with the result and its unset fields, or at once for a deferred child."""
+    """Creates a child run, and waits for its end. It does not wait for a deferred child, which runs later.
+
+    The step's result is a pair: the child's value, and the description of the pydantic fields that were not set in it.
+    """
 
     def __init__(self, execution: Execution, escaped: str, fields: JsonObject) -> None:
         self._call = json.loads(to_text(fields))  # a copy, because the caller may change the input later
@@ -86,6 +99,7 @@ class CallStep(_WaitStep):
     async def _wait(self) -> JsonObject:
         execution = self.execution
         call = {"key": key_of(execution.origin_of(self.name)), **self._call}
+        # If the metadata only describes unset pydantic fields, an older cluster gets the call without it.
         needed = LEVEL_16_UNSET_FIELDS if "defer" in call else LEVEL_11_JOBS
         has_only_unset = list(call.get("metadata", ())) == [UNSET]
         if has_only_unset and not await execution.levels.has(needed, math.inf):
@@ -148,7 +162,8 @@ class _InboxStep(_WaitStep):
 
     async def _take(self, *, may_be_empty: bool) -> JsonObject | None:
         """Takes the queued messages and stores the step's record. It returns None if the step must wait on."""
-        execution, rejected = self.execution, None
+        execution = self.execution
+        rejected = None  # the content of the inbox at the last rejected append
         while True:
             inbox = await execution.requests.read_inbox()
             if inbox["inputs"]:
@@ -174,12 +189,15 @@ class _InboxStep(_WaitStep):
                     raise asyncio.CancelledError from None
                 if error.code != "invalid_event" or inbox == rejected:
                     raise
-                rejected = inbox  # somebody has cancelled one of the runs
+                rejected = inbox  # somebody has cancelled a queued run, so read the inbox again
             else:
                 return record
 
     async def _yield_to_results(self) -> None:
-        """An agent often leaves the inbox when another step ends. It must not have taken a message by then."""
+        """Lets the results of other steps reach the agent first.
+
+        An agent often stops awaiting the inbox when another step ends. The inbox must not have taken a message by then.
+        """
         writer = self.execution.writer
         for _ in range(_MAX_YIELDS):
             before = writer.commits

@@ -2,12 +2,17 @@
 
 If all open steps wait, and for long, the host releases the run. The cluster makes it ready again when a wait is over,
 and a host replays it. During a short wait, the host keeps the run and polls.
+
+A wait is for a time, a message (an inbox) or a child run (a call). A run that keeps its host while it waits for
+children gives up its concurrency slots, so that the children can run. A wait is "abandoned" if the code that began it
+has returned without awaiting it. A "part" is a unit of a framework that runs like a step, such as a graph node.
 """
 
 import asyncio
 import math
 import time
 
+from .._api_types import JsonObject
 from .._errors import RunlogError, describe
 from .._lease._drain_gate import DrainGate
 from .._lease._leases import HeldRun
@@ -20,15 +25,19 @@ from ._wait_polling import WaitPoller
 from ._wait_requests import WaitRequests
 
 SHORT_WAIT = 5.0
-"""A host keeps a run whose first wait ends within this time."""
+"""The host keeps a run whose next wait ends within this many seconds."""
 REACTION_TIME = 1.0
-"""For so long after a result, the agent may be in code outside steps, or about to return."""
+"""For this many seconds after a result, the host keeps the run: the agent may be working outside steps."""
 
-_FEW_STEPS = 50  # after a replay of more, a caller stays on its host. Otherwise each child would cost such a replay
-_TEST_REACTION_TIME = 0.05  # as REACTION_TIME, before a test skips time
-_LONGEST_PAUSE = 10.0  # the clock can jump, and a timeout of the agent can end without any step
-_POLLING_PAUSE = 1.0  # the client can leave the node that has the open request
-_UNAWAITED_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
+# After replaying more steps than this, a run that waits for children stays on its host for a while. Otherwise each
+# child would cost such a replay.
+_FEW_STEPS = 50
+_TEST_REACTION_TIME = 0.05  # like REACTION_TIME, but before a test may skip time
+
+# The longest pauses between two checks, in seconds. Each bounds the delay for a change that sends no notification.
+_LONGEST_PAUSE = 10.0  # always: the clock can jump, and a timeout of the agent can end without any step
+_POLLING_PAUSE = 1.0  # during a long poll: the client can switch to another node
+_UNAWAITED_PAUSE = 0.1  # while nobody awaits an inbox: the agent can await it again
 
 
 class Waits:
@@ -39,15 +48,16 @@ class Waits:
         self._changed = asyncio.Event()
         self._open = OpenWaits()
         self._poller = WaitPoller(requests, held_run.clock, self._open, self._changed.set)
-        self._stay = held_run.stay_time if replayed_steps > _FEW_STEPS else 0.0
+        self._stay = held_run.stay_time if replayed_steps > _FEW_STEPS else 0.0  # seconds
         self._steps: set[str] = set()  # all steps between their call and their result
         self._working: set[str] = set()  # those of them that do not wait
-        self._inbox: str | None = None  # the step that was woken last, if it reads the inbox
-        self._last_result = -math.inf  # unless the agent has called a step since then
+        self._inbox: str | None = None  # the name of the inbox step that was woken last
+        # When the agent got its last result. It is -inf if the agent has called another step since then.
+        self._last_result = -math.inf
         self._last_progress = time.monotonic()  # when a step has last ended
         self._agent_ended = self._agent_returned = False
         self.counted = asyncio.Event()
-        """Is set while the run counts against `concurrency` and `limit`, so that a step may begin."""
+        """Is set while the run has its slots in `concurrency` and `limit`. Only then may a step begin."""
         self.counted.set()
         self._task: asyncio.Task[None] | None = None
         gate.on_change = self._on_gate_change
@@ -132,7 +142,7 @@ class Waits:
             self._task.cancel()
 
     def _on_gate_change(self, part: object) -> None:
-        """A node of a framework is like a step of the agent."""
+        """Treats the begin and the end of a framework's part like those of a step of the agent."""
         if not isinstance(part, Attempt):
             self._last_result = -math.inf if part in self._gate.steps else time.monotonic()
         self._changed.set()
@@ -163,19 +173,23 @@ class Waits:
         if self._due(self._held_run.clock.now()):
             await self._take_slots()
             moment = self._held_run.clock.now()
+            # A message or a child that came before an expired timer must end its wait first.
             if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
                 await self._poller.check_before(max(times))
             self._wake(moment)
             return _LONGEST_PAUSE
         if self._changed.is_set():  # the agent's code runs first
             return 0.0
+
+        # Nothing is due. Release the run, or else keep it and poll.
         waits = self._waits()
         pause = self.seconds_left
         has_children = any(wait.call for wait in waits)
         stay = self._stay if has_children and not self._held_run.draining else 0.0
-        reaction = max(self._last_result + REACTION_TIME, self._last_progress + stay) - time.monotonic()
+        earliest_release = max(self._last_result + REACTION_TIME, self._last_progress + stay)
+        until_release = earliest_release - time.monotonic()
         only_waits = self._only_waits(waits)
-        if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, has_reacted=reaction <= 0):
+        if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, has_reacted=until_release <= 0):
             return 0.0
         if self._poller.watch():
             pause = min(pause, _POLLING_PAUSE)
@@ -185,17 +199,20 @@ class Waits:
             await self._give_up_slots()
         else:
             await self._take_slots()
-        return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
+        return min(pause, until_release if until_release > 0 else math.inf, _LONGEST_PAUSE)
 
     def _waits(self) -> list[Wait]:
         return self._open.distinct()
 
     def _due(self, moment: float) -> list[Wait]:
-        """The end of a child has the log's time, which can be ahead."""
+        """Returns the waits that are over. An ended child always counts, even if the log's clock is ahead of ours."""
         return [wait for wait in self._waits() if wait.happened < math.inf or wait.time <= moment]
 
     def _is_abandoned(self, wait: Wait) -> bool:
-        """The run of an agent that has returned still waits for its steps, with all their attempts."""
+        """Returns whether the code that began a wait has returned.
+
+        The pause before a step's next attempt is an exception: a run whose agent has returned still finishes its steps.
+        """
         if wait.is_retry and not wait.around.attempts and self._agent_returned:
             return False
         return self.has_returned(wait.around)
@@ -229,17 +246,29 @@ class Waits:
         return self._gate.holds_back or self._working <= {attempt.name for attempt in attempts}
 
     async def _release(self, waits: list[Wait], *, is_long: bool, has_reacted: bool) -> bool:
-        """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
+        """Releases a run that only waits, if the wait is long or the host shuts down (drains).
+
+        `has_reacted` says that the agent has had its time to react to the last result. It returns True if the caller
+        must check again at once, because the run is released or something has changed.
+        """
         held_run = self._held_run
         if (not is_long or held_run.probe.is_test) and not held_run.draining:
             return False
-        is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
-        # Then the agent waits for something else.
+        is_inside_step = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
+        # If nobody awaits any of the waits, the agent is busy with something that runlog does not see.
         has_reacted = has_reacted and not all(wait.is_unawaited for wait in waits)
-        if held_run.claim and has_reacted and not is_inside and not self._gate.holds_back and not has_timeout(held_run):
+        # Releasing would lose a running function, and a pending asyncio timeout would never expire.
+        if (
+            held_run.claim
+            and has_reacted
+            and not is_inside_step
+            and not self._gate.holds_back
+            and not has_timeout(held_run)
+        ):
             await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
             if self._changed.is_set():
                 return True
+            # This event loop may have a timeout that we cannot see. So keep the run while the host has a free slot.
             if hides_timers(held_run):
                 if held_run.has_lasting_host and held_run.slots and held_run.slots.free and not held_run.draining:
                     held_run.slots.watchers.add(self._changed)
@@ -249,17 +278,22 @@ class Waits:
                     "that wait does not expire. Use the options `wait` and `timeout`",
                     held_run.run_id,
                 )
-            times = [wait.until for wait in waits if wait.until is not None]
-            keys = (wait.call["key"] for wait in self._open.all() if wait.call)  # one may have ended just now
-            conditions = conditions_of(keys, message=any(wait.message for wait in waits))
-            if times:
-                conditions["until"] = min(times)
-            held_run.release_until(conditions)
+            held_run.release_until(self._wake_conditions(waits))
         elif held_run.draining:
             can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
-            if not is_inside or (is_long and can_repeat):  # other steps get the time to finish
+            if not is_inside_step or (is_long and can_repeat):  # other steps get the time to finish
                 held_run.release("the client drains")
         return held_run.has_stopped
+
+    def _wake_conditions(self, waits: list[Wait]) -> JsonObject:
+        """Returns the events after which the cluster must give a released run to a host again."""
+        times = [wait.until for wait in waits if wait.until is not None]
+        # Use all open waits, because `waits` omits most children, and one of them may have ended just now.
+        keys = (wait.call["key"] for wait in self._open.all() if wait.call)
+        conditions = conditions_of(keys, message=any(wait.message for wait in waits))
+        if times:
+            conditions["until"] = min(times)
+        return conditions
 
     async def _give_up_slots(self) -> None:
         """Gives up the run's slots, on this host and in the cluster's limit, so that its children can have them."""
