@@ -1,7 +1,10 @@
-"""Tracks the asyncio tasks that an agent and its frameworks create.
+"""Installs an asyncio task factory that instruments the tasks of agents. Other tasks stay as they are.
 
-A task factory wraps them, to count their cancels, to detect races, and to keep their SystemExit from ending the
-process. It changes no other tasks.
+One process hosts many runs, so the tasks of one agent must not harm the process. For each such task, the factory:
+
+- wraps the coroutine (`_Guarded`), so that `sys.exit()` fails only the task;
+- replaces `cancel` (`TaskCancel`), to count cancels, and so that the exit does not wait for abandoned work;
+- lets `_race_detection.py` observe whether anybody still awaits the task.
 """
 
 import asyncio
@@ -48,7 +51,10 @@ def cancels() -> int | None:
 
 
 def cancel_again(cancel: asyncio.CancelledError) -> None:
-    """Repeats a cancel that the current task has caught, at its next `await`. That of a timeout ends with its block."""
+    """Delivers a cancel that the current task has caught again, at the task's next `await`.
+
+    It does not do so if the cancel came from a timeout whose block has ended by then.
+    """
     task = this_task()
 
     def repeat() -> None:
@@ -63,7 +69,10 @@ def cancel_again(cancel: asyncio.CancelledError) -> None:
 
 
 async def freeze() -> NoReturn:
-    """Ends the current task as cancelled, without running any more of its code."""
+    """Ends the current task as cancelled, without running any more of its code. This stops a loop that catches all.
+
+    A task that the factory has not wrapped cannot be ended in this way. It stays suspended for ever.
+    """
     task = this_task()
     if isinstance(work := task.get_coro(), _Guarded):
         work.is_frozen = True
@@ -83,7 +92,10 @@ class _Factory:
         self._given = given
 
     def __getattr__(self, name: str) -> Any:
-        """anyio recognizes an eager factory by its attributes, and avoids it. Outside runs, it must still do so."""
+        """Exposes the attributes of the program's factory, but only outside runs.
+
+        anyio recognizes an eager factory by these attributes, and then bypasses it. In a run, it must use this factory.
+        """
         return getattr(None if current_run.get() else self._given, name)
 
     def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
@@ -116,14 +128,17 @@ class TaskCancel:
         return type(task).cancel(task, msg)
 
     def _is_given_up(self) -> bool:
-        """A task can serve others for much longer than its run lasts, and its own timeouts cancel it, too."""
+        """Returns whether the task's run has stopped, or nobody needs the outcome of its step any more.
+
+        A task that has outlived its run never counts: it can serve others, and its own timeouts cancel it, too.
+        """
         if self._held_run.dropped.is_set():
             return False
         return self._held_run.has_stopped or (self._attempt is not None and self._attempt.is_given_up)
 
 
 class _Guarded(Coroutine[Any, Any, Any]):
-    """The coroutine of a task. Its SystemExit ends only the task."""
+    """Wraps the coroutine of a task. It turns SystemExit into an ordinary exception, and supports `freeze`."""
 
     def __init__(self, work: Any) -> None:
         self._work, self.is_frozen = work, False
@@ -140,7 +155,7 @@ class _Guarded(Coroutine[Any, Any, Any]):
 
     def throw(self, error: Any, /, *rest: Any) -> Any:
         if self.is_frozen:
-            raise error
+            raise error  # without resuming the coroutine, which could catch it
         return _resume(self._work.throw, error, *rest)
 
     def close(self) -> None:

@@ -1,6 +1,7 @@
-"""Calls the program's hook `around`, a context manager that encloses each agent and each step.
+"""Calls the user's hook `around`, which returns a context manager to enclose each agent and each step.
 
-The exit of the hook cannot change their outcomes: an exception there is only logged.
+This is a `with` statement with one difference: the exit of the context manager cannot change the outcome. It cannot
+suppress an exception, and an exception that it raises is only logged. `attempt` is None for the agent itself.
 """
 
 import asyncio
@@ -20,13 +21,14 @@ T = TypeVar("T")
 def hooked_in_thread(
     held_run: HeldRun | None, attempt: Attempt | None, work: Callable[[], T], *, is_job: bool = False
 ) -> T:
-    """Calls a function inside the hook of a run.
+    """Calls a function inside the hook of a run, in a worker thread.
 
-    A job of the loop's executor runs without a hook that is only async, because asyncio resolves host names there.
+    `is_job` marks a job of the event loop's executor. If the hook is only async, such a job runs without it instead of
+    failing, because asyncio resolves host names with such jobs.
     """
     if not held_run or not held_run.around_hook:
         return work()
-    manager = held_run.around_hook(attempt, True)
+    manager = held_run.around_hook(attempt, True)  # True: in a thread
     if not isinstance(manager, AbstractContextManager):
         if is_job and isinstance(manager, AbstractAsyncContextManager):
             return work()
@@ -68,11 +70,14 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
             attempt.is_in_hook_exit = True
         return value
     finally:
-        before = cancels()
+        cancels_before = cancels()
         try:
             await stack.__aexit__(*_details_of(raised))
         except BaseException as error:
-            is_own_cancel = isinstance(error, asyncio.CancelledError) and before is not None and before == cancels()
+            # If nobody has cancelled the task meanwhile, a CancelledError is a failure of the hook itself.
+            is_own_cancel = (
+                isinstance(error, asyncio.CancelledError) and cancels_before is not None and cancels_before == cancels()
+            )
             if not (is_accident(error) or is_own_cancel):
                 raise
             _report(held_run, error, raised)
@@ -84,5 +89,6 @@ def _details_of(error: BaseException | None) -> tuple[Any, Any, Any]:
 
 
 def _report(held_run: HeldRun, error: BaseException, raised: BaseException | None) -> None:
+    """Logs an exception from the hook's exit, unless the hook has only re-raised the exception of the work."""
     if error is not raised:
         logger.error("the exit of the hook `around` has raised in run %s", held_run.run_id, exc_info=error)

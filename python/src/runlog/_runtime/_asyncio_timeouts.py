@@ -1,6 +1,9 @@
-"""Finds the timeouts that an agent has set. They would never expire if the host released the run.
+"""Finds out whether an agent has a pending asyncio timeout, as in `async with asyncio.timeout(60): await run.sleep(…)`.
 
-asyncio has no public list of its timers. In another event loop, such as uvloop, this finds nothing.
+A host releases a run that waits for long. The timer of such a timeout would then never fire, so the host must keep
+that run.
+
+asyncio has no public list of its timers, so this reads private attributes. It finds nothing in uvloop.
 """
 
 from typing import Any
@@ -8,8 +11,13 @@ from typing import Any
 from .._lease._leases import HeldRun
 from ._agent_tasks import TaskCancel, current_run
 
-# The names of timer callbacks, in this order: timeout and async_timeout; wait_for and wait; as_completed; anyio.
-_CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
+# The names of the timer callbacks that implement timeouts.
+_CALLBACKS = (
+    "_on_timeout",  # asyncio.timeout and async_timeout
+    "_release_waiter",  # asyncio.wait_for and asyncio.wait
+    "_handle_timeout",  # asyncio.as_completed
+    "_timeout",  # anyio
+)
 
 
 def hides_timers(held_run: HeldRun) -> bool:

@@ -1,4 +1,7 @@
-"""Warns of an agent's mistakes that do harm only after a crash. An error would break programs that work."""
+"""Warns of mistakes in an agent that do harm only later: when a new host replays the run, or an interrupt is resumed.
+
+Each `check_*` function detects one mistake. They only warn, because an error would break programs that work today.
+"""
 
 import asyncio
 import inspect
@@ -10,11 +13,12 @@ from .._api_types import JsonObject
 from .._cluster._nodes import logger
 from .._warnings import warn_once
 
-_MAX_FRAMES = 10  # from here to `as_completed`
+_MAX_FRAMES = 10  # how far up the call stack to search for `as_completed`
 _SLOW_REPLAY = 1.0  # seconds
 _MANY_STEPS = 100  # with fewer, a new run would not help
-_MAX_SLOW_RUNS = 10_000  # the host forgets the oldest of so many
-_slow_runs: dict[str, None] = {}
+_MAX_SLOW_RUNS = 10_000  # the size limit of `_slow_runs`
+_slow_runs: dict[str, None] = {}  # an ordered set: the ids of the runs that have got the warning, the oldest first
+# In a task that `asyncio.as_completed` has started: an object that identifies this task (a "branch").
 _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", default=None)
 
 
@@ -40,8 +44,12 @@ def _is_in_as_completed() -> bool:
 
 
 def check_name(name: str, branches: dict[str, object]) -> None:
-    """Warns if branches without a fixed order share the name of a step. `branches` has the first one for each name."""
-    if (branch := _unordered.get()) and branches.setdefault(name, branch) is not branch:
+    """Warns if two branches of `as_completed` use the same step name. `branches` has the first user of each name."""
+    branch = _unordered.get()
+    if not branch:
+        return
+    first_branch = branches.setdefault(name, branch)
+    if first_branch is not branch:
         warn_once(
             "asyncio.as_completed starts coroutines in no fixed order, and they share the step name %s. They can "
             "get each other's results on a new host. Use different names, or tasks from asyncio.create_task",

@@ -1,6 +1,9 @@
 """Tracks the steps of one run that are in progress, and rejects the calls of steps that come too late.
 
 A call is too late if the agent has returned, the run has stopped, or the step around the call is over.
+
+User code can catch that rejection and call again in an endless loop, which would block the event loop. So rejections
+escalate: a task first gets the error, then CancelledError, and is finally frozen, so that its code never runs again.
 """
 
 import asyncio
@@ -21,13 +24,13 @@ from ._process_exit import disown
 WARNING_TIME = 10.0
 """After so many seconds, the host logs which steps keep a run open whose agent has ended."""
 
-_MAX_ERRORS = 3  # a task that has got so many errors gets CancelledError, which `except Exception` does not catch
-_MAX_REJECTIONS = 8  # a task that has caught so many is in a loop
-_REJECTIONS_WITHOUT_PAUSE = 32  # of all tasks together
-_JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its slot
+_MAX_ERRORS = 3  # after this many rejections, a task gets CancelledError, which `except Exception` does not catch
+_MAX_REJECTIONS = 8  # after this many rejections, a task is frozen
+_REJECTIONS_WITHOUT_PAUSE = 32  # after this many rejections of all tasks together, each further one is delayed
+_JOB_PAUSE = 0.02  # the longest such delay in a bound function (see `bound_to`), because other runs wait for its worker
 
 bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
-"""The run or the step to which the program has bound the caller."""
+"""The run or the step to which the program has bound the calling function, as with `bind_to_run`."""
 
 
 class _OpenStep(NamedTuple):
@@ -68,7 +71,8 @@ class OpenSteps:
         rejections = await self.count_rejection()
         self._all_rejections += 1
         self._first_rejection = self._first_rejection or time.monotonic()
-        # A loop with `gather` has new tasks in each round. Its pauses double.
+        # A loop with `gather` has new tasks in each round, so no task is ever frozen. Slow it down instead: each pause
+        # is as long as the time since the first rejection, so the pauses double.
         pause = 0 if self._all_rejections <= _REJECTIONS_WITHOUT_PAUSE else time.monotonic() - self._first_rejection
         await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_to.get() else pause)
         if rejections > _MAX_ERRORS:
@@ -76,7 +80,7 @@ class OpenSteps:
         raise error
 
     async def count_rejection(self) -> int:
-        """Returns how often the current task has been rejected. It never returns to a task that is in a loop."""
+        """Counts a rejection of the current task, and returns the count. Above the limit, it freezes the task."""
         task = this_task()
         rejections = self._rejections[task] = self._rejections.get(task, 0) + 1
         if rejections > _MAX_REJECTIONS:

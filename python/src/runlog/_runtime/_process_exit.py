@@ -1,4 +1,8 @@
-"""Keeps user code from ending the process by accident, and from keeping it alive."""
+"""Keeps user code from ending the host's process by accident, and from keeping that process alive.
+
+A host serves many runs. So `sys.exit()` in one tool must fail only that tool (`is_accident`, `contained`). And a task
+that ignores its cancel must not block the shutdown (`disown`, `keep`).
+"""
 
 import asyncio
 import atexit
@@ -18,7 +22,9 @@ def is_accident(error: BaseException) -> bool:
     """Returns whether an exception is a failure of user code, and not a request to stop."""
     if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
         return False
-    if isinstance(error, GeneratorExit):  # when Python closes a coroutine, each frame gets its own exception
+    if isinstance(error, GeneratorExit):
+        # When Python closes a coroutine, each frame gets a fresh GeneratorExit. So one whose traceback has several
+        # frames was raised by user code.
         return bool(error.__traceback__ and error.__traceback__.tb_next)
     if isinstance(error, SystemExit):
         return not _is_from_signal_handler(error)
@@ -26,7 +32,7 @@ def is_accident(error: BaseException) -> bool:
 
 
 async def contained(work: Awaitable[T]) -> T:
-    """Awaits user code. Each of its failures is an Exception."""
+    """Awaits user code, and wraps a failure that is not an Exception, such as SystemExit, in `Exited`."""
     try:
         return await work
     except BaseException as error:
@@ -44,12 +50,15 @@ def disown(task: asyncio.Task[Any]) -> None:
 
 
 def keep(work: object) -> None:
-    """Keeps Python from closing a suspended coroutine. A loop that catches everything would then spin for ever."""
+    """Keeps a task or a coroutine from being garbage-collected.
+
+    Python would close it by raising GeneratorExit inside it. A loop that catches everything would then spin for ever.
+    """
     _unfinished.add(work)
 
 
 def _is_from_signal_handler(error: BaseException) -> bool:
-    """A handler runs inside whatever code the signal has interrupted."""
+    """Returns whether a signal handler has raised an exception. Such an exception surfaces in arbitrary code."""
     handlers = (signal.getsignal(number) for number in signal.valid_signals())
     codes = {getattr(getattr(handler, "func", handler), "__code__", None) for handler in handlers}
     return any(frame.f_code in codes for frame, _ in traceback.walk_tb(error.__traceback__))
@@ -57,7 +66,7 @@ def _is_from_signal_handler(error: BaseException) -> bool:
 
 @atexit.register
 def _keep_beyond_exit() -> None:
-    """Python also closes coroutines when it ends."""
+    """Leaks `_unfinished` on purpose, because Python would otherwise close these coroutines when it exits."""
     if _unfinished:
         import ctypes  # only few programs need it
 

@@ -1,9 +1,13 @@
 """Guesses whether a task has lost a race: somebody has stopped waiting for it, and nobody waits for it now.
 
-A task that nobody has ever waited for is a listener, and has lost nothing. asyncio has no public list of the callbacks
-of a task, so this module reads private attributes. Without them, no task has lost.
+After `asyncio.wait([inbox, timer], return_when=FIRST_COMPLETED)`, the losing inbox task still runs. If it took a
+message from the queue, the agent would never get that message. So an inbox step first asks this module.
 
-This stays for programs without `Run.race`. Do not extend it.
+A task that nobody has ever waited for is a background listener, and has not lost. Waiting for a task means having a
+done callback on it. asyncio has no public list of these callbacks, so this module reads private attributes. Without
+them, no task has lost.
+
+This heuristic stays for programs without `Run.race`. Do not extend it.
 """
 
 import asyncio
@@ -18,7 +22,7 @@ class _Watch:
     def __init__(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
         self.task = weakref.ref(task)
         self.creator = weakref.ref(creator) if creator else None
-        self._was_left = False
+        self._was_left = False  # whether somebody has stopped waiting for the task
 
     def __call__(self, callback: Any) -> int:
         self._was_left = True
@@ -31,10 +35,10 @@ class _Watch:
             return False
         for callback, _ in task._callbacks or ():
             if (results := _queue_of_as_completed(callback)) is not None:
-                if getattr(results, "_getters", True):
+                if getattr(results, "_getters", True):  # somebody waits for the next result of `as_completed`
                     return False
                 was_left = True
-            elif not isinstance(getattr(callback, "__self__", None), set | list | dict):  # these only keep the task
+            elif not _is_bookkeeping(callback):  # somebody waits for the task
                 return False
         return was_left
 
@@ -60,8 +64,16 @@ def race_of_caller() -> Callable[[], bool]:
     return lambda: any(watch.has_lost() for watch in watches)
 
 
+def _is_bookkeeping(callback: Any) -> bool:
+    """Returns whether a done callback is a method of a container, as in `task.add_done_callback(tasks.discard)`."""
+    return isinstance(getattr(callback, "__self__", None), set | list | dict)
+
+
 def _queue_of_as_completed(callback: Any) -> "asyncio.Queue[Any] | None":
-    """`as_completed` never removes its callbacks. It waits for its tasks only while somebody waits at this queue."""
+    """Returns the result queue of `as_completed` if a callback belongs to that function, and otherwise None.
+
+    `as_completed` never removes its callbacks. So only a reader at this queue shows that somebody still waits.
+    """
     if "ascompleted" not in getattr(callback, "__qualname__", "").lower().replace("_", ""):
         return None
     if owner := getattr(callback, "__self__", None):  # since Python 3.13

@@ -1,8 +1,11 @@
-"""The threads in which user code runs.
+"""Runs blocking user code in threads, and tracks to which run and step each thread belongs.
 
-A thread does not inherit contextvars. So nothing would tell inside which step it calls another step, and a later host
-would give that step another name. Python has no hook for this. So this module extends `Thread.start` and
-`ThreadPoolExecutor.submit`. It changes only the calls of agents.
+A step's name depends on the step around it, which contextvars tell. But a new thread does not inherit contextvars, and
+Python has no hook for that. So `watch_threads` monkey-patches `Thread.start` and `ThreadPoolExecutor.submit`. When an
+agent calls them, the thread gets the agent's context as its "origin". Other callers are not affected.
+
+The module also has a shared set of daemon threads. They run synchronous step functions (`in_thread`), and the jobs
+that agents give to the event loop's executor (`_Pool`). So a function that hangs blocks no other run.
 """
 
 import asyncio
@@ -33,13 +36,14 @@ T = TypeVar("T")
 _Work = Callable[[], Callable[[], object] | None]
 """What a thread does. It can return a function that the thread calls as soon as it is free again."""
 
-_IDLE_TIME = 60.0  # then a thread ends
+_IDLE_TIME = 60.0  # seconds without work after which a thread ends
 
-# The context of the agent code that has given this thread its work.
-_origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)  # a job with its own context has none
+# The context of the agent code that has given this thread its work. A job with its own context has no origin.
+_origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)
 _idle: list[SimpleQueue[_Work]] = []  # one queue for each thread that waits for work
+# One pool for each attempt of a step, and one for the code of each run outside steps.
 _pools: "weakref.WeakKeyDictionary[Attempt | HeldRun, _Pool]" = weakref.WeakKeyDictionary()
-_unfinished: "set[_Job]" = set()
+_unfinished: "set[_Job]" = set()  # the jobs of all pools, for the wait at the exit
 
 
 async def in_thread(work: Callable[[], T]) -> T:
@@ -54,7 +58,7 @@ async def in_thread(work: Callable[[], T]) -> T:
     error: BaseException | None = None
     attempt, thread = current_attempt.get(), _idle_thread()
     held_run = current_run.get() or (attempt.writer.held_run if attempt else None)
-    end = held_run.functions.begin() if held_run else lambda: None
+    end_function = held_run.functions.begin() if held_run else lambda: None
 
     def call() -> Callable[[], None]:
         nonlocal error
@@ -65,10 +69,10 @@ async def in_thread(work: Callable[[], T]) -> T:
         except BaseException as raised:  # signals reach only the main thread
             error = Exited(raised)
         asyncio.set_event_loop(None)  # the function may have set a loop and closed it
-        return report  # so the next step finds this thread
+        return report  # called once the thread is idle, so that the next step can reuse it
 
     def report() -> None:
-        end()
+        end_function()
         with contextlib.suppress(RuntimeError):  # the event loop is closed
             loop.call_soon_threadsafe(returned.set)
 
@@ -124,22 +128,25 @@ def watch_threads() -> None:
         if not (held_run := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
         work = functools.partial(fn, *arguments, **options)
-        if pool._thread_name_prefix != "asyncio" or held_run.dropped.is_set():
+        is_default_executor = pool._thread_name_prefix == "asyncio"
+        if not is_default_executor or held_run.dropped.is_set():
+            # Use the program's pool. It may start a thread now, which must not belong to this run for ever.
             job_with_origin = functools.partial(_with_origin, context, work)
-            return _counted(held_run, outside_runs().run(submit, pool, job_with_origin))
+            return _track_job(held_run, outside_runs().run(submit, pool, job_with_origin))
+        # Replace the event loop's executor with a pool of the step, or of the run if the step has returned.
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
         work = functools.partial(hooked_in_thread, held_run, attempt, work, is_job=True)
         job = functools.partial(Context().run, _with_origin, context, work)  # no variable lasts until the next job
         own_pool = _pools.setdefault(attempt or held_run, _Pool(pool._max_workers))
-        return _counted(held_run, own_pool.submit(_Job(held_run, attempt), job))
+        return _track_job(held_run, own_pool.submit(_Job(held_run, attempt), job))
 
     threading.Thread.start = start_with_origin  # type: ignore[method-assign, assignment]
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
 
 
-def _counted(held_run: HeldRun, job: Future[T]) -> Future[T]:
-    """A cancel ends the wait for a job, but not its thread."""
+def _track_job(held_run: HeldRun, job: Future[T]) -> Future[T]:
+    """Counts a job as a running function of the run until it ends. A cancel ends only the wait, not the thread."""
     end = held_run.functions.begin()
     job.add_done_callback(lambda _: end())
     return job
@@ -155,7 +162,10 @@ def outside_runs() -> Context:
 
 
 def _run_with_origin(thread: threading.Thread, context: Context) -> Callable[[], None]:
-    """Returns a real method, because libraries that also extend `start` call its function with the thread."""
+    """Returns a replacement for `thread.run` that sets the origin.
+
+    It is a bound method, because other libraries that patch `start` call its function with the thread.
+    """
     given = thread.run
 
     def run(thread: threading.Thread) -> None:
@@ -191,7 +201,7 @@ class _Job(Future[Any]):
 
 
 class _Pool:
-    """Replaces the event loop's executor. So jobs that hang block neither other steps nor the exit."""
+    """Replaces the event loop's executor for one step or run. It uses at most `size` of the shared threads."""
 
     def __init__(self, size: int) -> None:
         self._lock, self._free = threading.Lock(), size
@@ -222,11 +232,14 @@ class _Pool:
 
 
 def _idle_thread() -> SimpleQueue[_Work]:
-    """All steps and pools share their threads, because libraries keep a connection for each thread."""
+    """Returns the work queue of an idle thread, or of a new one.
+
+    All steps and pools share these threads, because libraries keep a connection for each thread.
+    """
     with contextlib.suppress(IndexError):
         return _idle.pop()
     work: SimpleQueue[_Work] = SimpleQueue()
-    # A library that extends `start` would give the thread the span of its first step for ever.
+    # Start it in an empty context. A tracing library that patches `start` would give it the current span for ever.
     Context().run(lambda: threading.Thread(target=_serve, args=[work], name="runlog-step", daemon=True).start())
     return work
 
@@ -236,15 +249,15 @@ def _serve(queue: SimpleQueue[_Work]) -> None:
     process = os.getpid()
     while os.getpid() == process:  # if the work has forked, the child ends with this thread
         try:
-            _do(queue.get(timeout=_IDLE_TIME), queue)
+            _do_work(queue.get(timeout=_IDLE_TIME), queue)
         except Empty:
             with contextlib.suppress(ValueError):  # somebody has just taken this thread
                 _idle.remove(queue)
                 return
 
 
-def _do(work: _Work, queue: SimpleQueue[_Work]) -> None:
-    """As a function of its own, it leaves an idle thread no variable that keeps a run in memory."""
+def _do_work(work: _Work, queue: SimpleQueue[_Work]) -> None:
+    """Does one piece of work. This is a separate function, so that an idle thread keeps no reference to a run."""
     report = work()
     _idle.append(queue)
     if report:
@@ -253,12 +266,12 @@ def _do(work: _Work, queue: SimpleQueue[_Work]) -> None:
 
 @atexit.register
 def _wait_for_jobs() -> None:
-    """As with the event loop's executor, a job may outlast the step that has started it."""
+    """Waits at the exit for the jobs that are still wanted, as the event loop's executor would."""
     concurrent.futures.wait([job for job in _unfinished.copy() if not job.is_given_up])
 
 
 def _forget_jobs() -> None:
-    """A forked process has none of the threads, so it would wait for ever."""
+    """Resets the state in a forked process. It has none of the threads, and would wait for them for ever."""
     _unfinished.clear()
     _pools.clear()
     _idle.clear()

@@ -1,4 +1,9 @@
-"""Calls of the user's functions, which may block, hang or exit."""
+"""Calls the user's step functions, which may block, hang or exit.
+
+`call` runs a function in a task or in a thread. `attached` and `detached` enclose that call for one attempt of a step:
+`attached` uses the caller's task, and `detached` a separate task, which a timeout can leave behind. The other public
+functions are small helpers for awaiting user code.
+"""
 
 import asyncio
 import inspect
@@ -21,7 +26,7 @@ T = TypeVar("T")
 async def call(fn: Callable[[Step], Any], step: Step) -> Any:
     """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited.
 
-    The hook runs around the part in the thread, and around the part in the task.
+    The user's hook `around` encloses the part in the thread, and separately the part in the task.
     """
     attempt = step._work
     if inspect.iscoroutinefunction(fn):
@@ -46,12 +51,13 @@ async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
     held_run = attempt.writer.held_run
     held_run.raise_if_stopped()
-    before = cancels()
+    cancels_before = cancels()
     try:
         with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
             return await contained(work())
     except asyncio.CancelledError as error:
-        if before is None or before != cancels() or held_run.has_stopped or attempt.is_cut_off:
+        # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
+        if cancels_before is None or cancels_before != cancels() or held_run.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error
 
@@ -68,7 +74,7 @@ async def detached(
     task = asyncio.create_task(attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
     with open_steps.running(attempt.name, attempt, task):
-        cancel = await _wait(held_run, attempt, task, timeout)
+        cancel = await _wait_for_task(held_run, attempt, task, timeout)
         if not task.done() and not attempt.is_cut_off:
             open_steps.cut_off(attempt)
             if not cancel and timeout is not None:
@@ -104,7 +110,10 @@ async def cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | Non
 
 
 async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
-    """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
+    """Finishes work even if the caller is cancelled meanwhile. It then calls `hurry`, and raises the cancel at the end.
+
+    A caller can be cancelled twice, for example when asyncio.run and `serve` both end.
+    """
     task, cancel = asyncio.create_task(work), None
     while not task.done():
         cancel = await cancel_during(asyncio.wait([task])) or cancel
@@ -121,10 +130,14 @@ async def _value_of(value: Any) -> Any:
     return value
 
 
-async def _wait(
+async def _wait_for_task(
     held_run: HeldRun, attempt: Attempt, task: asyncio.Task[Any], timeout: float | None
 ) -> asyncio.CancelledError | None:
-    """Waits until the task is done or its time is over. It passes a cancel on, and returns it."""
+    """Waits until the task is done or its time is over.
+
+    If the caller is cancelled, this cancels the task, waits for its cleanup for a limited time, and returns the cancel.
+    """
+    # This future is only a signal. A timer completes it by cancelling it.
     time_is_over: asyncio.Future[None] = held_run.loop.create_future()
 
     def time_out() -> None:
