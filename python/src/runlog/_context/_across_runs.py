@@ -1,8 +1,11 @@
-"""A context object that lasts from run to run of a branch (the option `start_with_last_context`).
+"""Carries a context object from one run of a conversation to the next (the option `start_with_last_context`).
 
-Each run gets a fresh object from the program, so the changes of earlier runs must be applied to it. An invocation
-begins with the step `%context` for that. Its value is one list of all changes that tools have made on the branch. So
-the next run reads only that value and the records of the tools after it.
+A context object is the mutable state that a framework passes to its tools. The record of each tool stores what the
+tool has changed in it (see `_change_tracker.py`). Each run gets a fresh object from the program, so the changes of the
+earlier runs on its branch must be applied to that object. Such a context is called "lasting".
+
+The step `%context` does that before the framework starts. Its value merges all changes so far into one list. That
+value serves as a checkpoint: the next run reads only it, and the records of the tools after it.
 """
 
 import asyncio
@@ -24,19 +27,24 @@ from ._snapshot_diff import Change, carry_changes, changes_between, mark_as_chan
 from ._values import Unstorable
 
 _STEP = "%context"
+# How the names of the steps begin that a framework's `invoke` calls after `%context`.
 _STEPS_OF_INVOKE = ("model#", "tool:", "%guardrail:")
 
 
 class _StoredChanges(NamedTuple):
-    """What one step has stored about the context."""
+    """The changes that one step has stored: a tool, or the step `%context`."""
 
     run_id: str
     stored: JsonObject
     is_required: bool = True
-    """False in a run without a lasting context. Its records do not say which object its tools have changed."""
+    """Whether the run fails if they cannot be applied.
+
+    It is False for changes from a run without a lasting context, which may belong to another object.
+    """
 
     @property
     def writer(self) -> str:
+        """Names the author of the changes in an error message."""
         return f"tool {self.stored['tool']} of run {self.run_id}" if "tool" in self.stored else "chat"
 
 
@@ -105,24 +113,30 @@ class LastingContexts:
         return True
 
     async def _read(self) -> list[_StoredChanges]:
-        """Returns the changes since the newest run with the step, the oldest first."""
+        """Returns the newest value of `%context` and the changes of the tools after it, the oldest first."""
         changes: list[_StoredChanges] = []
         for run_id in reversed(await self._run_ids()):
             records = await self._records_of(run_id)
-            start = next((one["value"] for one in records if _is_step(name_of(one)) and "value" in one), None)
-            changes[:0] = _changes_in(run_id, records, has_step=start is not None)
-            if start is not None:
-                return [_StoredChanges(run_id, start), *changes]
+            checkpoint = next(
+                (one["value"] for one in records if _is_context_step(name_of(one)) and "value" in one), None
+            )
+            changes[:0] = _changes_in(run_id, records, has_step=checkpoint is not None)
+            if checkpoint is not None:
+                return [_StoredChanges(run_id, checkpoint), *changes]
         return changes
 
     async def _run_ids(self) -> list[str]:
-        """Returns the earlier runs, and this one if it has had another object. A retry stands for its failed runs."""
+        """Returns the runs whose records to read: the earlier runs of the branch.
+
+        This run counts too if it has already loaded another context object. The failed runs before a retry are left
+        out, because the records of the retry include theirs.
+        """
         execution, held_run = self._execution, self._execution.held_run
         await execution.read_branch_runs()
         run_ids: list[str] = execution.branch["runIds"]
         if held_run.first_run_id in run_ids:
             run_ids = run_ids[: run_ids.index(held_run.first_run_id)]
-        context_steps = [name for name in execution.journal.begun if _is_step(name)]
+        context_steps = [name for name in execution.journal.begun if _is_context_step(name)]
         if len(context_steps) > 1:
             return [*run_ids, held_run.run_id]
         return run_ids
@@ -141,12 +155,16 @@ class LastingContexts:
         return retried + [record for _offset, _epoch, _time, record in read.rows]
 
 
-def _is_step(name: str) -> bool:
+def _is_context_step(name: str) -> bool:
     return name.rpartition("/")[2].startswith(f"{_STEP}#")
 
 
 def _changes_in(run_id: str, records: list[JsonObject], *, has_step: bool) -> Iterator[_StoredChanges]:
-    """An inner agent can have a context of its own. So its tools count only if their records say that they last."""
+    """Yields the changes that the tools of a run have stored. `has_step` says whether the run has `%context`.
+
+    Changes that are marked with `lasts` always count. Unmarked ones count only in a run without that step, and not
+    inside an inner agent, which can have a context of its own.
+    """
     for record in records:
         stored = object_in(record, "context")
         if stored.get("lasts"):

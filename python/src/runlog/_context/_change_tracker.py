@@ -1,7 +1,11 @@
-"""Stores the changes of a context object with the records of tools, and restores them.
+"""Stores what tools change in a context object, and restores these changes on a new host.
 
-A new host skips finished tools, so its object would lack what they have written. The tracker takes a snapshot before
-and after each tool, and stores the difference.
+A context object is the mutable state that a framework passes to its tools. A new host skips finished tools, so its
+object would lack what they have written. The tracker therefore takes a snapshot before and after each tool, and stores
+the difference in the tool's record.
+
+Parallel tools share the object, so a difference can include the writes of another tool that is still running. The
+record names these tools. If a crash has cut one of them off, the change may be half done, and the run fails.
 """
 
 from collections.abc import Iterator
@@ -32,8 +36,10 @@ class ChangeTracker:
 
     def __init__(self, execution: Execution, context: object) -> None:
         self._execution, self._context = execution, context
-        self._running: dict[Attempt, list[Node]] = {}  # the states from which a host may apply the tool's changes
-        self._restored: dict[str, JsonObject] = {}
+        # For each running tool: the snapshot at its start, and one after each change that was stored since. A new host
+        # can be in any of these states when it applies the tool's changes.
+        self._running: dict[Attempt, list[Node]] = {}
+        self._restored: dict[str, JsonObject] = {}  # the field `context` of each restored record, by step name
         self.lasts = False
         """Whether later runs of the branch begin with the changes."""
         self.has_changed = False
@@ -76,12 +82,14 @@ class ChangeTracker:
         try:
             if not (changes := changes_between(olds, now, whole_lists=self.lasts)):
                 return {}
-            if others:  # the change can build on what they had done before this tool began. No record has that yet
+            if others:
+                # The change can build on what the other tools wrote before this tool began. No record has these writes
+                # yet, so compare with their older snapshots too.
                 all_olds = [state for states in (olds, *others.values()) for state in states]
                 distinct_olds = list(dict.fromkeys(all_olds))
                 changes = changes_between(distinct_olds, now, whole_lists=self.lasts)
             check_size(changes)
-        except Unstorable as error:  # the tool has had its effect, so this host goes on
+        except Unstorable as error:  # the tool has had its effect, so only a host that needs the change fails
             return {"lost": str(error)}
         except Exception as error:
             return {"lost": f"storing it raised {type(error).__name__}"}
@@ -96,16 +104,17 @@ class ChangeTracker:
         beside: dict[str, int] = stored.get("beside", {})
         if not all(self._execution.journal.has_ended(name, attempt) for name, attempt in beside.items()):
             raise Unstorable("a tool that ran at the same time was cut off, and may have made a part of it")
-        # Those tools have ended later. Only the steps of one scope in one run return in the order of their records.
+        # The tools in `beside` ended after this tool, but can have been restored before it: only the steps of one scope
+        # are replayed in order. So apply their newer changes again.
         later = [self._restored[name] for name in beside if name in self._restored]
-        # The more tools still ran beside one, the earlier it ended.
+        # Sort them by their end: a tool with more running tools beside it has ended earlier.
         later.sort(key=lambda one: -len(one.get("beside", ())))
         for one in (stored, *later):
             apply_changes(self._context, one["changes"])
 
 
 def change_tracker_of(execution: Execution, context: object) -> ChangeTracker:
-    """Returns the keeper that all tools of a run share for an object."""
+    """Returns the tracker that all tools of a run share for an object."""
     trackers: dict[int, ChangeTracker] = execution.integrations.setdefault(ChangeTracker, {})
     return trackers.setdefault(id(context), ChangeTracker(execution, context))
 

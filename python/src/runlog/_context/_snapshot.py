@@ -1,7 +1,10 @@
-"""A snapshot is the state of an object and of the data in it, at one moment. It is a graph of nodes.
+"""Takes a snapshot of an object: a graph of nodes that records the object's content at one moment.
 
-Dataclasses, pydantic models, collections and the program's own classes count as data, at any depth. So do dates, enums,
-Decimal, UUID and Path. Other objects of installed packages do not.
+Comparing two snapshots shows what a tool has changed in a context object. A "part" is anything that an object directly
+contains: an item, a dict entry, a set member, an attribute or a slot. The "holder" is the object that contains it.
+
+A snapshot descends only into data: dataclasses, pydantic models, collections and the program's own classes. Any other
+value is a leaf, for example a date or an HTTP client.
 """
 
 import argparse
@@ -18,6 +21,7 @@ Key = tuple[Literal["item", "key", "member", "attribute", "slot"], Any]
 """The kind and the name of a part: an index of a sequence, a key of a dict, a member of a set, or the name of an
 attribute or a slot."""
 
+# The classes of Python itself that have no state except their parts.
 _CONTAINERS = (object, list, tuple, set, frozenset, dict, bytearray, types.SimpleNamespace, *argparse.Namespace.__mro__)
 _HARMLESS_MODULES = ("abc", "collections", "contextlib", "typing")  # containers, and base classes without state
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE. Classes that are written in Python have this flag
@@ -98,7 +102,7 @@ def remove_part(holder: Any, key: Key) -> None:
 
 def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
     """Yields the key and the value of each part."""
-    # Each container is copied at once, because a tool in another thread may change it.
+    # Each container is copied before the iteration, because a tool in another thread may change it.
     if isinstance(value, dict):
         yield from ((("key", key), part) for key, part in list(value.items()))
     elif isinstance(value, set | frozenset):
@@ -106,7 +110,7 @@ def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
     elif isinstance(value, list | tuple | deque | bytearray):
         yield from ((("item", index), part) for index, part in enumerate(list(value)))
     cls: type = type(value)
-    slots, caches = _layout_of(cls)
+    slots, caches = _slots_and_caches_of(cls)
     attributes = getattr(value, "__dict__", {}) if cls.__dictoffset__ else {}
     yield from ((("attribute", name), part) for name, part in list(attributes.items()) if name not in caches)
     for name in slots:
@@ -115,7 +119,7 @@ def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
 
 
 @functools.lru_cache(maxsize=1024)
-def _layout_of(cls: type) -> tuple[list[str], set[str]]:
+def _slots_and_caches_of(cls: type) -> tuple[list[str], set[str]]:
     """Returns the slots of a class, and the attributes that Python computes again if they are missing."""
     attributes = [item for base in cls.__mro__ for item in vars(base).items()]
     slots = [name for name, value in attributes if isinstance(value, types.MemberDescriptorType) and name != "__dict__"]
@@ -127,7 +131,8 @@ def _layout_of(cls: type) -> tuple[list[str], set[str]]:
 def _has_parts(cls: type, own_package: str) -> bool:
     """Returns whether a snapshot includes the content of an instance.
 
-    The plain classes of libraries are mostly clients. Their state changes with each use, and it is not data.
+    `own_package` is the package of the root object. The plain classes of other installed packages are left out: they
+    are mostly clients, whose state changes with each use.
     """
     if dataclasses.is_dataclass(cls) or hasattr(cls, "__pydantic_validator__") or _package_of(cls) == own_package:
         return is_transparent(cls)
@@ -137,7 +142,7 @@ def _has_parts(cls: type, own_package: str) -> bool:
 
 
 def _is_transparent_base(base: type) -> bool:
-    """A class that is written in C, or belongs to the standard library, can have hidden state."""
+    """Returns whether a class adds no hidden state. Classes in C and those of the standard library can have some."""
     if base in _CONTAINERS or _package_of(base) in _HARMLESS_MODULES:
         return True
     compiled = not base.__flags__ & _HEAP_TYPE or isinstance(vars(base).get("__new__"), types.BuiltinFunctionType)

@@ -1,6 +1,9 @@
-"""Computes the changes between snapshots of an object, and applies them to another object.
+"""Computes a diff between snapshots of an object, and applies that diff to the corresponding object on another host.
 
-A change says what a part is now, and not what was done to it. So it does no harm to apply it twice.
+This is how a new host restores what a skipped tool has written into its context object. The "writer" is the host that
+computes the diff, and the "reader" applies it. A "part" is an item, a dict entry, a set member or an attribute.
+
+A change says what a part is now, and not what was done to it. So applying it twice does no harm.
 """
 
 from collections import deque
@@ -40,8 +43,8 @@ class _Comparison(NamedTuple):
 def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = False) -> list[Change]:
     """Returns JSON that brings the object from each of its old states to the present one, or raises Unstorable.
 
-    With `whole_lists`, it has all items of a list in which one was added, replaced or removed. The list of the reader
-    can then have any length.
+    With `whole_lists`, any change of a list sets all its items. The diff then also fits a reader whose list has another
+    length.
     """
     unmoved: dict[int, Path] = {}  # the paths of the objects that have stayed where they were, by their ids
     edits: list[_Edit] = []
@@ -144,7 +147,10 @@ def _compare_parts(old_parts: list[_Parts], parts: _Parts, *, whole_lists: bool)
 
 
 def _needs_removal(key: Key, parts: _Parts) -> bool:
-    """The removal of an item also removes the later ones. So only the first missing item needs a change."""
+    """Returns whether a removed part needs a change.
+
+    In a sequence, removing the first missing item removes the rest.
+    """
     if not _is_item(key):
         return True
     _, index = key

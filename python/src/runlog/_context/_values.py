@@ -1,6 +1,15 @@
 """Encodes the values in a context object as JSON, with their classes and their shared references.
 
 Unlike pickle, decoding imports no module and calls no function that the data names.
+
+None, booleans, integers, finite floats and strings are stored as they are. Any other value has one of these forms:
+
+    {"type": "UUID", "text": "…"}        a scalar, such as a date
+    {"enum": CLASS, "member": NAME}      a member of an enum
+    {"class": CLASS}                     a class itself
+    {"at": PATH}                         an object that the reader's context (the root) has already
+    {"new": CLASS, "parts": [PART, …]}   a new object. A PART is [kind, name, value], such as ["item", 0, "a"]
+    {"same": N}                          a reference to the Nth mutable object that was encoded with "new"
 """
 
 import base64
@@ -28,7 +37,7 @@ _MAX_DEPTH = 60  # an event may have 256 levels, and each level of data needs 3
 
 
 class Unstorable(Exception):
-    """A value is not data, or this process cannot make it again. The text has no content of the value."""
+    """A value cannot be stored, or this process cannot recreate it. The message never contains the value."""
 
 
 def _datetime_text(value: datetime.datetime) -> str:
@@ -49,7 +58,7 @@ _TEXTS: dict[type, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
     datetime.time: (str, datetime.time.fromisoformat),
     datetime.timedelta: (
         lambda value: str(value // value.resolution),
-        lambda text: datetime.timedelta(0, 0, int(text)),
+        lambda text: datetime.timedelta(microseconds=int(text)),
     ),
     zoneinfo.ZoneInfo: (str, zoneinfo.ZoneInfo),
     **{cls: (str, cls) for cls in (float, complex, decimal.Decimal, fractions.Fraction, uuid.UUID)},
@@ -70,7 +79,7 @@ class Encoder:
     def __init__(self, paths: Mapping[int, Path]) -> None:
         """`paths` has the path from that root to each object in it, by the object's id."""
         self._paths = paths
-        self._numbers: dict[int, int] = {}
+        self._numbers: dict[int, int] = {}  # by the id of each encoded object: its N for {"same": N}
 
     def value(self, node: Node, depth: int = 0) -> Any:
         """Returns the JSON for a value, or raises Unstorable."""
@@ -145,6 +154,7 @@ class Decoder:
             self._objects.append(made)
             if isinstance(made, deque):
                 deque.__init__(made, (), maxlen)
+        # An immutable container has got its items above. All other parts are set now.
         for kind, name, value in parts:
             if kind not in ("item", "member") or not isinstance(made, tuple | frozenset):
                 set_part(made, decode_key([kind, name]), self.value(value))
