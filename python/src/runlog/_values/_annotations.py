@@ -1,4 +1,8 @@
-"""Converts plain JSON, which can come from any language, to the type that an annotation names."""
+"""Converts plain JSON to the type that an annotation names, such as `list[Order]`.
+
+The input or the result of a typed agent can come from any language, so its JSON says nothing about Python classes.
+`from_json` walks the annotation and the JSON together, and builds dataclasses, pydantic models, enums and collections.
+"""
 
 import collections.abc
 import dataclasses
@@ -77,7 +81,8 @@ def _read(data: Any, annotation: Any, location: Location, arguments: Arguments) 
         return typing.cast(Any, cls).model_validate_json(to_text(data))
     if scalar := scalar_of(cls):
         return scalar.read(data)
-    if isinstance(data, dict) and (dataclasses.is_dataclass(cls) or hasattr(cls, "__required_keys__")):
+    is_typed_dict = hasattr(cls, "__required_keys__")
+    if isinstance(data, dict) and (dataclasses.is_dataclass(cls) or is_typed_dict):
         given = (_unwrapped(arg, arguments) for arg in args)
         return _read_fields(data, cls, location, dict(zip(getattr(cls, "__parameters__", ()), given, strict=False)))
     if isinstance(data, dict) and issubclass(cls, Mapping):
@@ -104,7 +109,10 @@ def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
 
 
 def _read_union(data: Any, options: tuple[Any, ...], location: Location, arguments: Arguments) -> Any:
-    """Prefers the first option that loses nothing, because a class ignores the fields that it does not have."""
+    """Returns the value for the first option that keeps all the data, or else for the first option that fits.
+
+    Fitting alone is not enough, because a class ignores the fields that it does not have.
+    """
     fitting, reasons = [], []
     for option in options:
         try:
@@ -117,6 +125,7 @@ def _read_union(data: Any, options: tuple[Any, ...], location: Location, argumen
 
 
 def _read_fields(data: dict[str, Any], cls: Any, location: Location, arguments: Arguments) -> Any:
+    """Builds a dataclass or a TypedDict."""
     hints = typing.get_type_hints(cls)
     converted = {
         name: from_json(data[name], hints[name], Part(location, f".{name}"), arguments)
@@ -124,7 +133,8 @@ def _read_fields(data: dict[str, Any], cls: Any, location: Location, arguments: 
         if name in hints
     }
     if not dataclasses.is_dataclass(cls):  # a TypedDict
-        marked = typing.get_type_hints(cls, include_extras=True)  # the class does not see a NotRequired in a string
+        # `__required_keys__` misses a NotRequired in a string annotation, so check the resolved annotations too.
+        marked = typing.get_type_hints(cls, include_extras=True)
         required = {name for name in cls.__required_keys__ if "NotRequired[" not in repr(marked[name])}
         if missing := sorted(required - data.keys()):
             raise Mismatch(f"{location} lacks {', '.join(missing)}")
@@ -138,8 +148,9 @@ def _read_fields(data: dict[str, Any], cls: Any, location: Location, arguments: 
 
 
 def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], location: Location, arguments: Arguments) -> Any:
-    is_named = hasattr(cls, "_fields")
-    if is_named:
+    """Builds a sequence or a set. `args` is first expanded to one annotation for each item."""
+    is_named_tuple = hasattr(cls, "_fields")
+    if is_named_tuple:
         hints = typing.get_type_hints(cls)
         args = tuple(hints.get(name, Any) for name in cls._fields)
     elif cls is not tuple or not args or args[-1] is ...:
@@ -147,9 +158,9 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], location: Loca
     if len(args) != len(data):
         raise Mismatch(f"{location} must have {len(args)} items, not {len(data)}")
     items = [from_json(part, args[at], Part(location, f"[{at}]"), arguments) for at, part in enumerate(data)]
-    if issubclass(list, cls):
+    if issubclass(list, cls):  # a list satisfies the annotation, for example Sequence
         return items
-    if is_named:
+    if is_named_tuple:
         return cls(*items)
     return set(items) if issubclass(set, cls) else cls(items)
 
@@ -157,7 +168,7 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], location: Loca
 def _read_mapping(
     data: dict[str, Any], cls: Any, args: tuple[Any, ...], location: Location, arguments: Arguments
 ) -> Any:
-    keys, values = (*args, Any, Any)[:2]
+    keys, values = (*args, Any, Any)[:2]  # a missing type argument is Any
     converted = {
         _read_key(key, keys, location, arguments): from_json(part, values, Part(location, f"[{key!r}]"), arguments)
         for key, part in data.items()

@@ -1,7 +1,11 @@
-"""Checks that the input or result of a TypedAgent is still the same after its conversion to JSON and back.
+"""Checks that the input or the result of a TypedAgent survives the round trip through JSON.
 
-It changes with a date or a tuple in `Any`, a SecretStr, a subclass that the annotation lacks, or a validator that
-changes a value each time. `inf` raises ValueError, and so do bytes in a model that are not UTF-8.
+The receiver rebuilds the value from JSON and the annotation, and could silently get another value. So the sender does
+the same first, and compares the original (`sent`) with the rebuilt value (`got`). A difference raises TypeError.
+
+Typical causes are a date or a tuple in a field of type `Any`, a SecretStr, a subclass that the annotation lacks, and a
+validator that changes a value each time. A conversion that the annotation asks for is fine: for example, the sender
+may pass a dict for a dataclass.
 """
 
 import dataclasses
@@ -24,7 +28,7 @@ _ITEMS = (list, tuple, set, frozenset)
 def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *, must_fit: bool) -> None:
     """Raises TypeError if the JSON of a value becomes another value.
 
-    With `must_fit`, it must also be readable. Otherwise, the fields of an unreadable value are checked one by one.
+    If the JSON does not fit the annotation, `must_fit` raises that error. Without it, each field is checked alone.
     """
     try:
         got = from_json(data, annotation, location)
@@ -42,13 +46,13 @@ def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *,
 def _check_fields(sent: Any, data: JsonObject, cls: type, location: Location) -> None:
     """Compares the fields that `cls` can read, for a value that it cannot read as a whole."""
     fields = field_annotations(cls)
-    names = {field.alias: name for name, field in _model_fields(cls).items()}
-    keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}
-    is_for_constructor = isinstance(sent, Mapping) and not issubclass(cls, Mapping)
+    names_by_alias = {field.alias: name for name, field in _model_fields(cls).items()}
+    json_keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}
+    is_dict_for_class = isinstance(sent, Mapping) and not issubclass(cls, Mapping)
     for sent_name, part in (_fields_of(sent) or {}).items():
-        key = keys.get(sent_name) or sent_name
-        name = names.get(key, key)
-        if name not in fields or key not in data or (is_for_constructor and not _has_objects(part)):
+        key = json_keys.get(sent_name) or sent_name
+        name = names_by_alias.get(key, key)
+        if name not in fields or key not in data or (is_dict_for_class and not _has_objects(part)):
             continue
         try:
             got = _read_field(data[key], cls, name)
@@ -69,7 +73,7 @@ def _model_fields(cls: Any) -> dict[str, Any]:
 
 
 def _warn_of_factories(sent: Any, got: Any, location: Location, seen: set[int]) -> None:
-    """Two defaultdicts are equal whatever their factories are."""
+    """Warns of each defaultdict that has lost its factory. `==` does not compare factories."""
     if isinstance(sent, defaultdict) and isinstance(got, defaultdict) and sent.default_factory != got.default_factory:
         warn_once(LOST_FACTORY, str(location))
     seen.add(id(sent))  # an excluded field can lead back to its owner
@@ -81,7 +85,7 @@ def _warn_of_factories(sent: Any, got: Any, location: Location, seen: set[int]) 
 
 def _compare(sent: Any, got: Any, named: list[type], location: Location) -> None:
     """Raises TypeError if the values differ. `named` has the classes in the annotation of the nearest field."""
-    has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])
+    has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])  # apart from `object`
     try:
         if sent == got:
             return
@@ -91,7 +95,7 @@ def _compare(sent: Any, got: Any, named: list[type], location: Location) -> None
     is_secret = isinstance(got, str) and hasattr(sent, "get_secret_value")
     if is_secret and got == str(sent) != sent.get_secret_value():  # only its mask has arrived
         raise _changed(location)
-    if is_converted and not _stands_for(sent, got, named):
+    if is_converted and not _is_wanted_conversion(sent, got, named):
         why = f"its class would change from {type(sent).__name__} to {type(got).__name__}"
         raise TypeError(f"{location} cannot travel as JSON: {why}. Give it an annotation that allows only its class")
     if _fields_of(sent) is not None and _fields_of(got) is not None:
@@ -105,16 +109,17 @@ def _compare(sent: Any, got: Any, named: list[type], location: Location) -> None
 
 
 def _compare_fields(sent: Any, got: Any, named: list[type], location: Location) -> None:
+    """Compares two dataclasses, models or mappings field by field."""
     arrived = _fields_of(got) or {}
     owners = [cls for cls in named if hasattr(cls, "__required_keys__")] if isinstance(got, dict) else [type(got)]
     fields = {name: field for cls in owners for name, field in field_annotations(cls).items()}
-    is_for_constructor = isinstance(sent, Mapping) and not isinstance(got, Mapping)
-    model_fields = _model_fields(type(got)) if is_for_constructor else {}
+    is_dict_for_class = isinstance(sent, Mapping) and not isinstance(got, Mapping)
+    model_fields = _model_fields(type(got)) if is_dict_for_class else {}
     aliases = {field.alias: name for name, field in model_fields.items()}
     for key, part in (_fields_of(sent) or {}).items():
         name = aliases.get(key, key)
-        if is_for_constructor and (name not in arrived or not _has_objects(part)):
-            continue  # the class may rename, drop or change it, because it sees it for the first time
+        if is_dict_for_class and (name not in arrived or not _has_objects(part)):
+            continue  # a plain value in a dict is constructor input, which the class may rename, drop or change
         if name not in arrived:
             raise _changed(f"a field of {location}")
         _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, Part(location, f".{name}"))
@@ -122,19 +127,20 @@ def _compare_fields(sent: Any, got: Any, named: list[type], location: Location) 
         raise _changed(location)
 
 
-def _stands_for(sent: Any, got: Any, named: list[type]) -> bool:
+def _is_wanted_conversion(sent: Any, got: Any, named: list[type]) -> bool:
     """Returns whether the annotation asks for the other class: a list for a tuple, or a dataclass for a dict."""
     if isinstance(sent, dict) and isinstance(got, dict):
         return True
     classes = [dict if hasattr(cls, "__required_keys__") else cls for cls in named]
-    is_allowed = type(sent) not in (dict, *_ITEMS) and any(cls in type(sent).__mro__ for cls in classes)
+    fits_without_conversion = type(sent) not in (dict, *_ITEMS) and any(cls in type(sent).__mro__ for cls in classes)
     is_wanted = type(got) in classes or any(
         cls.__module__ == "collections.abc" and isinstance(got, cls) for cls in classes
     )
-    return is_wanted and not is_allowed
+    return is_wanted and not fits_without_conversion
 
 
 def _fields_of(value: Any) -> Mapping[Any, Any] | None:
+    """Returns the fields of a dataclass, a pydantic model or a mapping. It returns None for any other value."""
     cls = type(value)
     if dataclasses.is_dataclass(cls):
         return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(cls) if field.compare}

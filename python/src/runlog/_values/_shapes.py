@@ -1,8 +1,20 @@
-"""Splits a value into JSON and a shape, and joins them again. The shape has the types that JSON loses.
+"""Splits a value into plain JSON and a "shape", and joins the two again. The shape has the types that JSON loses.
 
-A plain value has no shape. Any other shape has `scalar`, `class` or `built_in`. `parts` has the shapes of the fields or
-items, `each` the shape of all items, and `keys` the shapes of the keys of a dict. `subclass` names a class such as
-Counter, and `factory` that of a defaultdict. No constructor runs again, and nothing is imported.
+A step's record stores both, so a new host gets the result with its Python types, and other readers get plain JSON.
+For example, `(1, date(2030, 1, 2))` becomes `[1, "2030-01-02"]` with the shape
+`{"parts": {"1": {"scalar": "date"}}, "built_in": "tuple"}`. A plain value has an empty shape. The fields of a shape:
+
+    scalar, zone     the class of a value such as a date, and its time zone
+    class            an enum, a dataclass, a named tuple or a pydantic model
+    built_in         tuple, set or frozenset
+    subclass         a subclass of a built-in class, such as Counter
+    factory          the factory of a defaultdict
+    parts, each      the shapes of the fields or items, or one shape for all items
+    keys             the shapes of the keys of a dict that are not strings
+    unset            the fields of a model that were not set
+    validates        true if a model has written its own JSON, and must be read with its validation
+
+Apart from that validation, joining runs no constructor of a user's class. It imports nothing.
 """
 
 import dataclasses
@@ -51,7 +63,10 @@ class Shapes:
         self._classes: dict[str, type] = {}
 
     def prefer(self, cls: type) -> str:
-        """Returns the name of a class. A function can define many classes with one name, and this one counts."""
+        """Returns the name of a class, and makes `join` use this class for that name.
+
+        Several classes can share a name.
+        """
         name = class_name(cls)
         self._classes[name] = cls
         return name
@@ -105,6 +120,7 @@ class Shapes:
         return _instance(self._class(shape["class"]), data, shape) if "class" in shape else data
 
     def _subclass_of(self, value: Any) -> JsonObject:
+        """Returns the shape that keeps the class of a subclass of a built-in class, or {} if the class is not kept."""
         cls = type(value)
         if cls not in _COMMON_SUBCLASSES and (cls in _BASES or not self._is_annotated(cls)):
             return {}
@@ -119,7 +135,7 @@ class Shapes:
         return {"subclass": self.prefer(cls)}
 
     def _split_dict(self, value: dict[Any, Any]) -> tuple[JsonObject, JsonObject]:
-        data, parts, keys = {}, {}, {}
+        data, part_shapes, keys = {}, {}, {}
         for key, part in value.items():
             name = key if type(key) is str else _key_text(key)
             if name in data:
@@ -130,10 +146,12 @@ class Shapes:
                 keys[name] = shape | {"is_text": isinstance(written, str)}
             data[name], shape = self.split(part)
             if shape:
-                parts[name] = shape
-        return data, {field: shapes for field, shapes in {"parts": parts, "keys": keys}.items() if shapes}
+                part_shapes[name] = shape
+        shape_fields = {"parts": part_shapes, "keys": keys}
+        return data, {field: shapes for field, shapes in shape_fields.items() if shapes}
 
     def _split_items(self, value: Any) -> tuple[list[Any], JsonObject]:
+        """Splits a list, a tuple or a set. A set is sorted, so that its JSON is the same in each process."""
         items = [self.split(item) for item in value]
         if isinstance(value, set | frozenset):
             items.sort(key=lambda item: to_text(item[0]))
@@ -186,7 +204,7 @@ class Shapes:
 
 
 class _Portable(Shapes):
-    """Writes JSON that travels without its shape. So a model has the form that its own validation reads."""
+    """Writes JSON for a reader that gets no shape. So a pydantic model is written in the form that it validates."""
 
     def split(self, value: Any) -> tuple[Any, JsonObject]:
         return super().split(dict(value) if isinstance(value, Mapping) else value)
@@ -206,7 +224,7 @@ def to_json(value: Any) -> Any:
 
 
 def _lost_private_attributes(model: Any) -> list[str]:
-    """Returns those that a model made from the same fields lacks. Its properties would then give other values."""
+    """Returns the private attributes that a model would lose, or get with other values, if rebuilt from its fields."""
     if not (private := getattr(model, "__pydantic_private__", None)):
         return []
     try:
@@ -230,7 +248,10 @@ def member_of(cls: type[enum.Enum], data: Any) -> enum.Enum:
 
 
 def _is_only_its_base(value: Any) -> bool:
-    """Returns whether `_subclass_instance` can make a value. Attributes are not stored: they can have an API key."""
+    """Returns whether a value has no state beyond that of its built-in base class.
+
+    Further attributes are never stored, because they can contain an API key.
+    """
     if getattr(value, "__dict__", None) or any(vars(cls).get("__slots__") for cls in type(value).__mro__):
         return False
     try:

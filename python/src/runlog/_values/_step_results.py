@@ -1,7 +1,12 @@
-"""Encodes the result of a step's function for its record, and decodes it with its types.
+"""Encodes the result of a step's function for its record, and decodes it with its Python types.
 
-A Counter, an OrderedDict and a defaultdict keep their class. A defaultdict loses a factory that is not a class like
-`list`, and the host warns.
+The record has the value as JSON, and a "shape" with the types that JSON loses (see `_shapes.py`). There are three
+cases:
+
+- A plain JSON value needs no shape.
+- A value that `json.dumps` rejects, such as a dataclass, gets its full shape.
+- A value that `json.dumps` accepts but changes, such as a tuple or a dict with integer keys, normally comes back in
+  its "JSON form": with lists for tuples, and strings as keys. `_shape_within_json` has the exceptions.
 """
 
 import functools
@@ -29,10 +34,10 @@ _LOST = "the result of the step %s loses these attributes, because only fields a
 
 
 class ResultCodec:
-    """Gives each host what one function has returned, with its types."""
+    """Encodes and decodes the results of one function."""
 
     def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
-        """Unless `exact` is set, a value that JSON takes has lists for its tuples, and texts for its keys."""
+        """With `exact`, each value gets its full shape, and none is reduced to its JSON form."""
         self._fn, self._exact, self._shapes = fn, exact, Shapes(self._is_annotated)
 
     def write(self, value: Any) -> tuple[str, JsonObject]:
@@ -53,7 +58,7 @@ class ResultCodec:
                 return text, {}
             shape = self._shapes.split(value)[1] if self._exact else self._shape_within_json(value, text)
         if shape:
-            self._shapes.join(json.loads(text), shape)
+            self._shapes.join(json.loads(text), shape)  # fail now if a later host could not read it
         return text, shape
 
     def warn_of_losses(self, step: str) -> None:
@@ -75,16 +80,19 @@ class ResultCodec:
         return from_json(data, annotation, f"the result of the step {step}")
 
     def _shape_within_json(self, value: Any, text: str) -> JsonObject:
-        """Programs rely on the forms that JSON gives. So an enum keeps its class only if the annotation names it.
+        """Returns the shape for a value that `json.dumps` accepts but changes.
 
-        A Counter, another subclass or an annotated NamedTuple also keeps it if those forms change nothing else.
+        Programs rely on getting the JSON form, so the shape keeps only these classes: a Counter or a similar subclass,
+        if the JSON form changes nothing else, and the classes that the return annotation names, such as an enum.
         """
         with suppress(ValueError):  # two keys are the same in JSON
             shape, subclasses = self._shapes.split(value)[1], self._shapes.subclasses
             if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
                 return shape
+            # Keep annotated named tuples, if they are all that the JSON form would change.
             if _with_forms_of_json(value, keeps=self._is_annotated) == value != json.loads(text):
                 return shape
+        # Otherwise take the classes from the annotation, if it rebuilds an equal value.
         with suppress(Exception):  # an annotation that does not fit must not fail a step
             annotated = from_json(json.loads(text), self._annotation, "the result")
             if annotated == value:
@@ -99,6 +107,7 @@ class ResultCodec:
 
     @functools.cached_property
     def _annotated_classes(self) -> list[type]:
+        """The classes in the return annotation, and those in their fields at any depth."""
         found = classes_in(self._annotation)
         for cls in found:
             found += {inner for field in field_annotations(cls).values() for inner in classes_in(field)} - {*found}
@@ -112,7 +121,7 @@ class ResultCodec:
             fn = fn.func
         if not inspect.isroutine(fn):
             fn = type(fn).__call__
-        try:  # the annotations of the parameters need not be readable
+        try:  # resolve only the return annotation, because those of the parameters may be unresolvable
             alone = types.SimpleNamespace(__annotations__={"return": signature_of(fn).return_annotation})
             annotation = typing.get_type_hints(alone, fn.__globals__)["return"]
         except Exception:  # it names something that only type checkers import, or the function is built in

@@ -1,13 +1,20 @@
 """Records which fields of the pydantic models in a value were not set, and restores that after a trip through JSON.
 
-The value's JSON has the defaults of these fields. So a description of them travels beside it.
+pydantic knows which fields were set explicitly, and `model_dump(exclude_unset=True)` depends on that. But the value's
+JSON includes the defaults, so the receiver would see all fields as set. A description therefore travels beside it.
 
-The description is a list of entries, and its last one is that of the whole value. An entry has the `unset` fields of a
-model. It names other entries by their indexes: in `fields` by name, in `items` by position, or in `each` for all
-items. So equal parts share an entry.
+The description is a list of entries. The last entry describes the whole value. An entry refers to the entries of its
+parts by their indexes in the list, so equal parts share an entry. Its fields:
 
-The keys of a mapping are user data, and lists of runs show the description. So `fields` has their hashes, or `values`
-names one entry for all of them.
+    unset      the names of the fields of a model that were not set
+    members    the entry of each field, by name
+    values     one entry for all values of a mapping
+    items      the entry of each item, by position
+    each       one entry for all items
+
+For example, a list of models that all lack `note` has the description [{"unset": ["note"]}, {"each": 0}].
+
+The keys of a mapping are user data, and lists of runs show the description. So `members` has only their hashes.
 """
 
 import dataclasses
@@ -52,12 +59,13 @@ def describe_unset(value: Any) -> list[JsonObject]:
 
 
 def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) -> None:
-    """Marks fields as not set. It changes no value, and ignores what does not fit, because anybody can be the writer.
+    """Marks the described fields as not set, and changes no value. It ignores invalid entries: they are untrusted.
 
-    `without` has the names in the value's JSON to which the description does not apply.
+    `without` names the top-level fields to which the description does not apply.
     """
 
     def restore(part: Any, at: Any, skipped: Collection[str] = ()) -> None:
+        """Applies the entry with the index `at` to a part of the value."""
         if type(at) is not int or not 0 <= at < len(entries):
             return
         entry = entries[at]
@@ -89,7 +97,7 @@ def can_have_unset(value: Any) -> bool:
 
 
 def _describe_fields(indexes: dict[str, int | None], *, is_mapping: bool) -> JsonObject:
-    """Returns the `values` or `fields` of an entry. `indexes` names the entry of each field, if it has one."""
+    """Returns the `values` or `members` of an entry. `indexes` names the entry of each field, if it has one."""
     distinct = set(indexes.values())
     if distinct <= {None}:
         return {}
@@ -141,6 +149,12 @@ def _json_of(value: Any) -> Any:
 
 
 def _names_of(owner: Any, name: str) -> list[str]:
-    """The writer can have had a dict with the aliases instead of the model."""
+    """Returns the name of a field and its aliases.
+
+    The sender can have used a dict with aliases instead of the model.
+    """
     field = type(owner).model_fields.get(name) if is_model(type(owner)) else None
-    return [name, *filter(None, (field.alias, field.serialization_alias))] if field else [name]
+    if not field:
+        return [name]
+    aliases = [alias for alias in (field.alias, field.serialization_alias) if alias]
+    return [name, *aliases]
