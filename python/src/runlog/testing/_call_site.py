@@ -1,4 +1,8 @@
-"""Inspects the user's code for crash tests: which line calls a step or an effect, and whether it loops over a set."""
+"""Inspects the user's code for the crash test.
+
+`line_of_caller` finds the line that calls a step or an effect, for failure messages. `loops_over_sets` finds loops
+whose order would differ in another process, which breaks the replay on a new host.
+"""
 
 import asyncio
 import gc
@@ -18,6 +22,7 @@ def line_of_caller() -> str:
         if line := _line_of(frame):
             return line
         frame = frame.f_back
+    # The stack has no user code. Search the tasks that have created this task instead.
     task: Any = asyncio.current_task() if frame else None
     while task:
         creator = getattr(task.remove_done_callback, "creator", None)  # `watch_races` has stored this weak reference
@@ -37,6 +42,7 @@ def loops_over_sets(task: asyncio.Task[Any]) -> Iterator[Any]:
     """
     for coroutine in _coroutines_of(task):
         if _line_of(coroutine.cr_frame):
+            # The garbage collector lists what a frame refers to, including the hidden iterator of a `for` loop.
             found = gc.get_referents(coroutine if sys.version_info >= (3, 11) else coroutine.cr_frame)
             found += gc.get_referents(*(one for one in found if isinstance(one, enumerate | zip | map | filter)))
             for one in found:
@@ -49,18 +55,20 @@ def _items_of(iterator: object) -> list[object]:
 
 
 def _has_fixed_hash(item: object) -> bool:
+    """Returns whether an item has the same hash in each process. Python randomizes the hashes of strings."""
     return all(map(_has_fixed_hash, item)) if isinstance(item, tuple) else isinstance(item, int | float)
 
 
 def _coroutines_of(task: asyncio.Task[Any]) -> Iterator[Any]:
-    """The outermost comes first."""
+    """Yields the chain of coroutines that a task awaits, the outermost first."""
     coroutine: Any = task.get_coro()
-    coroutine = getattr(coroutine, "_work", coroutine)
+    coroutine = getattr(coroutine, "_work", coroutine)  # unwraps the `_Guarded` of runlog's task factory
     while getattr(coroutine, "cr_frame", None):
         yield coroutine
         coroutine = coroutine.cr_await
 
 
 def _line_of(frame: FrameType) -> str:
+    """Returns ` (FILE:LINE)` for a frame of the user's code, and "" for a frame of a library."""
     is_users = str(frame.f_globals.get("__name__")).partition(".")[0] not in _LIBRARIES
     return f" ({frame.f_code.co_filename}:{frame.f_lineno})" if is_users else ""

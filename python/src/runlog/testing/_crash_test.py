@@ -1,6 +1,7 @@
 """The crash test: runs an agent once for each point at which a host can die, and compares the runs.
 
-Each of these runs is a trial. Two trials without a crash come first. They give the points and the expected report.
+Each of these runs is a trial. Two trials without a crash come first. They give the crash points and the expected
+report. They also show which step names and idempotency keys are "fixed", which means the same in each trial.
 """
 
 import itertools
@@ -101,10 +102,13 @@ async def crash_test(
 
 
 class _CrashTest:
+    """Runs the trials. `new_trial` gets a function that says at which point the trial's first host dies."""
+
     def __init__(self, scheduler: TrialScheduler, new_trial: Callable[[Callable[[Point], bool]], Trial]) -> None:
         self._scheduler, self._new_trial = scheduler, new_trial
 
     async def run(self, concurrency: int, status: _Status | None) -> int:
+        """Returns the number of crashes that the agent has survived, or raises CrashTestFailed."""
         first, wanted = await self._undisturbed()
         last = wanted.last
         if status not in (None, last.status):
@@ -125,9 +129,11 @@ class _CrashTest:
         point_ids = [*map(_PointIds(fixed_parts).of, first.points)]
         untried = (self._new_trial(_PointIds(fixed_parts).is_at(point_id)) for point_id in point_ids)
 
+        # Keep up to `concurrency` trials running. After the first failure, start no more.
         failures: dict[Trial, str | None] = {}  # in the order of the points
         while True:
-            new = [] if any(failures.values()) else [*itertools.islice(untried, concurrency - self._scheduler.running)]
+            free_slots = 0 if any(failures.values()) else concurrency - self._scheduler.running
+            new = list(itertools.islice(untried, free_slots))
             failures |= dict.fromkeys(new)
             await self._scheduler.start(new)
             if not self._scheduler.running:
@@ -139,6 +145,7 @@ class _CrashTest:
         return sum(trial.crash is not None for trial in failures)
 
     async def _undisturbed(self) -> tuple[Trial, Report]:
+        """Runs a trial without a crash, and raises CrashTestFailed for the mistakes that it already shows."""
         trial = self._new_trial(lambda _: False)
         await self._scheduler.start([trial])
         ending = (await self._scheduler.endings())[trial]
@@ -149,7 +156,8 @@ class _CrashTest:
                 f"A loop over a set calls the step {step}.\n"
                 "The order of that set differs in each process, so a new host cannot follow the run. Use sorted()."
             )
-        if not trial.points[:-1] and trial.probes and (error := trial.probes[0].error):
+        has_no_steps = len(trial.points) <= 1  # the end of the run is always a point
+        if has_no_steps and trial.probes and (error := trial.probes[0].error):
             raise CrashTestFailed("The agent raises an exception before its first step.") from error
         return trial, ending
 
@@ -162,15 +170,18 @@ class _PointIds:
         self._fixed_parts, self._counts = fixed_parts, Counter[object]()
 
     def of(self, point: Point) -> object:
+        """Returns the id of the trial's next point: its kind, and how many points of that kind there have been."""
         kind = point.moment, point.child, point.part if point.part in self._fixed_parts else "?"
         self._counts[kind] += 1
         return kind, self._counts[kind]
 
     def is_at(self, point_id: object) -> Callable[[Point], bool]:
+        """Returns a function that gets each point of a trial in order, and is true for the point with this id."""
         return lambda point: self.of(point) == point_id
 
 
 def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collection[str]) -> str | None:
+    """Returns the failure message for a trial, or None if the trial matches the expected report."""
     after = f" after a crash {trial.crash}" if trial.crash else ""
     if isinstance(ending, str):
         return f"The run does not end{after}.\n{ending}"
@@ -183,7 +194,7 @@ def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collec
 
 
 def _first_different_point(first: list[Point], second: list[Point]) -> str:
-    """Names the first line that only one of two runs has at the same position."""
+    """Describes the first point at which two trials without a crash differ, or returns ""."""
     for one, other in zip(first, second, strict=False):
         if one.line != other.line or (one.part != other.part and "tool:" not in one.part):
             return f"One run is {one}, and the other is {other}.\n"

@@ -1,4 +1,9 @@
-"""A simulated host for crash tests, which can die at each point, and the probe that reports these points."""
+"""A simulated host for the crash test, which dies at a chosen point.
+
+The code that executes steps calls a `CrashProbe` wherever a real process could die. `RunProbe` implements these hooks,
+and reports each point to its `Host`. At the chosen point, the host releases its runs, and another host continues them.
+A "node" in this file is a node of a LangGraph graph. A "line" is the user's source location: ` (FILE:LINE)`.
+"""
 
 import asyncio
 import operator
@@ -31,6 +36,7 @@ class Point(NamedTuple):
     part: str
     """`step NAME` or `node NAME`."""
     child: str | None
+    """The name of the agent, if the point is in a child run."""
     line: str
 
     def __str__(self) -> str:
@@ -80,17 +86,20 @@ class RunProbe(CrashProbe):
         self.open: dict[str, str] = {}
         """The line of each step that has no outcome."""
         self.unrepeatable: set[str] = set()
+        """The open steps with `repeat=False`."""
         self.keys: list[str] = []
+        """The idempotency key of each attempt."""
         self.has_parallel_steps = False
         self.step_in_set = ""
         """A step that a loop over a set has called, with its line."""
         self.result: Any = None
         self.error: BaseException | None = None
         self._host, self._child = host, child
-        self._texts: set[str] = set()
-        self._nodes: list[str] = []
-        self._loops: dict[object, int] = {}  # the items that each had left at its first step
-        self.held_run.probe, execution.fatal.is_hurried = self, True
+        self._texts: set[str] = set()  # the ids of the messages that have got some text
+        self._nodes: list[str] = []  # the namespaces of the running nodes
+        self._loops: dict[object, int] = {}  # for each iterator over a set: the items that were left at its first step
+        self.held_run.probe = self
+        execution.fatal.is_hurried = True
         host.runs.append(self)
 
     @contextmanager
@@ -108,20 +117,20 @@ class RunProbe(CrashProbe):
                 self.open.pop(name, None)
                 self.unrepeatable.discard(name)
         except StepFailed:
-            self._pass("stored", name, line)
+            self._reach_or_die("stored", name, line)
             raise
-        self._pass("stored", name, line)
+        self._reach_or_die("stored", name, line)
 
     @contextmanager
     def attempt(self, name: str, key: str) -> Iterator[None]:
         self.keys.append(key)
-        self._pass("before", name)
+        self._reach_or_die("before", name)
         try:
             yield
         except Exception:
-            self._pass("after", name)
+            self._reach_or_die("after", name)
             raise
-        self._pass("after", name)
+        self._reach_or_die("after", name)
 
     def node(self, moment: Moment, namespace: str) -> None:
         if moment == "before":
@@ -145,11 +154,13 @@ class RunProbe(CrashProbe):
     def ended(self, error: BaseException | None) -> None:
         self.error = error
 
-    def _pass(self, moment: Moment, name: str, line: str = "") -> None:
-        """Returns if the host survives a point."""
+    def _reach_or_die(self, moment: Moment, name: str, line: str = "") -> None:
+        """Reports a point, and raises CancelledError if the host is dead afterwards."""
         self._report(moment, f"step {name}", line or self.open.get(name, ""))
         if self._host.is_dead:
-            self._host.stop_runs()  # after a death in a thread, this can come first. The cancel must not be stored
+            # After a death in another thread, the runs may not be stopped yet. Stop them first, so that the cancel is
+            # not stored as a cancel by the agent.
+            self._host.stop_runs()
             raise asyncio.CancelledError
 
     def _report(self, moment: Moment, part: str, line: str = "") -> None:
@@ -164,4 +175,5 @@ class RunProbe(CrashProbe):
 
 
 def _node_name(namespace: str) -> str:
+    """Removes the task ids from a LangGraph namespace: "outer:ID|inner:ID" becomes "node outer/inner"."""
     return "node " + "/".join(part.partition(":")[0] for part in namespace.split("|"))

@@ -1,4 +1,8 @@
-"""Records the side effects that an agent reports in one trial of a crash test, to find those that happen twice."""
+"""Records the side effects that an agent reports in one trial of a crash test, to find those that happen twice.
+
+The tested code calls `effect("charge", key)` where it would charge a card. Calls with the same idempotency key count
+as one effect, as they would in a real service. A "line" is the user's source location: ` (FILE:LINE)`.
+"""
 
 from typing import NamedTuple, Protocol
 
@@ -54,7 +58,7 @@ class Effects:
             )
 
     def keys_of(self, name: str) -> list[str]:
-        """Returns one entry for each time that an effect has happened. It is empty for a call without a key."""
+        """Returns one entry for each time that an effect has happened: its key, or "" for a call without a key."""
         keys = [one.key for one in self.all if one.name == name]
         distinct_keys = {key for key in keys if key is not None}
         return list(distinct_keys) + [""] * keys.count(None)
@@ -76,7 +80,8 @@ class Effects:
         calls = [one for one in self.all if one.name == name]
         for first in reversed([one for one in calls if one.host.is_dead]):
             again = [one for one in calls if not one.host.is_dead and (one.step, one.line) == (first.step, first.line)]
-            if not any(first.key is None or one.key != first.key for one in again):
+            has_happened_twice = any(first.key is None or one.key != first.key for one in again)
+            if not has_happened_twice:
                 continue
             if first.step is None:
                 advice = "It is outside steps, so each host repeats it. Put it into a step."

@@ -1,6 +1,8 @@
 """A trial of a crash test: one run of the agent with at most one crash.
 
-It includes the run's children, and the runs that resume its interrupts.
+It includes the run's children, and the runs that resume its interrupts. All trials share one cluster, so the ids of a
+trial's runs and threads begin with its `prefix`. `_trial_scheduler.py` gives the trial its runs (`work`), and polls
+it (`check_idle`) to learn when it may skip time, and when the trial is over.
 """
 
 import asyncio
@@ -26,12 +28,14 @@ from ._effects import Effect, Effects
 Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would reject a dict[str, Agent]
 
 _USAGE = "the first argument of crash_test must be a function that takes `effect` and returns the agent"
-_current: ContextVar["tuple[Effects, Host]"] = ContextVar("runlog_trial")  # an agent can keep an older `effect`
+# The trial and the host of the calling code. `effect` reads this, because an agent can keep the `effect` of another
+# host.
+_current: ContextVar["tuple[Effects, Host]"] = ContextVar("runlog_trial")
 
 
 @dataclass(frozen=True)
 class Subject:
-    """What a crash test tests."""
+    """What a crash test tests: the arguments of `crash_test`."""
 
     create: Callable[[Effect], Any]
     agent: AnyAgent | None
@@ -43,7 +47,7 @@ class Subject:
 
 
 class Trial:
-    """Has one host, and a second one if the first dies."""
+    """One trial. It has one simulated host, and a second one if the first dies."""
 
     def __init__(self, log: Client, subject: Subject, dies_at: Callable[[Point], bool]) -> None:
         self.log, self.prefix = log, f"{uuid.uuid4().hex[:12]}:"
@@ -58,10 +62,12 @@ class Trial:
         self.runs: list[JsonObject] = []
         """The runs at the last check, the oldest first."""
         self._subject, self._dies_at = subject, dies_at
-        self._resumed: set[str] = set()
-        self._changes, self._changes_at_check = 0, -1
-        self._starting = asyncio.Lock()
-        self._broken: Exception | None = None
+        self._resumed: set[str] = set()  # the ids of the runs whose interrupts were resumed
+        # Counts all activity. If it has grown since `check_idle` began, the result of that check is outdated.
+        self._changes = 0
+        self._changes_at_check = -1
+        self._starting = asyncio.Lock()  # so that only one run starts the second host
+        self._start_error: Exception | None = None  # why the second host could not start
 
     @property
     def crash(self) -> Point | None:
@@ -91,7 +97,7 @@ class Trial:
                 try:
                     await self._start_host()
                 except Exception as error:
-                    self._broken = error
+                    self._start_error = error
                     raise
         host, execution = self.hosts[-1], run._execution
         probe = RunProbe(host, execution, None if run.thread_id == self.thread_id else name)
@@ -109,8 +115,8 @@ class Trial:
 
         A trial is idle if none of its runs works or can begin.
         """
-        if self._broken:
-            raise self._broken
+        if self._start_error:
+            raise self._start_error
         if not self._host_is_idle():
             return None
         changes = self._changes
@@ -132,7 +138,7 @@ class Trial:
         return min([math.inf, *timeouts, *(waits.seconds_left for waits in held.values())])
 
     def obstacle(self) -> str | None:
-        """Says why a trial in which nothing will happen is not over. A deferred child needs no agent."""
+        """Says why an idle trial is stuck, or returns None if it is over. It is over when its main thread has ended."""
         open = [run for run in self.runs if not run["ended"]]
         if all(run["threadId"] != self.thread_id for run in open):
             return None
@@ -154,6 +160,7 @@ class Trial:
         await asyncio.gather(*(self.log.cancel(run["runId"]) for run in self.runs if not run["ended"]))
 
     def _held(self) -> list[RunProbe]:
+        """Returns the probes of the runs that a host currently holds."""
         return [probe for probe in self.probes if not probe.held_run.dropped.is_set()]
 
     def _host_is_idle(self) -> bool:
@@ -163,9 +170,11 @@ class Trial:
         )
 
     def _gets_host(self, run: JsonObject) -> bool:
+        """Returns whether the cluster will give a run to a host: its agent is served, and nothing blocks it."""
         return run.get("agent") in self.agents and _wait_of(run) not in ("thread", "caller", "limit")
 
     def _reached(self, point: Point) -> bool:
+        """Records a point of the first host, and returns whether that host dies there. The second host never dies."""
         self._changes += 1
         if len(self.hosts) > 1:
             return False

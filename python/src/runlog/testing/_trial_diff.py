@@ -1,4 +1,8 @@
-"""Finds the first difference between two trials of a crash test, and describes it in plain words."""
+"""Finds the first difference between two trials of a crash test, and describes it in plain words.
+
+`got` is the report of the tested trial, and `wanted` that of the reference trial without a crash. Each message has the
+form "X is A, but B {there}", where `there` names the reference trial, for example "without a crash".
+"""
 
 import json
 from collections.abc import Collection
@@ -26,9 +30,10 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
     `fixed_keys` names the effects that always have the same keys.
     """
     if got.is_interrupted:
+        # A step with repeat=False was cut off, so the run may differ. Only that step's effects must not happen twice.
         for name in got.effects.of_interrupted_steps():
             if len(got.keys[name]) > len(wanted.keys.get(name, ())):
-                return Difference(_counts(name, got, wanted, there), _REPEATED)
+                return Difference(_describe_counts(name, got, wanted, there), _REPEATED)
         return None
     if text := _in_runs(got.runs, wanted.runs, there):
         return Difference(text)
@@ -37,8 +42,8 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
         if len(keys) != len(others):
             repeated = got.effects.find_repeated(name) if len(keys) > len(others) else None
             if repeated:
-                return Difference(_counts(name, got, wanted, there, repeated.line), repeated.advice)
-            return Difference(_counts(name, got, wanted, there))
+                return Difference(_describe_counts(name, got, wanted, there, repeated.line), repeated.advice)
+            return Difference(_describe_counts(name, got, wanted, there))
         if keys != others and name in fixed_keys:
             key, other = _as_json(_without(keys, others)[0]), _as_json(_without(others, keys)[0])
             return Difference(f'The effect "{name}"{got.effects.line_of(name)} has the key {key}, but {other} {there}.')
@@ -77,6 +82,7 @@ def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
 
 
 def _in_transcript(got: RunReport, wanted: RunReport, there: str) -> str | None:
+    """Compares the messages. Their order counts only if neither run has parallel steps."""
     lacking, additional = _without(wanted.transcript, got.transcript), _without(got.transcript, wanted.transcript)
     if lacking and additional:
         at, other = got.transcript.index(additional[0]), lacking[0]
@@ -91,7 +97,7 @@ def _in_transcript(got: RunReport, wanted: RunReport, there: str) -> str | None:
     return f"Message {at + 1} of the transcript is {_as_json(got.transcript[at])}, but {_as_json(other)} {there}."
 
 
-def _counts(name: str, got: Report, wanted: Report, there: str, line: str = "") -> str:
+def _describe_counts(name: str, got: Report, wanted: Report, there: str, line: str = "") -> str:
     counts = (len(report.keys.get(name, ())) for report in (got, wanted))
     times, others = (f"{count} time{'' if count == 1 else 's'}" for count in counts)
     line = line or got.effects.line_of(name) or wanted.effects.line_of(name)
@@ -110,7 +116,7 @@ def _first_change(got: Any, wanted: Any, path: str) -> tuple[str, Any, Any]:
 
 
 def _without(values: list[Any], others: list[Any]) -> list[Any]:
-    """Removes one equal value for each of the others."""
+    """Returns the multiset difference: `values` without one equal value for each of `others`."""
     left = [*values]
     for other in others:
         if other in left:
@@ -123,6 +129,6 @@ def _as_json(value: Any) -> str:
 
 
 def _cut(text: str) -> str:
-    """Keeps both ends, because texts often differ at their end."""
+    """Shortens a long text in the middle, because texts often differ at their end."""
     half = _MAX_CHARACTERS // 2
     return f"{text[:half]}…{text[-half:]}" if len(text) > _MAX_CHARACTERS else text

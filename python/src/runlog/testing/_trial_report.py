@@ -15,8 +15,8 @@ from .._errors import describe
 from ._effects import Effects
 from ._trial import Trial
 
-_SHORTEST_ID = 8  # a shorter id was chosen by a script, and could be a part of any text
-_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
+_SHORTEST_ID = 8  # a shorter id comes from a scripted model. It is not replaced, because it could match ordinary text
+_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")  # the memory address in a default `repr`
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class RunReport:
     error: str
     """For messages only. It is not compared."""
     has_parallel_steps: bool
-    """Then its messages have no fixed order."""
+    """Whether steps have run in parallel. The messages then have no fixed order."""
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ class Report:
     """The first run, or the one that has resumed its last interrupt."""
     effects: Effects
     keys: dict[str, list[str]]
-    """The keys of each effect, in a form that two trials can share."""
+    """The idempotency keys of each effect, with placeholders for ids."""
     is_interrupted: bool
     """Whether the crash has cut off a step with `repeat=False`."""
 

@@ -1,4 +1,9 @@
-"""Runs the trials of a crash test side by side on one cluster, and skips the time in which they only wait."""
+"""Runs the trials of a crash test side by side on one cluster, and skips the time in which they only wait.
+
+A trial is one run of the agent with at most one crash. All trials share the cluster's clock, so the scheduler polls
+them in rounds. If all are idle, it moves the clock to the next due time. An idle trial with nothing due has ended, or
+is stuck.
+"""
 
 import asyncio
 import functools
@@ -11,10 +16,12 @@ from ._trial import Trial
 from ._trial_report import Report, report_of
 
 Ending = Report | str
-"""A text says why the run does not end."""
+"""How a trial has ended: with its report, or with a message that says why its run does not end."""
 
 _POLL_INTERVAL = 0.003
-_STUCK_TIME = 0.25  # a run that waits for its caller or for a limit becomes ready a moment after its cause
+# Seconds of idleness after which trials count as stuck. A run that waits for its caller or for a limit becomes ready
+# only a moment after its cause.
+_STUCK_TIME = 0.25
 
 
 class TrialScheduler:
@@ -23,10 +30,10 @@ class TrialScheduler:
     def __init__(self, cluster: TestCluster, now: float, timeout: float) -> None:
         """`now` is the time of the log. A test can have frozen the clocks of the module `time`."""
         self._clock = asyncio.get_running_loop().time
-        self._ahead = now - self._clock()
+        self._ahead = now - self._clock()  # the offset from the event loop's clock to the log's clock
         self._cluster, self._timeout = cluster, timeout
         self._trials: dict[str, Trial] = {}  # by their prefixes
-        self._time_left: dict[Trial, float] = {}  # of the running ones
+        self._time_left: dict[Trial, float] = {}  # the seconds that each running trial may still work
         self._servers: dict[str | None, asyncio.Task[None]] = {}
         self._skipped, self._stuck_since = 0.0, math.inf
 
@@ -65,7 +72,8 @@ class TrialScheduler:
         return self._clock() + self._ahead
 
     async def _work(self, name: str | None, run: Run) -> object:
-        return await self._trials[run.thread_id.partition(":")[0] + ":"].work(run, name)
+        prefix = run.thread_id.partition(":")[0] + ":"
+        return await self._trials[prefix].work(run, name)
 
     async def _round(self) -> dict[Trial, Ending]:
         """Checks all trials once, skips time if they are all idle, and returns those that have ended."""
@@ -75,6 +83,8 @@ class TrialScheduler:
         dues = dict(zip(trials, seconds_until_due, strict=True))
         all_idle = None not in dues.values() and all(trial.is_still_idle for trial in trials)
         due = min((due for due in dues.values() if due is not None), default=math.inf)
+
+        # End the trials in which nothing will happen any more.
         if all_idle and due == math.inf:
             self._stuck_since = min(self._stuck_since, began)
         else:
@@ -84,6 +94,8 @@ class TrialScheduler:
         if over := [one for one in without_due if is_stuck or all(run["ended"] for run in one.runs)]:
             self._stuck_since = math.inf
             return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
+
+        # Skip to the next due time, or give the working trials a moment.
         skips = all_idle and due < math.inf
         if skips:
             seconds = min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP)
@@ -93,6 +105,8 @@ class TrialScheduler:
                 probe.held_run.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
         else:
             await asyncio.sleep(_POLL_INTERVAL)
+
+        # Charge this round to the timeout of each trial that has worked or skipped.
         for trial in trials:
             if skips or dues[trial] is None:
                 self._time_left[trial] -= self._clock() - began
