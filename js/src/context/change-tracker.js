@@ -1,16 +1,19 @@
-// Tools write into the context object of their framework, and a new host skips finished tools. So their records keep
-// the changes.
+// Frameworks give their tools a context object, which a tool may change. After a takeover, the new host skips the
+// finished tools, so its context would lack their changes. This file compares snapshots of the context from before and
+// after a step, so that the step record can store the changes. A host that skips the step applies them.
+//
+// Parallel steps share the context, so the changes that one step stores can include changes of the other steps.
 import { RunlogError } from "../errors.js";
 import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
 /** @import { Change } from "./snapshot.js" */
 
 /**
- * @typedef {import("./snapshot.js").Snapshot & { number: number }} Snapshot `number` counts the snapshots
+ * @typedef {import("./snapshot.js").Snapshot & { number: number }} Snapshot a later snapshot has a higher `number`
  * @typedef {Object} Changed the field `context` of a step record
  * @property {Change[]} [changes] absent if they cannot be stored
- * @property {string[]} [beside] the steps that still ran. Some of the changes can be theirs
+ * @property {string[]} [beside] the parallel steps that were still running, and that run again after a crash
  * @property {number} [version] counts the steps that have changed the context, in the order of their ends
- * @typedef {{ context: ChangeTracker, tool: string }} Watch says that a step is a tool with a context, or is inside one
+ * @typedef {{ context: ChangeTracker, tool: string }} Watch the tracker for a step, and the tool that the step is in
  */
 
 /** Larger changes would not fit into the append of the record. */
@@ -19,11 +22,13 @@ const maxChars = 300_000;
 /** Watches the context objects of one agent loop. */
 export class ChangeTracker {
   /**
-   * The steps that run, with each state that their changes must replace.
+   * The running steps, by name. `states` has the snapshots with which the step's end is compared: the one from its
+   * start, and one from the end of each parallel step that has changed the context since then.
    * @type {Map<string, { repeat: boolean, states: Snapshot[] }>}
    */
   #running = new Map();
-  #snapshots = 0;
+  #snapshotCount = 0;
+  /** The highest `version` of a record so far. */
   #version = 0;
   /**
    * The context objects, by the names of their options.
@@ -32,9 +37,9 @@ export class ChangeTracker {
   objects = {};
 
   /**
-   * Says that the function of a step starts.
+   * Takes a snapshot, before the function of a step starts.
    * @param {string} name
-   * @param {boolean} repeat
+   * @param {boolean} repeat whether the step runs again if its host dies
    */
   begin(name, repeat) {
     this.#running.set(name, { repeat, states: [this.#snapshot()] });
@@ -49,15 +54,16 @@ export class ChangeTracker {
     const { states = [] } = this.#running.get(name) ?? {};
     this.#running.delete(name);
     const now = this.#snapshot();
-    let changes = storable(states, now);
+    let changes = storableChanges(states, now);
     if (changes?.length === 0) return undefined;
-    // An outer step makes its own changes again before it gets this record, which then overwrites them.
+    // Ignore the steps around this one. After a takeover they run again, and make their changes before they get here.
     const others = [...this.#running].filter(([other]) => !name.startsWith(`${other}/`));
-    // The changes can build on what the others had done before this step began. No record has that yet.
+    // This step's changes can depend on earlier changes of the parallel steps, which no record has yet. So compare with
+    // the snapshots of those steps, too.
     if (others.length > 0) {
       const allStates = new Set([...states, ...others.flatMap(([, other]) => other.states)]);
       const oldestFirst = [...allStates].sort((a, b) => a.number - b.number);
-      changes = storable(oldestFirst, now);
+      changes = storableChanges(oldestFirst, now);
     }
     for (const [, other] of others) other.states.push(now);
     const beside = others.filter(([, { repeat }]) => repeat).map(([other]) => other);
@@ -65,7 +71,8 @@ export class ChangeTracker {
   }
 
   /**
-   * Makes the changes of a step that this host skips. It returns an error if it cannot.
+   * Applies the stored changes of a step that this host skips. If that is impossible, it returns an error. It is
+   * impossible if a parallel step was cut off: that step runs again, and could make its change a second time.
    * @param {string} tool
    * @param {Changed} changed
    * @param {(name: string) => boolean} hasFinished
@@ -90,7 +97,8 @@ export class ChangeTracker {
   }
 
   /**
-   * Makes the changes of the tools that this run skips because an earlier run has finished them.
+   * Applies the changes of the tools that this run skips because an earlier run has finished them. It throws if it
+   * cannot.
    * @param {import("../records/step-history.js").Finished[]} records
    */
   restoreEarlier(records) {
@@ -101,20 +109,20 @@ export class ChangeTracker {
     }
   }
 
-  /** An object that a framework was given as its context is always read, whatever its class is. */
+  /** Takes a snapshot. It reads the context objects even if they look like connections, which snapshots skip. */
   #snapshot() {
     const levels = 2; // `objects`, and each context object in it
-    return { ...snapshot(this.objects, levels), number: ++this.#snapshots };
+    return { ...snapshot(this.objects, levels), number: ++this.#snapshotCount };
   }
 }
 
 /**
- * Returns the changes that turn each of these states into the present one. It returns nothing if no record can hold
- * them.
+ * Returns the changes that turn each of these states into the present one, without duplicates. It returns undefined if
+ * they are too large for a record, or are not plain data.
  * @param {Snapshot[]} states the oldest first
  * @param {Snapshot} now
  */
-function storable(states, now) {
+function storableChanges(states, now) {
   /** @type {Map<string, Change>} */
   const changes = new Map();
   try {

@@ -1,15 +1,21 @@
-// Finds the changes of an object as JSON, and makes the same changes in another object.
+// A structural diff and patch for JavaScript objects. A host uses it to store how a tool has changed the context object
+// of its framework, so that the next host can make the same changes in its own context object.
+//
+// `snapshot` records the content of an object, `changesBetween` compares two snapshots, and `apply` makes one change.
+// For example, `user.name = "Ann"` becomes `["set", ["user", "name"], "Ann"]`. Only data is compared. Of a resource,
+// such as a database client or a stream, only the identity counts.
 
 /**
  * @typedef {Object} Snapshot
- * @property {unknown} value
+ * @property {unknown} value the value itself, to compare identities
  * @property {Map<unknown, Snapshot>} [entries] of an object, an array or a Map
- * @property {string} [whole] the content of a Set, a Date or bytes, which are compared as a whole
- * @property {string} [hidden] what getters show of private fields
+ * @property {string} [content] the fingerprint of an atomic object: a Set, a Date or bytes
+ * @property {string} [privateState] the fingerprint of the private fields that getters expose
  * @typedef {[how: "set" | "fill" | "delete", path: Array<string | number>, encoded?: unknown]} Change
+ *   `set` assigns a property or a Map entry, and `fill` replaces the content of an atomic object in place
  */
 
-/** Thrown for a value that JSON cannot hold. */
+/** Thrown for a value or a change that cannot be stored as JSON, or cannot be applied. */
 export class NotData extends Error {}
 
 /** An instance with one of these methods is a connection, a stream or a lock. Its inner state is not tracked. */
@@ -25,10 +31,14 @@ const isComposite = (value) => typeof value === "object" && value !== null;
 const isPlain = (value) =>
   [Object.prototype, Array.prototype, Map.prototype, null].includes(Object.getPrototypeOf(value));
 
-/** @param {unknown} value */
-const isWhole = (value) => value instanceof Set || value instanceof Date || value instanceof Uint8Array;
+/**
+ * Reports whether a value is atomic: an object that is compared as a whole, and not entry by entry.
+ * @param {unknown} value
+ */
+const isAtomic = (value) => value instanceof Set || value instanceof Date || value instanceof Uint8Array;
 
 /**
+ * Returns the entries of a Map, or the data properties of an object. Those of an array include its `length`.
  * @param {object} value
  * @returns {Array<[unknown, unknown]>}
  */
@@ -53,25 +63,28 @@ function isResource(value) {
 /**
  * Records the content of a value. Of a resource it records only the identity.
  * @param {unknown} value
- * @param {number} [always] how many levels are read even if they look like resources
+ * @param {number} [forcedLevels] how many levels are read even if they look like resources
  * @param {Map<unknown, Snapshot>} [visited]
  * @returns {Snapshot}
  */
-export function snapshot(value, always = 0, visited = new Map()) {
+export function snapshot(value, forcedLevels = 0, visited = new Map()) {
   if (!isComposite(value)) return { value };
-  if (isWhole(value)) return { value, whole: fingerprint(value) };
-  if (always <= 0 && isResource(value)) return { value };
+  if (isAtomic(value)) return { value, content: fingerprint(value) };
+  if (forcedLevels <= 0 && isResource(value)) return { value };
   const existing = visited.get(value);
   if (existing) return existing;
   /** @type {Snapshot} */
   const taken = { value };
   visited.set(value, taken);
-  if (!isPlain(value)) taken.hidden = privateFields(value).map(fingerprint).join();
-  taken.entries = new Map(entriesOf(value).map(([key, child]) => [key, snapshot(child, always - 1, visited)]));
+  if (!isPlain(value)) taken.privateState = privateFields(value).map(fingerprint).join();
+  taken.entries = new Map(entriesOf(value).map(([key, child]) => [key, snapshot(child, forcedLevels - 1, visited)]));
   return taken;
 }
 
-/** The source of a getter whose body reads a private field, and has no call and no assignment. */
+/**
+ * Matches the source of a getter that reads a private field without a call or an assignment:
+ * `get a() { return this.#a; }`.
+ */
 const plainGetter = /^[^{]*\{[^(=]*this\.#[^(=]*$/;
 
 /**
@@ -97,7 +110,10 @@ function privateFields(instance) {
   return values;
 }
 
-/** @param {any} value */
+/**
+ * Returns a string that changes with the content of a value. If the value is not plain data, only its size counts.
+ * @param {any} value
+ */
 function fingerprint(value) {
   try {
     return JSON.stringify(encode(value));
@@ -108,56 +124,70 @@ function fingerprint(value) {
 }
 
 /**
- * Yields what has changed between two snapshots of one object. It throws NotData.
+ * Yields what has changed between two snapshots of one object. It throws NotData for a change that cannot be stored.
  * @param {Snapshot} before
  * @param {Snapshot} after
  * @param {unknown[]} [path]
- * @param {Set<unknown>} [skipped] the objects on the path, and those that have shown no change
+ * @param {Set<unknown>} [skipped] the objects not to visit again: the ancestors (for cycles), and unchanged objects
  * @returns {Generator<Change>}
  */
 export function* changesBetween(before, after, path = [], skipped = new Set()) {
-  if (!Object.is(before.value, after.value)) return yield ["set", checked(path), encode(after.value)];
-  if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
-  if (before.hidden !== after.hidden) throw new NotData();
-  const { entries: old } = before;
+  if (!Object.is(before.value, after.value)) return yield ["set", storablePath(path), encode(after.value)];
+  if (before.content !== after.content) return yield ["fill", storablePath(path), encode(after.value)];
+  if (before.privateState !== after.privateState) throw new NotData(); // `apply` cannot write private fields
   const { entries, value } = after;
-  if (!old || !entries || skipped.has(value)) return;
+  if (!before.entries || !entries || skipped.has(value)) return;
   skipped.add(value);
-  const changes = (function* () {
-    for (const key of old.keys())
-      if (!entries.has(key)) yield /** @type {Change} */ (["delete", checked([...path, key])]);
-    for (const [key, child] of entries)
-      yield* changesBetween(old.get(key) ?? { value: Symbol() }, child, [...path, key], skipped);
-  })();
   let changed = false;
-  for (const change of changes) {
+  for (const change of changesOfEntries(before.entries, entries, path, skipped)) {
     changed = true;
     yield change;
   }
-  if (changed) skipped.delete(value); // on a new host, another path may lead to a copy
+  // Report a changed object under each path that leads to it. On a new host, those paths may lead to separate copies.
+  if (changed) skipped.delete(value);
 }
 
-/** @param {unknown[]} path */
-function checked(path) {
+/**
+ * Yields the deletions in one object, and then the changes of its other entries.
+ * @param {Map<unknown, Snapshot>} before
+ * @param {Map<unknown, Snapshot>} after
+ * @param {unknown[]} path of the object
+ * @param {Set<unknown>} skipped
+ * @returns {Generator<Change>}
+ */
+function* changesOfEntries(before, after, path, skipped) {
+  for (const key of before.keys()) if (!after.has(key)) yield ["delete", storablePath([...path, key])];
+  for (const [key, child] of after) yield* changesBetween(before.get(key) ?? absent, child, [...path, key], skipped);
+}
+
+/** The snapshot of an entry that did not exist. It differs from every value, also from undefined. */
+const absent = { value: Symbol() };
+
+/**
+ * Returns a path, or throws NotData if JSON cannot hold one of its keys. A Map can have any key.
+ * @param {unknown[]} path
+ */
+function storablePath(path) {
   if (path.every((key) => typeof key === "string" || Number.isFinite(key))) return /** @type {Change[1]} */ (path);
   throw new NotData();
 }
 
 /**
- * Makes a change. It throws NotData if the object lacks the path of the change.
+ * Applies a change to an object. It throws NotData if the object lacks the path of the change.
  * @param {unknown} root
  * @param {Change} change
  */
 export function apply(root, [how, path, encoded]) {
   const key = /** @type {string | number} */ (path.at(-1));
   const target = (how === "fill" ? path : path.slice(0, -1)).reduce(childAt, root);
-  if (!isComposite(target) || (how === "fill") !== isWhole(target)) throw new NotData();
+  if (!isComposite(target) || (how === "fill") !== isAtomic(target)) throw new NotData();
   if (how === "fill") return fill(target, decode(encoded));
   if (target instanceof Map) {
     if (how === "set") target.set(key, decode(encoded));
     else target.delete(key);
     return;
   }
+  // An existing property keeps its attributes. A new one gets those of an ordinary assignment.
   const descriptor = {
     value: decode(encoded),
     ...(!Object.hasOwn(target, key) && { writable: true, enumerable: true, configurable: true }),
@@ -193,9 +223,9 @@ function fill(target, content) {
 }
 
 /**
- * Returns a value in a form that survives JSON. What is no JSON scalar becomes `[type, content]`.
+ * Returns a value in a form that survives JSON. Anything but a JSON scalar becomes `[type, content]`.
  * @param {unknown} value
- * @param {unknown[]} [outer]
+ * @param {unknown[]} [outer] the objects that contain the value, to detect a cycle
  * @returns {unknown}
  */
 function encode(value, outer = []) {
@@ -203,17 +233,18 @@ function encode(value, outer = []) {
   if (value === undefined) return ["undefined"];
   if (typeof value === "number" || typeof value === "bigint") return [typeof value, String(value)];
   if (!isComposite(value) || outer.includes(value)) throw new NotData();
-  const each = (/** @type {Iterable<unknown>} */ values) =>
+  const encodeAll = (/** @type {Iterable<unknown>} */ values) =>
     Array.from(values, (child) => encode(child, [...outer, value]));
   if (value instanceof Date) return ["date", encode(value.getTime())];
-  if (value instanceof Set) return ["set", each(value)];
+  if (value instanceof Set) return ["set", encodeAll(value)];
   if (value instanceof Uint8Array) return [value.constructor.name === "Buffer" ? "buffer" : "bytes", Array.from(value)];
   if (!isPlain(value)) throw new NotData();
-  if (Array.isArray(value)) return ["array", each(value)];
-  return [value instanceof Map ? "map" : "object", entriesOf(value).map(each)];
+  if (Array.isArray(value)) return ["array", encodeAll(value)];
+  return [value instanceof Map ? "map" : "object", entriesOf(value).map(encodeAll)];
 }
 
 /**
+ * The inverse of `encode`.
  * @param {any} encoded
  * @returns {unknown}
  */
