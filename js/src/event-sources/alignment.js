@@ -1,8 +1,14 @@
 // After a takeover, an agent that returns events sends its run again from the first event. This module aligns that
 // replay with the log: it skips the events that are stored, finds the new ones, and throws if the two differ.
 //
-// The two sides need not be identical. A text can be divided into other deltas, deltas of different texts can be
-// interleaved differently, and CUSTOM and RAW events can be missing on either side.
+// The two sides, the log and the replay, need not be identical. There are three kinds of event:
+// - A *delta* is a piece of a *text*, which is the content of one message or the arguments of one tool call. The replay
+//   may divide a text differently ("Hel", "lo" matches "Hello"), and may interleave different texts differently.
+// - A *notice* is a CUSTOM or RAW event. It may be missing on either side.
+// - All other events are *strict*: both sides must have them in the same order.
+//
+// A strict event is a *bound* of a text if no delta of that text may move past it, such as the END of its message. A
+// *barrier*, such as RUN_FINISHED, is a bound of all texts.
 import { RunlogError } from "../errors.js";
 import { ChunkStreams, closesAll } from "./chunk-streams.js";
 import { differenceOf, hintOf, noticeOf } from "./event-comparison.js";
@@ -11,14 +17,14 @@ import { differenceOf, hintOf, noticeOf } from "./event-comparison.js";
 const maxAheadChars = 8 << 20;
 /** How many CUSTOM and RAW events of the log are kept, because the new host may still send them. */
 const maxNotices = 4096;
-/** How far the log is searched for a CUSTOM or RAW event. */
+/** How far ahead the log is searched for a notice: in events, and in characters. */
 const searchEvents = 1024;
 const searchSize = 256 << 10;
 
 const noticeTypes = new Set(["CUSTOM", "RAW"]);
 const stringOrEmpty = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
 
-/** An event, prepared for the comparison. */
+/** An event of either side, classified for the comparison, with the progress of that comparison. */
 export class Item {
   /**
    * - `strict`: has a fixed position among all strict events.
@@ -54,8 +60,8 @@ export class Item {
 
   /**
    * @param {any} event
-   * @param {ChunkStreams} streams of the same side
-   * @param {string} [json]
+   * @param {ChunkStreams} streams the open streams of *_CHUNK events on the same side. The constructor updates them
+   * @param {string} [json] only for an event of the replay
    */
   constructor(event, streams, json = "") {
     this.event = event;
@@ -82,7 +88,7 @@ export class Item {
     streams.update(this);
     /** The delta. It is empty for other events. */
     this.text = this.kind === "delta" || this.opens ? stringOrEmpty(event.delta) : "";
-    /** An estimate of the memory that the event needs, in characters. */
+    /** An estimate of the memory that the event needs, in characters. A delta has about 100 beside its text. */
     this.size = json.length || (this.kind === "strict" ? JSON.stringify(event).length : this.text.length + 100);
   }
 
@@ -101,8 +107,8 @@ export class Item {
 }
 
 /**
- * A piece of stored text that the replay has not sent yet. Without `text` it is a bound: the replay must send the event
- * `item` before any later text.
+ * What the replay must send next for one text. With `text`, it is the unmatched rest of the stored delta `item`.
+ * Without `text`, `item` is a bound, which the replay must send before any later delta of this text.
  * @typedef {{ item: Item, text?: string }} Segment
  */
 
@@ -112,6 +118,7 @@ export class Item {
  * needs little memory.
  */
 export class Alignment {
+  // The reading of the log.
   #read;
   #ids;
   /** The tail of the log. */
@@ -123,8 +130,12 @@ export class Alignment {
    * @type {any[]}
    */
   #page = [];
+  /** The open streams of *_CHUNK events in the log. */
   #stored = new ChunkStreams();
+  /** The open streams of *_CHUNK events in the replay. */
   #sent = new ChunkStreams();
+
+  // The stored events that were read, and that the replay has not matched yet.
   /**
    * Stored strict events that the replay has not sent yet. Only the last one can be a barrier.
    * @type {Item[]}
@@ -135,7 +146,7 @@ export class Alignment {
    * @type {Map<string, Segment[]>}
    */
   #texts = new Map();
-  /** The number of those segments that have text. */
+  /** The number of segments in `#texts` that are not bounds. */
   #textSegmentCount = 0;
   /**
    * The unmatched stored notices, each with the number of the strict event before it.
@@ -146,12 +157,15 @@ export class Alignment {
   #sequence = 0;
   /** The size of the stored events that were read and are not matched yet. */
   #ahead = 0;
+
+  // The new events of the replay.
   /**
    * The events of the replay that the log lacks.
    * @type {Item[]}
    */
   #missing = [];
   #missingSize = 0;
+  /** Whether the replay has ended. */
   #ended = false;
 
   /**
@@ -180,7 +194,7 @@ export class Alignment {
   }
 
   /**
-   * Compares the next event. It throws `diverged` if the log has something else.
+   * Compares the next event of the replay. It throws `diverged` if the log has something else.
    * @param {string} json
    */
   async take(json) {
@@ -198,8 +212,8 @@ export class Alignment {
   }
 
   /**
-   * Returns the events to append now, as JSON. It returns none until the log was sent again completely. So a
-   * difference is found before anything is written after it.
+   * Removes and returns the events to append now, as JSON. It returns none until the replay has matched the whole log,
+   * so that nothing is written before a difference is found.
    */
   missing() {
     if (!this.#ended && !this.#isCaughtUp) return [];
@@ -272,9 +286,9 @@ export class Alignment {
   }
 
   /**
-   * Checks the text before a strict event: the log must not have text there that is sent only after it.
-   * @param {Item} bound the stored event, or the one that was sent if the log lacks it
-   * @param {Item} item
+   * Throws if the log has text before a strict event that the replay has not sent before that event.
+   * @param {Item} bound the stored strict event, or the event of the replay if the log lacks it
+   * @param {Item} item the event of the replay
    */
   #checkBefore(bound, item) {
     if (bound.isBarrier && this.#textSegmentCount > 0)
@@ -288,7 +302,7 @@ export class Alignment {
   }
 
   /**
-   * Checks the streams of chunks that an event has ended: the log must not have more text in them.
+   * Throws if an event of the replay has ended a stream of chunks in which the log has more text.
    * @param {Item} item
    */
   #checkClosed(item) {
@@ -399,7 +413,8 @@ export class Alignment {
       this.#ahead += item.size;
       for (const key of item.bounds) this.#pushSegment(key, { item });
     } else {
-      // If the replay has passed a stream already, it would never reach this bound. So that stream gets none.
+      // A chunk that continues one stream is a bound of the streams that it closes. Skip a stream that the replay has
+      // closed already, because the replay would never reach that bound.
       for (const key of item.closes) if (this.#sent.has(key) || this.#texts.has(key)) this.#pushSegment(key, { item });
     }
     if (item.text === "") return;
@@ -461,7 +476,7 @@ export class Alignment {
 
   /**
    * Removes an equal stored notice before the next strict event, and reports whether there was one.
-   * @param {string | undefined} notice
+   * @param {string | undefined} notice the fingerprint from `noticeOf`
    */
   #takeNotice(notice) {
     const before = this.#strict[0]?.sequence ?? Infinity;
@@ -485,6 +500,7 @@ export class Alignment {
 }
 
 /**
+ * Returns the error for a replay whose event differs from a stored event in a field.
  * @param {Item} stored
  * @param {Item} sent
  * @param {string} field

@@ -1,5 +1,10 @@
 // AG-UI's *_CHUNK events have no START and END. The first chunk with an id opens a stream, later chunks may omit the
-// id, and most other events close the stream. This module tracks those streams, for the alignment of a replay.
+// id, and most other events close the stream.
+//
+// After a takeover, alignment.js compares the texts that an agent sends again with the stored texts. For that, it must
+// know to which text each chunk belongs, and where that text ends. This file tracks the open streams, and writes the
+// findings into the `Item` that wraps each event. A text's `key` is "m" (message), "r" (reasoning) or "t" (tool call),
+// followed by its id. An item's `bounds` are the keys of the texts that begin or end at its event.
 /** @import { Item } from "./alignment.js" */
 
 /** The types that leave the chunk stream of their agent open. */
@@ -17,7 +22,7 @@ export const closesAll = new Set(["RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "M
 const closesOwnStream =
   /^(TEXT_MESSAGE|TOOL_CALL|REASONING(_MESSAGE)?|THINKING(_TEXT_MESSAGE)?|STATE|STEP|SUBAGENT)_(START|CONTENT|ARGS|END|RESULT|SNAPSHOT|DELTA|STARTED|FINISHED|ERROR)$/;
 
-/** The server keeps at most this many streams open. */
+/** The server keeps at most this many streams open, and this file does the same. */
 const maxOpen = 1024;
 
 /**
@@ -34,9 +39,9 @@ export class ChunkStreams {
    */
   update(item) {
     const { type, messageId, toolCallId } = item.event;
-    if (type === "TEXT_MESSAGE_CHUNK") this.#chunk(item, "m", messageId);
-    else if (type === "REASONING_MESSAGE_CHUNK") this.#chunk(item, "r", messageId);
-    else if (type === "TOOL_CALL_CHUNK") this.#chunk(item, "t", toolCallId);
+    if (type === "TEXT_MESSAGE_CHUNK") this.#addChunk(item, "m", messageId);
+    else if (type === "REASONING_MESSAGE_CHUNK") this.#addChunk(item, "r", messageId);
+    else if (type === "TOOL_CALL_CHUNK") this.#addChunk(item, "t", toolCallId);
     else if (closesAll.has(type)) this.open = [];
     else if (!closesNothing.has(type) && closesOwnStream.test(type)) this.#close(item);
   }
@@ -47,17 +52,17 @@ export class ChunkStreams {
    * @param {string} prefix
    * @param {unknown} id
    */
-  #chunk(item, prefix, id) {
-    const named = typeof id === "string" && id !== "";
-    const stream = this.#find(item, prefix + id, named);
+  #addChunk(item, prefix, id) {
+    const hasId = typeof id === "string" && id !== "";
+    const stream = this.#find(item, prefix + id, hasId);
     if (stream) {
       item.key = stream.key;
       item.kind = "delta";
       return;
     }
     this.#close(item);
-    if (!named) {
-      item.hasNoStream = true; // it belongs to no stream
+    if (!hasId) {
+      item.hasNoStream = true;
       return;
     }
     item.key = prefix + id;
@@ -71,11 +76,11 @@ export class ChunkStreams {
    * Finds the open stream of a chunk: by its id, or else by its agent.
    * @param {Item} item
    * @param {string} key
-   * @param {boolean} named
+   * @param {boolean} hasId
    */
-  #find({ event: { type }, subagent }, key, named) {
+  #find({ event: { type }, subagent }, key, hasId) {
     const streams = this.open.filter((stream) => stream.type === type);
-    if (named) return streams.find((stream) => stream.key === key);
+    if (hasId) return streams.find((stream) => stream.key === key);
     const ofSameAgent = streams.find((stream) => stream.subagent === subagent);
     if (ofSameAgent) return ofSameAgent;
     // A chunk that names no subagent continues the only open stream of its type.
@@ -94,7 +99,10 @@ export class ChunkStreams {
     item.closes.push(key);
   }
 
-  /** @param {string} key */
+  /**
+   * Reports whether a text has an open stream.
+   * @param {string} key
+   */
   has(key) {
     return this.open.some((stream) => stream.key === key);
   }

@@ -1,5 +1,6 @@
-// Decides whether an event of a replay equals a stored event. The server has the same table, in
-// event/alignment/event_comparison.go.
+// After a takeover, an agent that returns events sends them all again, and the host compares this replay with the log.
+// Some fields may differ, such as timestamps, or a default that only one side spells out. This file decides whether a
+// replayed event equals a stored event. The server has the same table, in event/alignment/event_comparison.go.
 import { canonicalJson } from "../json.js";
 
 /**
@@ -14,7 +15,9 @@ import { canonicalJson } from "../json.js";
 const equal = {};
 /** @type {Field} */
 const id = { id: true };
+/** `runId` and `threadId`, which an event may omit. */
 const run = { id: true, optional: true };
+// Groups of fields that many types share.
 const subagent = { subagentRunId: id };
 const message = { messageId: id };
 const call = { toolCallId: id };
@@ -88,7 +91,7 @@ const ignored = new Set(["timestamp", "rawEvent"]);
  * @param {any} stored
  * @param {any} sent
  * @param {Record<string, string>} ids `runId` and `threadId` of the run. Events may omit them
- * @param {boolean} whole compares all fields
+ * @param {boolean} whole ignores the table, and compares all fields
  * @returns {{ field: string, onlyIds: boolean } | undefined}
  */
 export function differenceOf(stored, sent, ids, whole) {
@@ -110,6 +113,7 @@ export function differenceOf(stored, sent, ids, whole) {
 }
 
 /**
+ * Reports whether the stored and the replayed value of one field count as equal.
  * @param {Field} field
  * @param {unknown} stored
  * @param {unknown} sent
@@ -127,6 +131,7 @@ function isSame({ absent, optional, null: isValue, id }, stored, sent, runOwnId)
 }
 
 /**
+ * Returns a field by its name in the table, such as `messageId` or `input.resume`.
  * @param {any} event
  * @param {string} path
  */
@@ -136,7 +141,7 @@ function valueOf(event, path) {
 }
 
 /**
- * Returns a text that is the same for equal CUSTOM or RAW events.
+ * Returns a fingerprint that is the same for equal CUSTOM or RAW events.
  * @param {any} event
  */
 export const noticeOf = (event) =>

@@ -27,8 +27,8 @@ export function isSource(value) {
 }
 
 /**
- * Reports whether an agent has returned something that cannot be read as events. Any collection whose items all have a
- * `type` can be read as events, even an empty one, or one with types that AG-UI does not have.
+ * Reports whether an agent has returned something that cannot be read as events. This is not just `!isSource(value)`:
+ * any collection whose items all have a `type` can be read as events, even an empty one, or one with unknown types.
  * @param {any} value
  */
 export function isResult(value) {
@@ -59,13 +59,14 @@ function readerOf(stream) {
  * @param {AsyncIterator<any> | Iterator<any>} events
  * @param {{ runId: string, threadId: string }} ids
  * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options
- *   `begun` says that RUN_STARTED is in the log
+ *   `tenant` converts the ids in events for the cluster. `begun` says that RUN_STARTED is in the log
  * @returns {AsyncGenerator<any, void, void>}
  */
 export async function* asOneRun(events, { runId, threadId }, { tenant, begun, input }) {
   const ids = { threadId, runId };
   /** @param {any} [event] */
   const start = (event) => ({ type: "RUN_STARTED", ...tenant.sent(event), ...(input && { input }), ...ids });
+  /** The last RUN_FINISHED so far, with the token usage of all earlier ones. It is held back until the source ends. */
   let finished;
   for (;;) {
     const { done, value: event } = await events.next();

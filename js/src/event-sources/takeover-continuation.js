@@ -1,5 +1,6 @@
-// With `onTakeover: "continue"`, a source sends only new events after a takeover. It cannot know which ids earlier
-// hosts have used, and what they have left open. This module corrects its events for that.
+// An agent can return its AG-UI events as an iterable, the source. With `onTakeover: "continue"`, a source sends only
+// new events after a takeover. It cannot know which message ids earlier hosts have used, and which messages and tool
+// calls they have left open. This module reads that from the log, and corrects the events of the source.
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
@@ -8,9 +9,11 @@ import { withdrawal } from "../events.js";
 /**
  * Fits the events of a source to those that the run has already.
  *
- * `agentEvents` numbers its messages from 1 on each host. A number that an earlier host has used gets the epoch as a
- * suffix, so that new text does not become part of an old message. What earlier hosts have left open is ended, unless
- * the source continues it. A partial text stays, and a partial tool call is withdrawn.
+ * The helper `agentEvents` numbers its message ids from 1 on each host. An id that an earlier host has used gets the
+ * epoch as a suffix, so that new text does not become part of an old message.
+ *
+ * The messages and tool calls that earlier hosts have left open are closed when the source starts over or finishes,
+ * unless the source has ended them itself. A partial text stays, and a partial tool call is withdrawn.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
@@ -19,12 +22,12 @@ import { withdrawal } from "../events.js";
  */
 export async function* afterEarlierHosts(events, nodes, heldRun, runId) {
   const { used, open } = await earlierEvents(nodes, heldRun);
-  const isNumbered = (/** @type {string} */ id) => used.has(id) && id.includes(runId) && /:\d+$/.test(id);
+  const isReusedNumberedId = (/** @type {string} */ id) => used.has(id) && id.includes(runId) && /:\d+$/.test(id);
   /** @type {Map<string, string>} */
   const renamed = new Map();
   for await (const event of events) {
     const { edge, key } = edgeOf(event);
-    if (edge === "START" && isNumbered(event.messageId))
+    if (edge === "START" && isReusedNumberedId(event.messageId))
       renamed.set(event.messageId, `${event.messageId}-${heldRun.epoch}`);
     const startsAnew = edge === "START" && (renamed.has(event.messageId) || open.has(key));
     if (event?.type === "RUN_FINISHED" || startsAnew) {
@@ -38,7 +41,7 @@ export async function* afterEarlierHosts(events, nodes, heldRun, runId) {
 }
 
 /**
- * Returns the message ids of a run, and an END event for each message and call that is open.
+ * Returns the message ids that a run has used, and the event that closes each open message or tool call.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  */
@@ -57,13 +60,15 @@ async function earlierEvents(nodes, { runId, signal }) {
       open.set(key, kind === "TOOL_CALL" ? withdrawal("CALL", toolCallId) : { type: `${kind}_END`, messageId });
     }
   } catch (error) {
-    if (!hasCode(error, "forbidden")) throw error; // a host that may only write must know the run itself
+    // A host without the permission to read gets no correction.
+    if (!hasCode(error, "forbidden")) throw error;
   }
   return { used, open };
 }
 
 /**
- * Tells whether an event is the START or END of a message or tool call. `key` is the same for both.
+ * Parses the START or END (the `edge`) of a message or tool call. A START and its END have the same `key`. For other
+ * events, `edge` is undefined.
  * @param {any} event
  */
 function edgeOf(event) {

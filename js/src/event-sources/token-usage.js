@@ -1,4 +1,5 @@
-// Adds up the token usage of an agent that returns events, in the format of AG-UI.
+// An agent that returns events may send a RUN_FINISHED after each model call, but the log stores only one terminal
+// event. This file adds up the token usage of all those events, in the format of AG-UI.
 import { usageByModel } from "../records/terminal-event.js";
 
 /**
@@ -28,8 +29,8 @@ const isTanstack = (usage) => typeof usage?.promptTokens === "number";
  * @param {any} end
  */
 export function withAllUsage(before, end) {
-  const own = countsOf(end.usage);
-  if (Array.isArray(before?.usage) && Array.isArray(own))
-    return { ...end, usage: usageByModel([...before.usage, ...own]) };
-  return isTanstack(end.usage) ? { ...end, usage: own } : end;
+  const counts = countsOf(end.usage);
+  if (Array.isArray(before?.usage) && Array.isArray(counts))
+    return { ...end, usage: usageByModel([...before.usage, ...counts]) };
+  return isTanstack(end.usage) ? { ...end, usage: counts } : end;
 }
