@@ -1,5 +1,9 @@
-// A step record stores an exception as JSON. Every host makes the same error from that JSON, so the agent sees the same
-// failure after a takeover. This file converts in both directions.
+// When a step throws, its record stores the exception as JSON. A new host has only that JSON, and the agent must see
+// the same failure there. So on every host, the agent gets an error that is built from the record. This file converts
+// exceptions to records and back.
+//
+// It also tracks which step an error comes from (`blame`). If that error ends the agent, the field `by` of the failure
+// names the step, and a retry of the run executes that step again.
 import { hasCode } from "../errors.js";
 import { interruptedResult, timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/errors.js";
@@ -12,19 +16,20 @@ import { publicText } from "../steps/public-error.js";
  * @property {string} message
  * @property {string | number} [code]
  * @property {number} [status]
- * @property {string} [refusal] a text of runlog itself, so readers may see it
- * @property {{ code: string, message: string }} [public] of the outermost PublicError that it is or wraps
- * @property {Record<string, unknown>} [members] its other properties that are numbers, booleans or short texts
+ * @property {string} [refusal] the message, if runlog has rejected something as too large. Readers of the run may see
+ *   it
+ * @property {{ code: string, message: string }} [public] of the outermost PublicError that the exception is or wraps
+ * @property {Record<string, unknown>} [members] its other properties that are numbers, booleans or short strings
  * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
  */
 
 /**
- * The step that an error stands for.
+ * For each error that comes from a failed step, the name of that step.
  * @type {WeakMap<object, string>}
  */
 const blamedSteps = new WeakMap();
 /**
- * The `refusal` of the cause that an error stands for.
+ * For each error that was built from a stored cause, the `refusal` of that cause.
  * @type {WeakMap<object, string>}
  */
 const refusals = new WeakMap();
@@ -40,8 +45,8 @@ const reservedProperties = ["name", "message", "stack", "cause", "code", "status
 const builtInErrors = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
 
 /**
- * Returns the fields of the record of a step whose function has thrown. If that is the failure of an inner step,
- * they repeat it.
+ * Returns the fields of the record of a step whose function has thrown. If the function has only passed on the failure
+ * of an inner step, the record gets the cause and the code of that failure.
  * @param {unknown} error
  * @returns {Failure}
  */
@@ -70,7 +75,8 @@ export function stepFailureOf(error) {
 export function agentFailureOf(error) {
   const failed = wrappedIn(error).find((link) => link instanceof StepFailed);
   const publicPart = { public: publicIn(error) };
-  const cause = failed && { ...stepFailureOf(failed).cause, ...publicPart }; // a caller gets `cause` if there is one
+  // If a step has failed, the run that has called this agent gets the cause of that step.
+  const cause = failed && { ...stepFailureOf(failed).cause, ...publicPart };
   return {
     failure: /** @type {Cause & { cause?: Cause }} */ ({
       ...causeOf(error),
@@ -99,7 +105,7 @@ export function publicIn(error) {
 }
 
 /**
- * Returns the text with which runlog itself has made an agent fail, also in a step or in a child.
+ * Returns the `refusal` of an agent's exception, if it has one. It can also come from a step or a child.
  * @param {unknown} error
  */
 export function refusalIn(error) {
@@ -108,7 +114,7 @@ export function refusalIn(error) {
 }
 
 /**
- * Returns what a step throws that has failed or was interrupted.
+ * Returns the error that the agent gets for a failed or interrupted step. `call` is set if the step is a tool.
  * @param {Finished} record
  * @param {{ name: string, call?: unknown }} step
  */
@@ -147,7 +153,8 @@ export function standInFor({ name = "Error", message, code, status, members, ref
 }
 
 /**
- * Returns the cause of a record that has only a text. Older versions and the cluster write such records.
+ * Parses a text such as "TypeError: x is null" into a cause. Records from older versions and from the cluster have only
+ * such a text.
  * @param {string} text
  * @returns {Cause}
  */
@@ -157,7 +164,7 @@ export function causeIn(text) {
 }
 
 /**
- * Says that an error stands for the failure of a step. If it ends the agent, a retry of the run tries that step again.
+ * Records that an error comes from a step, and returns the error.
  * @template T
  * @param {T} error
  * @param {string} name of the step
@@ -177,7 +184,7 @@ function blamedFor(error) {
 }
 
 /**
- * Returns an exception and all that it wraps, but nothing inside the failure of a step.
+ * Returns an exception and all errors that it wraps, outermost first. It does not look inside the failure of a step.
  * @param {any} error
  */
 function wrappedIn(error) {

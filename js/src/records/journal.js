@@ -1,5 +1,9 @@
-// The journal of a run is its step records and events. A host reads it before the first step, to continue where the
-// earlier hosts have stopped.
+// The journal of a run is its step records and events. Before its first step, a host reads the journal, to continue
+// where the earlier hosts have stopped. This file fetches it, and sorts it into what the steps need.
+//
+// Two kinds of other runs count, too, and the node sends their records with the first page:
+// - *retried runs*: the failed runs that this run retries. Their records are treated as those of an earlier host.
+// - *earlier runs*: runs that resumed the same interrupt, and did not finish. Their effects must not be repeated.
 import { epochsPerCycle } from "../lease/held-run.js";
 import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -18,7 +22,7 @@ import { retriedRecords } from "./retried-steps.js";
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
 
 /**
- * Converts a record from an older node.
+ * Converts a record from an older node, which sends objects, into the row that `#addRow` takes.
  * @param {{ offset: number, epoch: number, time: number, event: any }} envelope
  */
 const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.event];
@@ -28,17 +32,19 @@ export class Journal {
   #nodes;
   #heldRun;
   /**
-   * The records that refer to events before them, by the offsets of these.
+   * To save space, a record can refer to the events directly before it instead of repeating them. This map has such
+   * records, by the offsets of their events.
    * @type {Map<number, Finished>}
    */
   #referring = new Map();
-  /** The number of leases that are no takeovers: those up to the last finished step, and the releases since then. */
+  /** The leases that `takeovers` does not count: those up to the last finished step, and one for each release since. */
   #leasesWithoutTakeover = 1;
   /** Whether the records were read, with all that a host needs to know about earlier runs. */
   #complete = false;
+  /** Whether this host has seen the run's input, so that `resumes` is reliable. */
   #knowsInput;
   /**
-   * The ids of the calls that have their result in a run that this one retries.
+   * The ids of the tool calls that have their result in a retried run.
    * @type {Set<string>}
    */
   #retriedResults = new Set();
@@ -50,20 +56,22 @@ export class Journal {
   hasRecords = false;
   /** When the first page of records came, as `performance.now` gives it. The duration of a replay counts from here. */
   firstPageAt = 0;
+  /** The step records of this run and of the retried runs. */
   past = new StepHistory();
+  /** The steps of the earlier runs. */
   earlier = new UnfinishedSteps([]);
   /**
-   * The ids of the calls that this run has made, or a run that it retries.
+   * The ids of the tool calls that this run or a retried run has made.
    * @type {Set<string>}
    */
   calls = new Set();
   /**
-   * Those without a result. The durable fetch and its tools keep this current.
-   * The ids of the calls without a result. The durable fetch and its tools keep this current.
+   * The ids in `calls` that have no result. The durable fetch and its tools keep this set current.
+   * @type {Set<string>}
    */
   callsWithoutResult = new Set();
   /**
-   * The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these.
+   * The TOOL_CALL_RESULTs that this run has stored for tool calls of other runs, by tool call id.
    * @type {Map<string, Json>}
    */
   results = new Map();
@@ -73,12 +81,12 @@ export class Journal {
    */
   usage = [];
   /**
-   * The digests of the instructions that this run has stored.
+   * The digests of the model instructions (system prompt, tools and settings) that this run has stored.
    * @type {Set<string>}
    */
   storedInstructions = new Set();
   /**
-   * The keys of the events that were stored once, outside steps.
+   * The idempotency keys of the events that `Steps.storeOnce` has stored outside steps.
    * @type {Set<string>}
    */
   storedOnce = new Set();
@@ -87,7 +95,7 @@ export class Journal {
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
    * @param {boolean} resumes whether the run resumes an interrupt, as far as the caller knows its input
-   * @param {boolean} [again] this host has stored records since it got the run
+   * @param {boolean} [again] whether this host has stored records since it got the run, so that its claim is outdated
    */
   constructor(nodes, heldRun, resumes, again) {
     this.#nodes = nodes;
@@ -95,6 +103,7 @@ export class Journal {
     /** Whether the run resumes an interrupt. */
     this.resumes = resumes;
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
+    // A `blank` claim says that there are no records to read.
     if (!again && heldRun.claim?.blank) this.clusterHasRecords = this.#complete = true;
   }
 
@@ -123,21 +132,23 @@ export class Journal {
   }
 
   /**
-   * Waits until the cluster has step records, and reads all that a host needs. It returns the events with which a host
-   * begins. They withdraw what earlier hosts have left open, and show what the tools of earlier runs have done.
+   * Waits until the cluster supports step records, and reads the journal. It returns the events that the host must
+   * append first: withdrawals of the messages and tool calls that earlier hosts have left open, and the tool results of
+   * earlier runs that the conversation lacks.
    */
   async read() {
     for (let tries = 1; !this.#complete; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
       this.#complete ||= await this.#isFirstResume();
       if (this.#complete) break;
-      this.#nodes.next(); // that node has an older version, and does not know the steps of earlier runs
+      // This node has an older version, and does not know the steps of earlier runs. Try another node.
+      this.#nodes.next();
       await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
     }
     const withdrawals = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
-    const isOwed = (/** @type {Json} */ { toolCallId }) =>
+    const isUnstored = (/** @type {Json} */ { toolCallId }) =>
       !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
-    return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
+    return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isUnstored)];
   }
 
   /** Returns the step history with all that this host has stored since it began. */
@@ -148,7 +159,8 @@ export class Journal {
   }
 
   /**
-   * Reports whether the run directly follows the run whose interrupts it resumes. Then no earlier run has resumed them.
+   * Reports whether the run directly follows the run whose interrupts it resumes. Then there are no earlier runs to
+   * read.
    */
   async #isFirstResume() {
     const { runId, threadId, signal } = this.#heldRun;
@@ -162,10 +174,15 @@ export class Journal {
     );
   }
 
-  /** @param {(failure: import("../errors.js").RunlogError) => boolean} repeat */
+  /**
+   * Fetches all pages of step records, and indexes them.
+   * @param {(failure: import("../errors.js").RunlogError) => boolean} repeat says which failed requests are retried
+   */
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#heldRun;
-    const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
+    // The node can join a start record with its outcome into one row. A read-only check needs them apart, because it
+    // stops at `tail`, which can lie between the two.
+    const joined = !test?.onlyReads;
     const query = `limit=10000&rows=true&joined=${joined}&consistency=linearizable`;
     const pages = [];
     let start = "from=0&earlier=true&retried=true";
@@ -187,7 +204,8 @@ export class Journal {
     }
     this.earlier = new UnfinishedSteps(earlier ?? []);
     this.clusterHasRecords = true;
-    // The node finds the decisions in RUN_STARTED.
+    // The node finds the earlier runs by the decisions in RUN_STARTED. So the list counts only if the log had that
+    // event.
     this.#complete = tail > 0 && (earlier !== undefined || !this.resumes);
   }
 
@@ -217,6 +235,7 @@ export class Journal {
     // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
     if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
     this.addUsage(record.usage);
+    // `told` marks a record of model instructions, and `shown` has the key of `Steps.storeOnce`.
     if (record.told && typeof record.instructions === "string") this.storedInstructions.add(record.digest);
     if (record.shown) this.storedOnce.add(record.shown);
     if (record.cutOff === true) this.cutOffs++;
@@ -227,6 +246,7 @@ export class Journal {
     const referredEvents = record.result ? 1 : (record.emitted ?? 0);
     for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
     if (record.interrupted) return;
+    // A step has finished, so the counts of takeovers and cut-offs start again.
     this.#leasesWithoutTakeover = epoch % epochsPerCycle;
     this.cutOffs = 0;
   }

@@ -1,16 +1,20 @@
-// The step of a model call is named after its request. After a deploy changes a prompt, the request is another step,
-// and the recorded step is never called. This file decides when a host may drop such a step without diverging.
+// The durable fetch makes each request to a model a step, whose name has hashes of the request. After a deploy changes
+// a prompt, a new host therefore calls a step with another name, and never calls the recorded one. Normally, the run
+// would then diverge. But if nothing has used the old reply, the host can *drop* the recorded call, and continue.
+//
+// This file decides that for one scope, which is the agent or the function of one step. The names of the dropped calls
+// are stored in the field `dropped` of the next start record (`begin`), so that later hosts drop them, too.
 
 /**
- * Reports whether a step is a request of the durable fetch.
+ * Reports whether a step is a request of the durable fetch, such as `chat#1/model:0a1b2c3d:4e5f6a7b:8c9d0e1f#1`.
  * @param {string} name
  */
 export const isModelCall = (name) => /(^|\/)model(:[0-9a-f]{8}){3,4}#\d+$/.test(name);
 
 /**
  * Decides which recorded model calls a scope can drop. Inside a step, a call can be dropped if only other model calls
- * began after it, because then nothing has acted on its reply. Such calls keep their order until this host sends a new
- * request.
+ * began after it, because then nothing has acted on its reply. The calls are dropped when this host sends a new
+ * request. The agent's own scope drops none.
  */
 export class RecordedModelCalls {
   #prefix;
@@ -25,16 +29,16 @@ export class RecordedModelCalls {
    * @type {Set<string>}
    */
   #dropped;
-  /** Whether the log lacks a change of `dropped`. */
+  /** Whether `#dropped` has changed since it was last stored. */
   #isUnstored = false;
   #hasCalledModel = false;
   /** Whether this host has sent a request that the last host has not. */
   hasNewRequest = false;
 
   /**
-   * @param {string} prefix of the scope
+   * @param {string} prefix what the step names in the scope begin with. It is empty for the agent's scope
    * @param {import("./replay-order.js").Stored[]} records
-   * @param {Map<string, unknown>} recorded the steps of these records, in the order of their first ones
+   * @param {Map<string, unknown>} recorded the steps of these records by name, in the order in which they began
    */
   constructor(prefix, records, recorded) {
     this.#prefix = prefix;
@@ -45,7 +49,7 @@ export class RecordedModelCalls {
   }
 
   /**
-   * Records the call of any step. It returns the field `dropped` for the step's first `begin`.
+   * Records that this host calls a step. It returns the field `dropped` for its start record, if that must be stored.
    * @param {string} name
    */
   call(name) {
@@ -62,7 +66,8 @@ export class RecordedModelCalls {
   }
 
   /**
-   * Reports whether the `begin` of a step is what keeps a later host from dropping a reply.
+   * Reports whether a step may act on a model's reply. Its start record must then be stored before its function runs,
+   * so that no later host drops the reply.
    * @param {string} name
    */
   actsOnReply(name) {
@@ -74,12 +79,12 @@ export class RecordedModelCalls {
    * @param {boolean} isRecorded
    */
   #recordModelCall(name, isRecorded) {
-    const isBack = this.#dropped.delete(name); // as after a rollback
+    const wasDropped = this.#dropped.delete(name); // the old prompt is back, as after a rollback
     this.#hasCalledModel = true;
     this.#droppable.delete(name);
-    if (isRecorded && !isBack) return;
+    if (isRecorded && !wasDropped) return;
     this.hasNewRequest = true;
-    this.#isUnstored ||= isBack || this.#droppable.size > 0;
+    this.#isUnstored ||= wasDropped || this.#droppable.size > 0;
     for (const step of this.#droppable) this.#dropped.add(step);
     this.#droppable.clear();
   }

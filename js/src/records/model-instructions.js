@@ -1,5 +1,6 @@
-// Extracts what a request sends to a model beside the conversation, for the option `storeInstructions`. The providers
-// and the frameworks have similar requests, so one reader serves all.
+// With the option `storeInstructions`, a run stores what a model gets beside the conversation: the system prompt, the
+// names of the tools, and settings such as the temperature. This file extracts these from a request. Providers and
+// frameworks differ mainly in the names of the fields, so it simply tries all known names.
 
 /** @typedef {{ instructions: string, tools: string[], settings: Record<string, unknown> }} Instructions */
 
@@ -10,8 +11,8 @@ const maxTools = 500;
 const nameChars = 128;
 
 /**
- * The fields of a request that are stored, without case and "_". Others can have messages, credentials, or ids of one
- * call.
+ * The fields of a request that are stored as settings, in lower case and without "_". This is an allowlist, because
+ * other fields can have messages, credentials, or ids that change with each call.
  */
 const settingNames = new Set(
   `model temperature topp topk seed n stop stopsequences maxtokens maxoutputtokens maxcompletiontokens
@@ -64,6 +65,7 @@ export function instructionsIn(request) {
 const listOf = (value) => (Array.isArray(value) ? value : []);
 
 /**
+ * Returns all strings in a system prompt, which can be a string, a message, a content part, or a list of these.
  * @param {any} value
  * @returns {string[]}
  */
@@ -74,18 +76,22 @@ function textsIn(value) {
 }
 
 /**
- * A tool of the provider has only a type, or one field.
+ * Returns the names in one entry of `tools`. An entry of Gemini declares several functions. A provider's built-in tool
+ * has no name, so its `type` or its only field stands for it.
  * @param {any} tool
  * @returns {unknown[]}
  */
 function namesOf(tool) {
-  const declared = tool?.functionDeclarations ?? tool?.function_declarations;
-  return declared
-    ? listOf(declared).flatMap(namesOf)
-    : [tool?.function?.name ?? tool?.custom?.name ?? tool?.name ?? tool?.type ?? Object.keys(tool ?? {})].flat();
+  const declarations = tool?.functionDeclarations ?? tool?.function_declarations;
+  if (declarations) return listOf(declarations).flatMap(namesOf);
+  const name = tool?.function?.name ?? tool?.custom?.name ?? tool?.name ?? tool?.type;
+  return [name ?? Object.keys(tool ?? {})].flat();
 }
 
-/** @param {unknown} setting */
+/**
+ * Returns a copy of a setting without credentials. A large setting becomes a truncated JSON string.
+ * @param {unknown} setting
+ */
 function storable(setting) {
   try {
     const json = JSON.stringify(setting, (name, value) => (secretName.test(name) ? "[redacted]" : value));

@@ -1,32 +1,33 @@
-// The retry of a run inherits the results of the failed run. The agent need not call the steps that began after the
-// failure, so their results are optional.
+// The retry of a failed run inherits its step results. Steps that began after the failure, such as those in a `catch`
+// block, need not be called again, so their results are optional. If the agent does call several of them, they must
+// still resolve in their original order, so that a `Promise.race` keeps its winner. This file sorts them.
 import { afterTurn } from "../platform/timers.js";
 
 /**
- * Hands over optional results. They have no position in the replay order of the retry. But they keep their order among
- * themselves, so a race keeps its winner.
+ * A queue of the optional results that the agent waits for. It delivers one in each turn of the event loop, so that the
+ * agent can react to a result before it gets the next.
  */
 export class OptionalResults {
   /**
-   * The earliest turn is first.
+   * Sorted by `turn`.
    * @type {{ turn: number, handOver: () => void }[]}
    */
   #waiting = [];
 
   /**
-   * Calls `handOver` after the code has reacted to each requested result with an earlier turn.
-   * @param {number} turn
-   * @param {() => void} handOver
+   * Queues a result.
+   * @param {number} turn the position of the result in the original order
+   * @param {() => void} handOver gives the result to the agent
    */
   add(turn, handOver) {
     const after = this.#waiting.findLastIndex((other) => other.turn <= turn);
     this.#waiting.splice(after + 1, 0, { turn, handOver });
-    if (this.#waiting.length === 1) afterTurn(this.#next);
+    if (this.#waiting.length === 1) afterTurn(this.#handOverNext);
   }
 
-  #next = () => {
+  #handOverNext = () => {
     const first = this.#waiting.shift();
-    if (this.#waiting.length > 0) afterTurn(this.#next);
+    if (this.#waiting.length > 0) afterTurn(this.#handOverNext);
     first?.handOver();
   };
 }

@@ -1,5 +1,10 @@
-// The order in which the code of one scope has called steps and got their results. A new host repeats it, so that
-// parallel branches and races behave as before. Each result is handed over in its own turn of the event loop.
+// After a takeover, a new host calls the agent again, and finished steps return their stored results. If all of them
+// returned at once, parallel branches would interleave differently, and a race could get another winner. So the host
+// repeats the recorded order of calls and results, for example: call A, call B, result B, call C, result A, result C.
+//
+// This file keeps that order for one scope, which is the agent or the function of one step. It walks through the
+// entries. At a call, it waits until the code has made that call, and fails the run if that takes too long. At a
+// result, it *hands over* the result: it resolves the step's promise, in a separate turn of the event loop.
 import { RunlogError } from "../errors.js";
 import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
 import { SameNameOrder, withoutNumber } from "./same-name-order.js";
@@ -13,29 +18,32 @@ import { RecordedModelCalls, isModelCall } from "./model-calls.js";
  * @property {number} time
  * @typedef {Object} Recorded a step that an earlier host has called
  * @property {string} name
- * @property {number} ms how long that host had been in the scope
+ * @property {number} ms how long that host had been in the scope when it called the step
  * @property {boolean} hasResult
- * @property {boolean} called by this host
- * @property {boolean} passed the turn of its result has come
- * @property {boolean} optional that host has called it while it saw the progress of another step
+ * @property {boolean} called this host has called it
+ * @property {boolean} passed the replay has passed its result
+ * @property {boolean} optional this host need not call it, because it may come from a callback of a streaming step
  * @property {number} at the index of its call among the entries
- * @typedef {{ isCall: boolean, step: Recorded, seen: number }} Entry a call or a result, after so many results
+ * @typedef {{ isCall: boolean, step: Recorded, seen: number }} Entry a call or a result. `seen` is the number of
+ *   results that the code had got before it
  */
 
 /** How much longer than an earlier host this one may need for a call. */
 const graceMs = 10_000;
-/** The same in a test, where somebody waits for the result. */
+/** The grace period in a test, which should fail quickly. */
 const testGraceMs = 2000;
-/** A shorter replay would leave most of its quick turns unused. */
+/** Only a replay with more entries uses `quickTurns`. A shorter one would leave most of those turns unused. */
 const manyEntries = 32;
 
 /**
  * Hands the results of one scope to its code, in the recorded order. New steps wait until the stored results are used.
  */
 export class ReplayOrder {
+  /** The recorded calls and results, in order. */
   #entries;
   /** The index of the first entry that the replay has not passed. */
   #at = 0;
+  /** The recorded steps, by name. */
   #recorded;
   #halt;
   #scope;
@@ -48,7 +56,7 @@ export class ReplayOrder {
   /** The number of calls that wait for their result. */
   #open = 0;
   /**
-   * Who waits for a stored result, or for the last entry.
+   * The callbacks that wait for the stored result of a step. Those under a symbol wait for the end of the replay.
    * @type {Map<Recorded | symbol, () => void>}
    */
   #waiting = new Map();
@@ -57,6 +65,7 @@ export class ReplayOrder {
    * @type {Promise<void> | undefined}
    */
   #lastHandOver;
+  /** Whether there are recorded entries, and the replay has not ended. */
   #replaying;
   /**
    * Ends the replay. It is set when the first step waits.
@@ -84,12 +93,14 @@ export class ReplayOrder {
    * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
    * @param {import("../lease/held-run.js").Test} [facts.test]
    * @param {() => void} [facts.onReplayed] is called when this host has caught up with the earlier ones
-   * @param {(step: string) => void} [facts.onReordered]
+   * @param {(step: string) => void} [facts.onReordered] is called if steps with one name may get each other's results
    */
   constructor(records, { scope, halt, entered, mayOmit, test, onReplayed, onReordered }) {
     this.#scope = scope;
     [this.#entries, this.#recorded] = entriesOf(records, scope.prefix);
+    /** Decides which recorded model calls this host may leave out, because their prompts have changed. */
     this.replies = new RecordedModelCalls(scope.prefix, records, this.#recorded);
+    /** Detects steps with one name that this host calls in another order. */
     this.earlyCalls = new SameNameOrder(this.#recorded, onReordered);
     this.#replaying = this.#entries.length > 0;
     this.#halt = halt;
@@ -100,8 +111,8 @@ export class ReplayOrder {
   }
 
   /**
-   * Records the call of a step. It returns the fields of the step's first `begin`. They are left out if the position
-   * and the time of that record imply them.
+   * Records that this host calls a step. For a new step, it returns the fields of the start record (`begin`): `seen`,
+   * `ms` and `dropped`. It omits `seen` and `ms` if the position and the time of that record imply them.
    * @param {string} name
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
@@ -116,7 +127,7 @@ export class ReplayOrder {
       step.called = true;
       if (streams) this.#makeCallsOptionalDuring(step);
       this.#advance();
-      return {}; // it has its first `begin`
+      return {}; // an earlier host has stored these fields
     }
     const ms = Math.round(performance.now() - this.#entered);
     return {
@@ -126,7 +137,7 @@ export class ReplayOrder {
     };
   }
 
-  /** Whether the earlier hosts came further than this one is. */
+  /** Whether this host has not yet repeated all that the earlier hosts have done. */
   get isBehind() {
     return this.#next !== undefined;
   }
@@ -160,11 +171,11 @@ export class ReplayOrder {
   }
 
   /**
-   * Calls a function when it is the turn of a stored result, or the scope has stopped. A result from before a retry has
-   * no position in the order.
+   * Calls `handOver` when a stored result is due, or the scope has stopped. A result that has no position in the order
+   * is handed over in a later turn of the event loop.
    * @param {string} name
    * @param {() => void} handOver
-   * @param {number} [turn] of such a result
+   * @param {number} [turn] for an optional result from a retried run: its position among those results
    */
   stored(name, handOver, turn) {
     const step = this.#recorded.get(name);
@@ -183,7 +194,7 @@ export class ReplayOrder {
     this.#scope.throwIfStopped();
   }
 
-  /** Resolves when it is the turn of a result that was just stored. */
+  /** Queues a result that this host has just stored. It resolves when that result may be handed over. */
   live() {
     const before = this.#lastHandOver ?? Promise.resolve();
     this.#lastHandOver = new Promise((resolve) => {
@@ -210,9 +221,11 @@ export class ReplayOrder {
   }
 
   /**
-   * The callbacks of a streaming step can call steps. A stored result does not stream, so this makes those calls
-   * optional. A callback that awaits its steps falls behind the stream. So their names stay optional after the result,
-   * until the next streaming step with the same name.
+   * Marks the steps that the callbacks of a streaming step may have called as optional. A stored result does not
+   * stream, so those callbacks do not run on this host.
+   *
+   * These are the steps that were called while the streaming step was open. A slow callback can lag behind the stream,
+   * so later steps with the same names count, too, until the next streaming step with the same name.
    * @param {Recorded} streaming
    */
   #makeCallsOptionalDuring(streaming) {
@@ -235,6 +248,7 @@ export class ReplayOrder {
   }
 
   /**
+   * Registers a callback in `#waiting`, and starts the replay if this is the first one.
    * @param {Recorded | symbol} what
    * @param {() => void} reached
    */
@@ -244,7 +258,10 @@ export class ReplayOrder {
     this.#advance();
   }
 
-  /** @returns {Promise<void>} the end of the replay */
+  /**
+   * Starts the replay, and sets `#end`.
+   * @returns {Promise<void>} resolves when the replay ends
+   */
   #begin() {
     const signals = [this.#halt.signal, this.#scope.signal];
     const advance = () => queueMicrotask(() => this.#advance());
@@ -262,7 +279,7 @@ export class ReplayOrder {
     });
   }
 
-  /** Passes the calls that this host has made, up to the next result. */
+  /** Moves past the calls that this host has made. It stops at a missing call, or schedules the next result. */
   #advance() {
     if (!this.#replaying || !this.#end || this.#pausing) return;
     if (this.#scope.isStopped) return this.#end();
@@ -283,6 +300,7 @@ export class ReplayOrder {
     this.#end();
   }
 
+  /** Hands over the result at `#at`, and continues the replay. */
   #handOver = () => {
     if (!this.#scope.isStopped) {
       const { step } = this.#entries[this.#at++];
@@ -297,7 +315,8 @@ export class ReplayOrder {
   };
 
   /**
-   * Sets a time limit for a call, but only while somebody waits. Otherwise the agent is busy with its own code.
+   * Fails the run unless this host calls a recorded step in time. The timer is set only while some step waits for the
+   * replay. Otherwise the agent is just busy with its own code.
    * @param {Recorded} step
    */
   #setCallTimer({ name, ms }) {
@@ -315,6 +334,7 @@ export class ReplayOrder {
     this.#callTimer = setTimeout(giveUp, limitMs);
   }
 
+  /** The advice in the error about a missing call. */
   get #advice() {
     const lacksRequest = this.#find(({ step }) => !step.called && isModelCall(step.name));
     if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
@@ -337,7 +357,7 @@ function entriesOf(records, prefix) {
   let results = 0;
   let isSorted = true;
   /**
-   * The time of each host's first record. So time without a host does not count.
+   * The time of each host's first record, by epoch. `ms` counts from there, so it excludes the time without a host.
    * @type {Map<number, number>}
    */
   const starts = new Map();
@@ -361,6 +381,7 @@ function entriesOf(records, prefix) {
     step.hasResult = true;
     entries.push({ isCall: false, step, seen: results++ });
   }
+  // A start record can be stored after results that came later than its call. Move such calls back to their position.
   if (!isSorted) entries.sort((a, b) => a.seen - b.seen || Number(b.isCall) - Number(a.isCall));
   entries.forEach(({ isCall, step }, at) => {
     if (isCall) step.at = at;

@@ -1,19 +1,20 @@
-// Steps with the same name are numbered in the order of their calls. If a new host calls them in another order, they
-// get each other's results.
+// Steps with the same name are numbered in the order of their calls: `fetch#1`, `fetch#2`. If a new host calls them in
+// another order, for example after a deploy, they get each other's stored results. The host cannot prevent that, but
+// this file detects a sign of it, so that the host can warn.
 import { isModelCall } from "./model-calls.js";
 
 /** @param {string} name */
 export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 
 /**
- * Detects a changed order. A call is early if it comes before a result that it followed on an earlier host. Such a call
- * can be from another branch of the code.
+ * Detects a step that is called early, and whose name is used more than once. A call is early if it comes before a
+ * result that it followed on an earlier host. Such a call may come from another branch of the code than it did then.
  */
 export class SameNameOrder {
   #recorded;
   #onReordered;
   /**
-   * The first early step with each name.
+   * The last early step, by its name without the number.
    * @type {Map<string, string>}
    */
   #early = new Map();
@@ -24,7 +25,7 @@ export class SameNameOrder {
   reordered;
 
   /**
-   * @param {Map<string, unknown>} recorded the steps of the scope
+   * @param {Map<string, unknown>} recorded the steps that earlier hosts have called, by their numbered names
    * @param {(step: string) => void} [onReordered]
    */
   constructor(recorded, onReordered) {
@@ -33,13 +34,15 @@ export class SameNameOrder {
   }
 
   /**
+   * Records that this host calls a step.
    * @param {string} step
    * @param {boolean} isEarly
    */
   call(step, isEarly) {
     if (this.reordered || (!isEarly && this.#early.size === 0)) return;
     const name = withoutNumber(step);
-    if (isEarly && !isModelCall(step)) this.#early.set(name, step); // model calls with one name have the same request
+    // Model calls with one name have the same request, so their order does not matter.
+    if (isEarly && !isModelCall(step)) this.#early.set(name, step);
     const nameRepeats = step !== `${name}#1` || this.#recorded.has(`${name}#2`);
     if (nameRepeats) this.reordered = this.#early.get(name);
     if (this.reordered) this.#onReordered?.(this.reordered);

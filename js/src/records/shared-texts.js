@@ -1,26 +1,30 @@
-// The value of a model call repeats texts of its events, such as signatures and arguments. An append has room for only
-// one large event. So the value can refer to a text of an event instead of a copy.
+// The step of a model call stores its result and its AG-UI events in one append. Both contain the same texts, such as
+// tool arguments and reasoning signatures. An append has room for only one large event, so two copies of a long text
+// may not fit. This file deduplicates them: in the result, it replaces the text with its path in the step's events.
+//
+//   { args: "…long…" }   becomes   { "runlog.shared": { args: { "runlog.textAt": [1, "delta"] } } }
 
 /** The only field of a reference. It has the path of the text in the list of the step's events. */
 const reference = "runlog.textAt";
 
 /**
- * The only field of a value with references. Earlier versions of this package fail on it. They would take a reference
- * for the text.
+ * The only field of a value with references. The wrapper makes earlier versions of this package fail, which is better
+ * than mistaking a reference for the text.
  */
 const wrapper = "runlog.shared";
 
+/** Only a text with more characters becomes a reference. */
 export const longText = 16_000;
 
-/** What all events of an append except the largest may have together. */
+/** The most bytes that the events of an append may have together, not counting the largest one. */
 const maxOtherBytes = 1 << 20;
 
-/** More than a record has beside its value. */
+/** An upper bound for the size of a step record without its value. */
 const recordBytes = 8000;
 
 /**
- * Reports whether the append of a step can be too large. Other values stay whole, because earlier versions of
- * this package cannot read references.
+ * Reports whether the append of a step may be too large without references. They are used only then, because earlier
+ * versions of this package cannot read them.
  * @param {unknown} value
  * @param {string[]} events
  */
@@ -33,7 +37,7 @@ export function needsSharing(value, events) {
 }
 
 /**
- * Returns a value in which references replace the long texts that the events have, too.
+ * Returns a copy of a value, in which a reference replaces each long text that is also in the events.
  * @param {unknown} value
  * @param {unknown[]} events
  * @returns {any}
@@ -41,25 +45,26 @@ export function needsSharing(value, events) {
 export function withReferences(value, events) {
   /** @type {Map<unknown, Array<string | number>>} */
   const paths = new Map();
-  mapped(events, (part, path) => {
+  // This pass only collects the paths, and replaces nothing.
+  replaceDeep(events, (part, path) => {
     if (typeof part === "string" && part.length > longText) paths.set(part, path);
   });
-  return { [wrapper]: mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) }) };
+  return { [wrapper]: replaceDeep(value, (part) => paths.has(part) && { [reference]: paths.get(part) }) };
 }
 
 /**
- * Returns a value in which long texts can still be references.
+ * Removes the wrapper from a value, but leaves its references.
  * @param {any} value
  */
 export const unwrapped = (value) => value?.[wrapper] ?? value;
 
 /**
- * Returns the value that `withReferences` has got.
+ * The inverse of `withReferences`: returns the value with its texts.
  * @param {any} value
  * @param {any[]} events
  */
 export const withTexts = (value, events) =>
-  mapped(unwrapped(value), (part) => {
+  replaceDeep(unwrapped(value), (part) => {
     const path = part?.[reference];
     if (!Array.isArray(path)) return undefined;
     const text = path.reduce((/** @type {any} */ parent, /** @type {string} */ key) => parent?.[key], events);
@@ -67,18 +72,18 @@ export const withTexts = (value, events) =>
   });
 
 /**
- * Copies plain data, and replaces the parts for which a function returns something.
+ * Deep-copies plain data, and replaces each part for which `replacement` returns a truthy value.
  * @param {any} value
  * @param {(part: any, path: Array<string | number>) => unknown} replacement
  * @param {Array<string | number>} [path]
  * @returns {any}
  */
-function mapped(value, replacement, path = []) {
+function replaceDeep(value, replacement, path = []) {
   const replaced = replacement(value, path);
   if (replaced) return replaced;
-  if (Array.isArray(value)) return value.map((part, i) => mapped(part, replacement, [...path, i]));
+  if (Array.isArray(value)) return value.map((part, i) => replaceDeep(part, replacement, [...path, i]));
   if (!value || Object.getPrototypeOf(value) !== Object.prototype) return value;
   return Object.fromEntries(
-    Object.entries(value).map(([key, part]) => [key, mapped(part, replacement, [...path, key])]),
+    Object.entries(value).map(([key, part]) => [key, replaceDeep(part, replacement, [...path, key])]),
   );
 }

@@ -1,4 +1,13 @@
-// An index of the step records of a run. It says for each step how often it has begun, and how it has ended.
+// An index of the step records of a run. A new host asks it how often each step has begun, and how it has ended.
+//
+// The field that has the step's name says what kind of record it is:
+//   { begin: name }       an attempt has started
+//   { retry: name }       an attempt has failed, and another one follows
+//   { step: name, … }     the outcome: a value, an error or an interruption
+//   { cancelled: name }   the agent has stopped waiting for the step
+//
+// Steps can be nested, as in `order#1/charge#2`. The steps directly inside one step form a scope, whose prefix is
+// `order#1/`. Within each scope, a new host repeats the recorded order of calls and results.
 import { unstoredCode } from "../steps/errors.js";
 import { typesKey } from "../value-codec.js";
 /** @import { Clock, Note, Usage } from "../types.js" */
@@ -9,9 +18,10 @@ import { typesKey } from "../value-codec.js";
  * @property {string} step
  * @property {unknown} [value]
  * @property {import("../value-codec.js").Types} [types] of the value
- * @property {"text" | "json"} [result] of a tool: how the result beside the record is encoded
+ * @property {"text" | "json"} [result] for a tool: the value is in the TOOL_CALL_RESULT before the record, in this
+ *   format
  * @property {number} [emitted] how many events directly before the record the value refers to
- * @property {any[]} [events] these events. `attachEvents` adds them
+ * @property {any[]} [events] the events that `emitted` counts. `attachEvents` adds them
  * @property {string} [error]
  * @property {string} [stack] of the error
  * @property {import("./failures.js").Cause} [cause] of the error
@@ -22,8 +32,8 @@ import { typesKey } from "../value-codec.js";
  * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
  * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
- * @property {number} [turn] its position among the optional records of such runs. The node adds this
- * @property {Note[]} [notes] what the step has added to the end of the run
+ * @property {number} [turn] its position among the optional records of retried runs. The node adds this
+ * @property {Note[]} [notes] what the step has added to the terminal event, such as interrupts
  * @property {import("../context/change-tracker.js").Changed} [context] what the step has changed in the context of its
  *   framework
  * @typedef {import("./replay-order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored a record
@@ -55,7 +65,7 @@ export class StepHistory {
    */
   #scopes = new Map();
   /**
-   * All records. Those of earlier runs have the epoch 0, and those of retried runs -1.
+   * All records. Those of runs that resumed the same interrupt before have the epoch 0, and those of retried runs -1.
    * @type {Stored[]}
    */
   #all = [];
@@ -102,8 +112,9 @@ export class StepHistory {
   }
 
   /**
-   * Forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
-   * conversation has it as the result of the call. So does that of a step whose result could not be stored.
+   * Prepares the next attempt of a step: forgets the order and the errors of its inner steps, so that the failed ones
+   * run again. Two kinds of error stay: that of a tool, which the conversation has as the result of the tool call, and
+   * that of a step that has had its effect but could not store its result.
    * @param {string} name
    */
   #resetInside(name) {
@@ -189,8 +200,8 @@ export class StepHistory {
   }
 
   /**
-   * Returns the history of a step that continues one of an earlier run: the earlier records under the present name,
-   * and then those of this run.
+   * Returns the history for a step that an earlier run has begun, when it resumed the same interrupt. It has the
+   * records of that run, renamed to the step's present name, and then the records of this run.
    * @param {string} name
    * @param {EarlierStep} earlier
    */
@@ -209,7 +220,7 @@ export class StepHistory {
   }
 
   /**
-   * Returns this history with newer records of this run.
+   * Returns a history with the records that came from an earlier run, and a fresh reading of this run's records.
    * @param {StepHistory} newer
    */
   renewed(newer) {
@@ -220,7 +231,7 @@ export class StepHistory {
 }
 
 /**
- * Returns the one or two records for which a row stands.
+ * Splits a joined record into its start record and its outcome. Other records stay as they are.
  * @param {Stored} stored
  * @returns {Stored[]}
  */

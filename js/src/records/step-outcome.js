@@ -1,4 +1,8 @@
-// The append that ends a step: the record, and the events that show it.
+// When an attempt of a step ends, one append stores its step record together with the events for readers: the END of
+// its messages, the events that it has emitted, and the TOOL_CALL_RESULT of a tool. After a failure, the append
+// withdraws the streamed messages instead. So a crash never separates a record from its events.
+//
+// This file builds that append for each kind of outcome, and turns a record back into a value or an error.
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
 import { serializeEvent } from "../lease/event-batches.js";
@@ -8,12 +12,12 @@ import { errorOf, stepFailureOf } from "./failures.js";
 /** @import { Attempt, Finished, Metadata, Outbox } from "../types.js" */
 
 /**
- * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} Call
- * `edit` has the events that give the call the input of its approver. They are stored only together with its result
+ * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} Call a tool call.
+ *   If its approver has edited the arguments, `edit` has the events that show this. They are stored with the result
  * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has
  *   emitted
  * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">}
- *   Subject the step whose outcome is stored. A tool has a `call`. `exact` is the option of `encode`
+ *   Subject the step whose outcome is stored. A tool has a `call`. `exact` is passed to `encode` of value-codec.js
  */
 
 /**
@@ -42,7 +46,7 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
 }
 
 /**
- * Returns the events that give a call its result.
+ * Returns the events that end a tool call: those of an edit, if any, and the result.
  * @param {Call} call
  * @param {object} result
  */
@@ -54,7 +58,7 @@ const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => ser
  * @param {Subject} subject
  * @param {Attempt | undefined} attempt
  * @param {unknown} error
- * @param {string} [code] of the record, instead of that of an inner step
+ * @param {string} [code] the `code` of the record. By default it has the code of a failed inner step
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
@@ -96,7 +100,7 @@ export function storeInterruption(outbox, { name, call, notes, context }, attemp
 }
 
 /**
- * Withdraws the text of an attempt that gets no record, and stores its tokens.
+ * Ends an attempt that was stopped without an outcome: withdraws its text, and stores its token usage.
  * @param {Outbox} outbox
  * @param {Attempt} attempt
  */
@@ -108,9 +112,10 @@ export async function storeCutOff(outbox, attempt) {
 }
 
 /**
- * Stores the outcome that a step has had in an earlier run. The conversation has its events already.
+ * Copies the outcome that a step has had in an earlier run into this run. It stores no events and no token usage,
+ * because the earlier run has them already.
  * @param {Outbox} outbox
- * @param {object} begin
+ * @param {object} begin the fields of the start record
  * @param {Finished} earlier
  * @returns {Promise<Finished>}
  */
@@ -132,6 +137,7 @@ export async function storeCopy(outbox, begin, { step, value, types, error, caus
 }
 
 /**
+ * Appends the record of a failure. If the log rejects the append of a tool, it tries again without the tool's result.
  * @param {Outbox} outbox
  * @param {Finished} record
  * @param {string[] | undefined} result the events that end the call of a tool

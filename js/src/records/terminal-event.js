@@ -4,7 +4,7 @@ import { publicIn, refusalIn } from "./failures.js";
 
 /**
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
- * @typedef {Object} Note something that a scope adds to the terminal event
+ * @typedef {Object} Note something that the agent or a step adds to the terminal event
  * @property {{ id: string } & Record<string, unknown>} [interrupt]
  * @property {Usage} [usage] only for the records of older versions, which have no field `usage` themselves
  * @property {Record<string, unknown>} [metadata]
@@ -44,7 +44,7 @@ export function errorEvent(error, usage = []) {
 }
 
 /**
- * Returns the sums of the models that have reported tokens.
+ * Returns the token sums of each model, without the models that have reported no numbers.
  * @param {Usage[]} calls
  */
 export const reportedUsage = (calls) =>

@@ -1,6 +1,9 @@
-// If a run resumes an interrupt and does not finish, the interrupt reopens. The next run that resumes it must not
-// repeat the effects of the first. So it continues the steps of that earlier run. The node has decided which steps
-// count.
+// A person approves a tool call, and a run resumes the interrupt and executes the tool. If that run does not finish,
+// the interrupt reopens, and another run resumes it. The second run must not repeat the effects of the first. So it
+// continues the steps of that *earlier run*.
+//
+// The node selects those steps, and sends them with the step records. This file looks them up, and adds their tool
+// results to a conversation.
 /** @import { Finished, Json } from "../types.js" */
 
 /**
@@ -14,12 +17,12 @@
  * @property {Array<{ event: any, events?: any[] }>} records of the step, and of the steps inside a tool
  */
 
-/** Gives each earlier step to the step of this run that continues it. */
+/** The steps of the earlier runs. A tool is found by its tool call id, and any other step by its name. */
 export class UnfinishedSteps {
   /** @type {EarlierStep[]} */
   #tools;
   #others;
-  /** The TOOL_CALL_RESULTs that this run owes to the conversation. */
+  /** The TOOL_CALL_RESULTs of earlier tools that the conversation lacks. This run must store them. */
   results;
   /**
    * The records of the tools that have ended.
@@ -41,7 +44,7 @@ export class UnfinishedSteps {
   }
 
   /**
-   * Returns the earlier tool of a call. From then on, the id means another call.
+   * Removes and returns the earlier step of a tool call. Models can reuse an id, so its next use is a new tool call.
    * @param {string} id
    */
   takeTool(id) {
@@ -52,7 +55,10 @@ export class UnfinishedSteps {
     return tool;
   }
 
-  /** @param {string} name of a step that is no tool */
+  /**
+   * Returns the earlier step with a name. It does not find tools.
+   * @param {string} name
+   */
   step(name) {
     return this.#others.get(name);
   }
@@ -68,8 +74,8 @@ export function hasOpenCalls(messages) {
 }
 
 /**
- * Returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
- * result from the frontend that does not know of the effect.
+ * Returns a conversation in which each of these results follows its tool call. It replaces any result that the call
+ * has, such as a denial, or a result from a frontend that does not know that the tool has run.
  * @param {any[]} messages
  * @param {Json[]} results TOOL_CALL_RESULTs
  */
