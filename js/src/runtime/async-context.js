@@ -1,6 +1,9 @@
-// Finds the run and the step in which code runs, with AsyncLocalStorage. A connection or a timer keeps the async
-// context in which it was made, often for the life of the process. So the context has only small marks, and keeps no
-// run in memory.
+// `run.step(…)` must know whether it is called inside another step, also after an `await`. This file tracks the current
+// scope, which is the agent or the function of one step, with AsyncLocalStorage.
+//
+// A connection or a timer keeps the async context in which it was made, often for the life of the process. If that
+// context referred to the scope, the whole run would stay in memory. So it has only a *mark*: a small object that
+// refers to the run weakly, and that is the key of the scope in the run's WeakMap `Steps.scopes`.
 /** @import { Steps } from "../types.js" */
 
 /**
@@ -10,7 +13,10 @@
  * @property {boolean} [returnsEvents] its agent has returned events, and has not thrown or been stopped
  * @property {boolean} [isContained] its unhandled errors do not end the process
  * @typedef {{ run: RunHandle }} Mark stands for a scope in `Steps.scopes`
- * @typedef {{ marks: Mark[], job?: "queued" | "bound" }} Current has one mark for each run, the innermost last
+ * @typedef {Object} Current the content of an async context
+ * @property {Mark[]} marks one for each run, the innermost last. An agent can execute another run inside its own
+ * @property {"queued" | "bound"} [job] set if the code may be a job in a queue that several runs share, such as a rate
+ *   limiter. `bound`: the program has named the job's run, with `bindToRun` or `fetchFor`
  */
 
 const runtime = /** @type {any} */ (globalThis);
@@ -23,6 +29,7 @@ export const followsAwait = AsyncLocalStorage !== undefined;
 /** @type {{ getStore(): Current | undefined, run<T>(store: Current, work: () => T): T, disable?(): void }} */
 const storage = followsAwait ? new AsyncLocalStorage() : synchronousStorage();
 
+/** The fallback for AsyncLocalStorage. It knows the context only until the first `await`. */
 function synchronousStorage() {
   /** @type {Current | undefined} */
   let current;
@@ -40,7 +47,7 @@ function synchronousStorage() {
   };
 }
 
-/** The agents that use steps, or still may. */
+/** The number of agents that use steps, or still may. */
 let agents = 0;
 
 /**
@@ -73,10 +80,13 @@ export const currentMarks = () => storage.getStore()?.marks ?? [];
  */
 export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
 
-/** @param {Steps} steps */
+/**
+ * Returns the scope of a run in which the calling code runs, if any. `steps.remains` is the run's handle.
+ * @param {Steps} steps
+ */
 export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => run === steps.remains));
 
-/** Returns the argument of the agent from which the running code stems. */
+/** Returns the `run` argument of the innermost agent that has started the calling code. */
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
 
 /** Whether the running code may be a job of a queue. Other runs wait for such a job, so its calls must return. */
@@ -95,7 +105,7 @@ export const enter = (mark, work) => {
 };
 
 /**
- * Returns a function that has one context, wherever it is called.
+ * Returns a function that always runs in the given async context, wherever it is called.
  * @template {(...args: any[]) => any} F
  * @param {Current} current
  * @param {F} fn

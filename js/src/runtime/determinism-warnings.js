@@ -1,5 +1,6 @@
-// Mistakes of an agent that do harm only after a crash. An error would break programs that work, so the host only
-// warns.
+// Some mistakes of an agent do harm only after a crash, so its author would not notice them. This file detects two:
+// parallel branches that share a step name, and an interrupt about a tool call that was never made. An error would
+// break programs that work, so the host only warns.
 import { runPath } from "../cluster/nodes.js";
 import { warnOnce } from "../warnings.js";
 /** @import { HeldRun, Nodes, Note, Task } from "../types.js" */
@@ -9,14 +10,14 @@ const nextTick =
   /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
 
 /**
- * Notices steps that share a name, although a new host may call them in another order. That host repeats the order of
- * the results, and so of all calls that follow directly from a result. It cannot repeat when a timer or a request
- * outside steps ends.
+ * Warns of steps that share a name, although a new host may call them in another order. Such steps are numbered in the
+ * order of their calls, so they would get each other's results. A new host repeats the order of step results, and so of
+ * the calls that follow directly from a result. It cannot repeat when a timer or a request outside steps ends.
  */
 export class SharedNames {
   /**
-   * The current burst: the promise reactions that run without a pause. `isOrdered`: the result of a step has started
-   * it.
+   * The current burst: the promise reactions that run before the event loop continues. It `isOrdered` if the result of
+   * a step has started it, because a new host then makes its calls in the same order.
    * @type {{ isOrdered: boolean } | undefined}
    */
   #burst;
@@ -27,14 +28,14 @@ export class SharedNames {
   #open = new Map();
 
   /**
-   * Records the call of a step. Call it before the agent gets `outcome`, so that it reacts first.
+   * Records the call of a step. Call it before the agent gets `outcome`, so that this class sees the result first.
    * @param {Task} task
    * @param {Promise<unknown>} outcome
    */
   watch({ name: numbered, streams }, outcome) {
     if (!nextTick) return;
     const name = numbered.slice(0, numbered.lastIndexOf("#"));
-    const call = { burst: this.#enter() };
+    const call = { burst: this.#currentBurst() };
     const other = this.#open.get(name);
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
       warnOnce(
@@ -44,19 +45,19 @@ export class SharedNames {
     }
     this.#open.set(name, call);
     const ended = () => {
-      this.#enter().isOrdered = true;
+      this.#currentBurst().isOrdered = true;
       if (this.#open.get(name) === call) this.#open.delete(name);
     };
     outcome.then(ended, ended);
   }
 
-  /** Records a stored result. Its step needs no watching, because the host that ran it has done that. */
+  /** Records that a step has returned a stored result. The host that ran the step has checked its name already. */
   gotResult() {
-    if (this.#open.size > 0) this.#enter().isOrdered = true;
+    if (this.#open.size > 0) this.#currentBurst().isOrdered = true;
   }
 
   /** Returns the current burst. It ends with a `nextTick` from a microtask, which runs after all other reactions. */
-  #enter() {
+  #currentBurst() {
     if (!this.#burst) {
       this.#burst = { isOrdered: false };
       const endBurst = () => {
@@ -73,8 +74,8 @@ export class SharedNames {
  * run has not made.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
- * @param {Note[]} notes
- * @param {Set<string>} made
+ * @param {Note[]} notes what the agent adds to its terminal event, including the interrupts
+ * @param {Set<string>} made the ids of the tool calls that the run has made
  */
 export async function warnOfUnknownCalls(nodes, heldRun, notes, made) {
   const aboutOtherCalls = notes.flatMap(({ interrupt }) =>

@@ -1,22 +1,37 @@
-// An agent can race an inbox against a sleep. If the inbox loses, it must not take messages, because nobody would read
-// them. An inbox with a signal is aborted then. For one without, this file finds out whether the agent still waits.
+// `run.inbox` is a step that takes the user messages that are queued behind a run. An agent can race it against a
+// sleep:
 //
-// JavaScript does not notify the losers of a race, so the promises of steps record who waits for them. This is partly a
-// guess. It stays for the programs that rely on it: do not extend it.
+//   await Promise.race([run.inbox("reply", { waitMs: Infinity }), run.sleep("timeout", 60_000)]);
+//
+// If the inbox loses, it must not take messages, because nobody would read them. An agent can say so by aborting the
+// signal of the inbox. For an inbox without a signal, this file finds out whether the agent still waits for it.
+//
+// JavaScript does not notify the losers of a race. So this file monkey-patches `then` on the promises of steps, to
+// record who waits for them. `Promise.race` passes the same two native functions, the *settlers* of its own promise, to
+// the `then` of all its entries. Once another step has called one of these settlers, the inbox has lost.
+//
+// An `await` inside an async function hides who waits, so the rest is a heuristic. It stays for the programs that rely
+// on it: do not extend it.
 /** @import { Task, Timer } from "../types.js" */
 
 /**
- * @typedef {Object} Consumer one `then` or `await` of the promise of an inbox, or of one that stems from it
+ * @typedef {Object} Consumer one `then` or `await` on the promise of an inbox, or on a promise chained to it
  * @property {Link} [next] what waits for the promise that `then` has returned
  * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a
  *   race
- * @property {string} [combinator] the method of Promise that waits
- * @property {boolean} [listens] it is a function of the agent
- * @property {boolean} [onlyCatches] it has no function for the value
- * @typedef {{ audience: InboxConsumers, consumers: Consumer[], promise: Promise<unknown> }} Link the promise of an
- *   inbox, or
- *   one
- *   that stems from it, with its consumers
+ * @property {string} [combinator] the method of Promise that waits: race, any, all or allSettled
+ * @property {boolean} [listens] it is a callback of the agent, and not a settler
+ * @property {boolean} [onlyCatches] it has no callback for the value
+ * @typedef {Object} Link the promise of an inbox, or a promise chained to it
+ * @property {InboxConsumers} audience tracks the whole chain
+ * @property {Consumer[]} consumers
+ * @property {Promise<unknown>} promise
+ * @typedef {Object} Guess what the agent has done since the inbox has probably lost a race
+ * @property {Set<string>} waits the names, without digits, of the winner and of the competing steps since then
+ * @property {Set<Task>} later the steps that were called since then, and have not ended
+ * @property {boolean} [loops] a name in `waits` has come again, so the agent is in a loop
+ * @property {boolean} [replaced] the agent has called another inbox
+ * @property {boolean} [idle] no step has been open for `idleMs`
  */
 
 /**
@@ -37,12 +52,12 @@ const links = new WeakMap();
  * @type {WeakSet<Task>}
  */
 const raced = new WeakSet();
-/** Whether this module reads the `constructor` of a promise. Otherwise that means that somebody awaits it. */
+/** Set while this module calls the native `then`, which reads `constructor`. Any other read counts as an `await`. */
 let isOwnRead = false;
 
-/** Watches the steps of one scope for its open inboxes. */
+/** Tells the open inboxes of one scope (the agent, or the function of a step) when its other steps begin and end. */
 export class Races {
-  /** The number of steps that have ended. The steps that are called between two ends are called together. */
+  /** The number of steps that have ended. Steps that are called in the same round may be entries of one race. */
   round = 0;
   /** @type {Set<InboxConsumers>} */
   #audiences = new Set();
@@ -78,18 +93,18 @@ export class Races {
 }
 
 /**
- * All that waits for one inbox. For promises of steps, and those from their `then`, it knows who has won.
- * It cannot see who waits for an async function. There it guesses, from what the agent does after a sibling has ended.
+ * Tracks who waits for one inbox. If the promises of steps are raced directly, it knows the winner. If an async
+ * function awaits the inbox, it guesses from what the agent does after a competing step has ended.
  */
 export class InboxConsumers {
   #races;
+  /** The link of the inbox's own promise. */
   #root;
   /** The round in which somebody has last begun to wait. */
   #round;
   /**
-   * Set when a wait of that round has ended first. `waits`: that wait and the later ones. `later`: the steps since then
-   * that have not ended.
-   * @type {{ waits: Set<string>, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
+   * Set when a competing step from `#round` has ended before the inbox.
+   * @type {Guess | undefined}
    */
   #guess;
   /** @type {Timer | undefined} */
@@ -116,7 +131,7 @@ export class InboxConsumers {
     return this.hasWon || this.#isAwaited(this.#root);
   }
 
-  /** Says that somebody begins to wait. */
+  /** Records that the inbox has a new consumer. Any earlier guess is then outdated. */
   joined() {
     clearTimeout(this.#timer);
     this.#round = this.#races.round;
@@ -125,7 +140,8 @@ export class InboxConsumers {
   }
 
   /**
-   * Records another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
+   * Records the call of another step. If a competing step comes again, and no new inbox, the agent is probably in a
+   * loop that runs beside the inbox, and still listens.
    * @param {Task} task
    */
   called(task) {
@@ -145,8 +161,9 @@ export class InboxConsumers {
   }
 
   /**
+   * Records the end of another step. If that step may have won a race against the inbox, the guessing begins.
    * @param {Task} task
-   * @param {number} [round] of its call
+   * @param {number} [round] in which the step was called
    */
   ended(task, round) {
     if (round === this.#round && competesWithInbox(task))
@@ -182,6 +199,8 @@ export class InboxConsumers {
   }
 
   /**
+   * Reports whether one consumer still waits. If it is an open race on the inbox itself, this makes the inbox its
+   * winner.
    * @param {Consumer} consumer
    * @param {Link} link
    */
@@ -201,7 +220,8 @@ export class InboxConsumers {
 }
 
 /**
- * Resolves a race with a promise, and reports whether the race was still open. Only an open race reads `then`.
+ * Resolves a race with a promise, and reports whether the race was still open. The trick: `resolve` reads the `then` of
+ * its argument only if the race is not decided yet.
  * @param {Function} resolve of the race
  * @param {Promise<unknown>} promise
  */
@@ -217,7 +237,7 @@ function wins(resolve, promise) {
 }
 
 /**
- * Gives a promise the `then` of this module.
+ * Replaces the `then` of a promise with the tracking `then` below.
  * @template T
  * @param {Promise<T>} promise
  * @param {Task} [origin] the step from which it stems
@@ -228,7 +248,8 @@ function withTrackedThen(promise, origin) {
 }
 
 /**
- * Records all that waits for a promise. `await` calls no `then`, but it reads the constructor.
+ * Begins to record the consumers of a promise. `await` calls no `then`, but it reads `constructor`, so a getter sees
+ * it.
  * @param {Promise<unknown>} promise
  * @param {InboxConsumers} audience
  */
@@ -245,6 +266,7 @@ function linked(promise, audience) {
 }
 
 /**
+ * Adds a consumer to a promise, and removes the consumers whose races are over.
  * @param {Link} link
  * @param {Consumer} consumer
  */
@@ -275,7 +297,7 @@ function then(origin, onValue, onError) {
   const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
   if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
   if (!link) return withTrackedThen(next, origin);
-  // The runtime has just read the constructor.
+  // Before it passes settlers, the runtime reads `constructor`. That read was recorded as an `await`, so remove it.
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop();
   join(link, {
     next: linked(next, link.audience),
@@ -299,7 +321,7 @@ function combinatorIn({ stack = "" }) {
 }
 
 /**
- * Reports whether the runtime has made a function, to settle a promise.
+ * Reports whether a function is the native `resolve` or `reject` of a promise.
  * @param {unknown} fn
  */
 const isSettler = (fn) =>
@@ -309,7 +331,7 @@ const isSettler = (fn) =>
 const isSettled = ({ settlers }) => settlers?.some((settler) => calledSettlers.has(settler)) ?? false;
 
 /**
- * Reports whether a step was in a race, or is a wait that agents race against an inbox.
+ * Reports whether a step was in a race, or is a wait that agents often race against an inbox: a child or a time.
  * @param {Task} task
  */
 function competesWithInbox(task) {

@@ -1,14 +1,14 @@
-// What all agents of this process share.
+// Process-wide state about agents, for code that is not given a run, such as global hooks.
 
 /**
- * The steps of the agents that this process has called and that have not ended. An agent of `serve` can trim its list
- * of messages, so the value is a copy of that list.
+ * The agents that are running in this process, each by the `Steps` of its run. The value is a copy of the agent's
+ * `run.messages`, if it has any. It is a copy because the agent may trim its own list.
  * @type {Map<import("../steps/execution.js").Steps, unknown[] | undefined>}
  */
 export const workingAgents = new Map();
 
 /**
- * The global hooks that other modules install before each agent begins.
+ * Functions that install global hooks. Other modules add them, and a host calls them before each agent begins.
  * @type {Set<() => void>}
  */
 export const beforeAgents = new Set();

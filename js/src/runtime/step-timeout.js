@@ -1,4 +1,5 @@
-// An attempt of a step times out after its `timeoutMs`, or when the loop of its framework ends.
+// An attempt of a step times out after its `timeoutMs`. A tool also times out when the agent loop of its framework
+// ends, which the signal `endsWith` of the step reports. This file turns both into one abort signal and one error.
 import { timeoutCode } from "../events.js";
 import { longestTimerMs } from "../platform/timers.js";
 import { childController } from "../platform/abort-signals.js";
@@ -10,8 +11,11 @@ export class StepTimeout {
   #controller;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
-  /** @type {number | undefined} */
-  #end;
+  /**
+   * When the attempt times out, as `performance.now` gives it.
+   * @type {number | undefined}
+   */
+  #deadline;
   /**
    * Set when the attempt has timed out.
    * @type {StepFailed | undefined}
@@ -26,14 +30,14 @@ export class StepTimeout {
     this.signal = this.#controller.signal;
   }
 
-  /** Begins to watch the time. After a `stop`, it goes on with the same end. */
+  /** Starts the timer. After a `stop`, it continues with the same deadline. */
   start() {
     const { timeoutMs, endsWith } = this.#task;
     if (endsWith?.aborted) return this.#loopEnded();
     endsWith?.addEventListener("abort", this.#loopEnded);
     if (timeoutMs === undefined) return;
-    this.#end ??= performance.now() + timeoutMs;
-    this.#waitUntil(this.#end);
+    this.#deadline ??= performance.now() + timeoutMs;
+    this.#waitUntil(this.#deadline);
   }
 
   stop() {

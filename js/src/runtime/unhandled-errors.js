@@ -1,13 +1,16 @@
-// Errors of agents that nobody handles. Node.js would end the process for each of them, and with it all other runs.
-// The async context of an error can mislead, because a shared connection keeps the context of its first user. So the
-// text of such an error goes only to the console, and never into a run.
+// Node.js ends the process on an unhandled rejection or an uncaught exception. So one careless agent would end all runs
+// of its host. This file *contains* such errors: it finds their run by the async context, logs them, and keeps the
+// process alive. A mark in that context identifies the run and its scope, which is the agent or one step.
+//
+// The async context can mislead, because a shared connection keeps the context of its first user. So the text of such
+// an error goes only to the console, and never into a run.
 import { RunlogError, hasCode } from "../errors.js";
 import { StepFailed } from "../steps/errors.js";
 import { currentMarks, scopeAt } from "./async-context.js";
 
 const runtime = /** @type {any} */ (globalThis);
 /**
- * The promises that the runtime has reported to this module alone.
+ * The rejected promises that this module has handled. It also swallows their later `rejectionHandled` events.
  * @type {WeakSet<object>}
  */
 const hidden = new WeakSet();
@@ -16,8 +19,8 @@ let installed = false;
 /**
  * Keeps the errors of an agent from ending the process. All other errors take their usual way.
  *
- * It wraps `process.emit`, because a listener would do too much and too little: it would turn off the default for all
- * errors, and the program's own listeners would still take a release for a crash.
+ * It monkey-patches `process.emit`. A listener would turn off the default for all errors of the process. And the
+ * program's own listeners would still get the error with which a host releases a run, and take it for a crash.
  * @param {import("./async-context.js").RunHandle} run
  */
 export function containUnhandledErrors(run) {
@@ -36,21 +39,30 @@ export function containUnhandledErrors(run) {
   if (typeof emit !== "function") return;
   Reflect.set(process, "emit", function (/** @type {unknown} */ name, /** @type {any[]} */ ...details) {
     const callListeners = () => emit.call(process, name, ...details);
-    const [error, origin] = details;
-    if (name === "unhandledRejection") return onRejection(error, origin, callListeners);
-    if (name === "rejectionHandled") return hidden.has(error) || callListeners();
-    if (name !== "uncaughtException") return callListeners();
-    return origin === "unhandledRejection"
-      ? isPackageError(error) || callListeners()
-      : onException(error, callListeners);
+    // Like `emit`, each branch returns whether the event was handled.
+    if (name === "unhandledRejection") {
+      const [error, promise] = details;
+      return onRejection(error, promise, callListeners);
+    }
+    if (name === "rejectionHandled") {
+      const [promise] = details;
+      return hidden.has(promise) || callListeners();
+    }
+    if (name === "uncaughtException") {
+      const [error, origin] = details;
+      if (origin === "unhandledRejection") return isPackageError(error) || callListeners();
+      return onException(error, callListeners);
+    }
+    return callListeners();
   });
 }
 
+/** Returns the mark of the innermost current run whose errors are contained. */
 const containedMark = () => currentMarks().findLast(({ run }) => run.isContained);
 
 /**
- * Reports whether this package has made an error. It needs no handler, because the log or the outcome of the run has
- * it.
+ * Reports whether an error is a failed step, or the reason why this package has stopped some work. Such an error needs
+ * no handler, because the log or the outcome of the run has it.
  * @param {unknown} error
  */
 function isPackageError(error) {
@@ -85,7 +97,8 @@ function onRejection(error, promise, callListeners) {
 }
 
 /**
- * A listener, because Bun calls no `process.emit`. It does not tell from which code a promise stems, either.
+ * The fallback for Bun, which calls no `process.emit`, and does not tell which code a promise comes from. It ignores
+ * the errors of this package. It rethrows other errors, unless the program has its own listener.
  * @param {unknown} error
  */
 function onRejectionInBun(error) {
@@ -93,7 +106,7 @@ function onRejectionInBun(error) {
 }
 
 /**
- * Handles an exception from a callback. It fails the step or the agent from which the callback stems.
+ * Fails the step or the agent whose callback has thrown, and reports whether the exception is handled.
  * @param {unknown} error
  * @param {() => boolean} callListeners
  */
