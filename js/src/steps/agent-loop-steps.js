@@ -1,4 +1,9 @@
-// The steps of a framework's agent loop, which calls a model and its tools in turn. The adapters use this.
+// A framework's agent loop calls a model and its tools in turn. Its adapter makes each of these calls a step, through
+// `LoopSteps`.
+//
+// A timeout, a signal or an error can end the loop between two steps, and the agent may catch that error and continue.
+// A new host must then fail at the same point, and not call the model again. So the loop stores that it has *given up*:
+// a failed step with the name of its next model call. Only a retry of the run makes that model call.
 import { timeoutCode } from "../events.js";
 import { flagOf, timeoutOf } from "../options/value-checks.js";
 import { abortWith, childController } from "../platform/abort-signals.js";
@@ -7,10 +12,14 @@ import { StepFailed, textOf } from "./errors.js";
 /** @import { Attempt, Scope } from "../types.js" */
 
 /**
- * The steps of one agent loop. When a timeout, a signal or an error ends the loop, its running tools time out. Instead
- * of the next model call, the loop then stores a failed step, which says that it has given up. The agent may catch the
- * error and go on. A new host must then fail at the same point, and not call the model again. A retry of the run does
- * call it.
+ * A `catch` handler that passes on every error except the failure of a step.
+ * @param {unknown} error
+ */
+const ignoreStepFailure = (error) => error instanceof StepFailed || Promise.reject(error);
+
+/**
+ * The steps of one agent loop. When the loop ends early, its running tools time out, and it stores that it has given
+ * up.
  */
 export class LoopSteps {
   /** The prefix of the error in the step that gives up. */
@@ -29,12 +38,14 @@ export class LoopSteps {
    */
   #lastModelAttempt;
   /**
-   * The error with which the loop ended on an earlier host.
+   * The error with which the loop gave up on an earlier host. `isReplayed`: this host has called the step that stores
+   * it.
    * @type {{ error: Error, isReplayed: boolean } | undefined}
    */
   #earlierFailure;
   /**
-   * The ids by which the framework knows the approved calls. From the first model call on, an id means a new call.
+   * The ids of the approved tool calls that the loop begins with. The first model call clears the set, because a model
+   * can reuse an id for a new tool call.
    * @type {Set<string>}
    */
   approvedIds = new Set();
@@ -64,7 +75,7 @@ export class LoopSteps {
   }
 
   /**
-   * Returns the result of the loop, or stores that it has given up.
+   * Runs the loop, and returns its result. If the loop throws, it stores that the loop has given up, and rethrows.
    * @template T
    * @param {() => Promise<T>} loop
    */
@@ -85,7 +96,7 @@ export class LoopSteps {
   }
 
   /**
-   * The step of a model call. It throws what the loop has thrown on an earlier host, if it gave up here.
+   * Runs a model call as a step. If the loop gave up here on an earlier host, it throws the same error instead.
    * @template T
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
    * @param {Parameters<Scope["step"]>[2]} options
@@ -102,12 +113,15 @@ export class LoopSteps {
     };
     const outcome = this.#track(this.scope.step("model", trackedWork, options));
     if (!gaveUp) return outcome;
-    await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
+    await outcome.catch(ignoreStepFailure);
     this.#earlierFailure = { error: blame(gaveUp, name), isReplayed: true };
     throw gaveUp;
   }
 
-  /** @type {Scope["step"]} */
+  /**
+   * Runs any other step of the loop.
+   * @type {Scope["step"]}
+   */
   step(name, work, options) {
     if (this.#isNew(name)) this.#endIfGaveUpEarlier();
     const outcome = this.#track(this.scope.step(name, work, options));
@@ -115,7 +129,10 @@ export class LoopSteps {
     return outcome;
   }
 
-  /** @type {Scope["tool"]} */
+  /**
+   * Runs a tool as a step, whose outcome is also the result of the tool call.
+   * @type {Scope["tool"]}
+   */
   tool(callId, work, options) {
     if (this.#isNew(`tool:${callId}`)) this.#endIfGaveUpEarlier();
     const outcome = this.#track(this.scope.tool(callId, work, options));
@@ -193,7 +210,8 @@ export class LoopSteps {
     scope.throwIfStopped();
     await Promise.all(this.#running);
     if (this.#earlierFailure?.isReplayed) return this.#earlierFailure.error;
-    if (scope.order.isBehind && !this.#storedError()) return error; // an older version has gone on without that step
+    // An older version stored no such step. If the records continue without it, adding it would make the run diverge.
+    if (scope.order.isBehind && !this.#storedError()) return error;
     const name = scope.nextName("model");
     const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });
     await scope
@@ -201,7 +219,7 @@ export class LoopSteps {
         attempt.mark = this.#lastModelAttempt?.mark;
         return Promise.reject(failure);
       })
-      .catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
+      .catch(ignoreStepFailure);
     return blame(this.#earlierFailure?.error ?? error, name);
   }
 }

@@ -1,5 +1,6 @@
-// An agent can run several loops in one run. Each loop sees an approved call without a result, because its history ends
-// where the run begins. Only the first loop may execute the call. The others reuse its outcome.
+// A run that resumes an interrupt executes the tool calls that a person has approved. But an agent can run several
+// loops of its framework in one run. Each loop gets the conversation as it was when the run began, and so sees the
+// approved call without a result. Only the first loop may execute the call. This file gives its outcome to the others.
 import { outcomeOf } from "../records/step-outcome.js";
 import { escaped } from "./scope.js";
 /** @import { Scope, Steps } from "../types.js" */
@@ -10,16 +11,16 @@ import { escaped } from "./scope.js";
  */
 
 /**
- * Returns the names that the step of a call can have.
+ * Returns the two names that the step of a tool call can have. The TanStack adapter uses `execute`.
  * @param {string} id
  */
 const stepNamesOf = (id) => [`tool:${id}`, `execute:${id}`];
 
-/** Has the outcomes of the tools that this run has called for the calls of earlier runs. */
+/** The outcomes of the tool calls that an earlier run has made, and this run has executed. */
 export class ApprovedCallLock {
   #steps;
   /**
-   * By the ids of the calls.
+   * The outcomes that this host has seen, by tool call id.
    * @type {Map<string, () => Promise<Execution>>}
    */
   #outcomes = new Map();
@@ -47,15 +48,16 @@ export class ApprovedCallLock {
   }
 
   /**
-   * Returns the outcome that a loop gets instead of a step, if any. A step that an earlier host has begun here is
-   * replayed.
+   * Returns the outcome of a tool call that the run has executed already. It returns undefined if the loop must call
+   * the step itself: because nobody has executed the tool, or because an earlier host has begun the step at this very
+   * point.
    * @param {Scope} scope
    * @param {string} id
    */
   reuse(scope, id) {
-    return stepNamesOf(id).some((name) => scope.past.attemptsOf(scope.nextName(name)) > 0)
-      ? undefined
-      : this.#find(id)?.();
+    const wasBegunHere = stepNamesOf(id).some((name) => scope.past.attemptsOf(scope.nextName(name)) > 0);
+    if (wasBegunHere) return undefined;
+    return this.#find(id)?.();
   }
 
   /** @param {string} id */
@@ -64,23 +66,24 @@ export class ApprovedCallLock {
   }
 
   /**
-   * Finds the outcome in the records. This host skips finished steps, so it has not seen the loops inside them.
+   * Finds the outcome in the step records. That is needed if the first loop ran inside a step that this host has
+   * skipped.
    * @param {string} id
    * @returns {(() => Promise<Execution>) | undefined}
    */
   #recorded(id) {
     const { past } = this.#steps;
-    const [tool, execute] = stepNamesOf(id).map((name) => `${escaped(name)}#1`);
-    const seen = new Set();
+    const [toolName, executeName] = stepNamesOf(id).map((name) => `${escaped(name)}#1`);
+    const endedSteps = new Set();
     for (const { step: name = "" } of past.records) {
       const prefix = name.slice(0, name.lastIndexOf("/") + 1);
       const record = past.recordOf(name);
       // After a model call in the same scope, the id can belong to a new call of this run.
-      const isNewCall = this.#steps.hasCall(id) && seen.has(`${prefix}model#1`);
-      seen.add(name);
+      const isNewCall = this.#steps.hasCall(id) && endedSteps.has(`${prefix}model#1`);
+      endedSteps.add(name);
       if (!record || isNewCall) continue;
-      if (name === prefix + tool) return async () => ({ output: outcomeOf(record, { name, call: { id } }) });
-      if (name === prefix + execute) return async () => /** @type {Execution} */ (outcomeOf(record, { name }));
+      if (name === prefix + toolName) return async () => ({ output: outcomeOf(record, { name, call: { id } }) });
+      if (name === prefix + executeName) return async () => /** @type {Execution} */ (outcomeOf(record, { name }));
     }
     return undefined;
   }

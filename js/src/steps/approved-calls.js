@@ -1,5 +1,8 @@
-// A run that resumes an interrupt can approve tool calls. With an adapter, it must execute each of them exactly as the
-// interrupted run has stored it. Otherwise the run fails, and the interrupt reopens.
+// A run that resumes an interrupt can approve tool calls. It must then execute each of them exactly as the approver saw
+// it. But a framework may skip such a call, and a program may change its arguments.
+//
+// The adapters use this file to find the approved calls, and to check both. A violation fails the run, and the
+// interrupt reopens. An approval is *outdated* if its call cannot run any more.
 import { callIn, resolutionOf } from "../cluster/interrupt-calls.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits.js";
 import { readThread } from "../cluster/history.js";
@@ -15,10 +18,10 @@ import { warnOnce } from "../warnings.js";
  * @property {string} id in the conversation
  * @property {string} name
  * @property {string} arguments as the approver saw them
- * @property {Array<{ name: string, arguments: string }>} logged what the conversation has under its id
+ * @property {Array<{ name: string, arguments: string }>} logged the tool calls with this id in the conversation
  * @property {Json} interrupt
  * @property {unknown} [editedArgs]
- * @property {boolean} isClosed whether the conversation has lost the call, or has gone on after a denial
+ * @property {boolean} isClosed whether the conversation lacks the call, or has a denial as its result
  */
 
 /**
@@ -36,7 +39,7 @@ export class ApprovedCalls {
   #heldRun;
   #halt;
   /**
-   * By their ids.
+   * The calls that the run must execute, by id.
    * @type {Map<string, ApprovedCall>}
    */
   #expected = new Map();
@@ -73,7 +76,7 @@ export class ApprovedCalls {
       );
     if (approvalMissingFrom(interrupts)) {
       // The history has only the branch of the run. The interrupt can be in another branch of the thread.
-      const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#init);
+      const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#requestOptions);
       const outdated = approvalMissingFrom(thread.interrupts);
       if (outdated) throw this.#fail(outdatedApproval(outdated.interruptId));
     }
@@ -106,7 +109,7 @@ export class ApprovedCalls {
   }
 
   /**
-   * Says that the run must not complete without a call.
+   * Records that the run must execute a call before it completes.
    * @param {ApprovedCall} call
    */
   expect(call) {
@@ -114,8 +117,8 @@ export class ApprovedCalls {
   }
 
   /**
-   * Calls `run.history()` for an adapter. An outdated approval fails the run. Only a custom loop may catch it and go
-   * on.
+   * Calls `run.history()` for an adapter. If an approval is outdated, it fails the run even if the agent catches the
+   * error. Only a loop that the user has written may catch that error and continue.
    * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
    */
   historyOf(run) {
@@ -132,13 +135,13 @@ export class ApprovedCalls {
     return this.#fail(outdatedApproval(interrupt.id));
   }
 
-  /** Reports whether a credential with `write` has sent the edits of the run by itself. */
+  /** Reports whether the edited arguments in the run's decisions come from a credential with `write` itself. */
   hasTrustedEdits() {
     return hasTrustedEdits(this.#nodes, this.#heldRun);
   }
 
   /**
-   * Fails the run for a change of a call, and returns the error.
+   * Fails the run because the arguments of a call were changed in a way that is not supported, and returns the error.
    * @param {string} message
    */
   rejectEdit(message) {
@@ -146,10 +149,11 @@ export class ApprovedCalls {
   }
 
   /**
-   * Throws unless the program's messages have a call as the approver saw it, or as the conversation has it. The program
-   * may have lowered an amount, or a frontend may have raised it, so neither version may run.
+   * Throws unless the messages that the program has passed have a call as the approver saw it, or as the conversation
+   * has it. If they differ, the program may have lowered an amount, or a frontend may have raised it. So neither
+   * version runs.
    * @param {ApprovedCall} call
-   * @param {{ name: string, input: unknown }} given
+   * @param {{ name: string, input: unknown }} given the call in the program's messages
    * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
    */
   checkGiven(call, { name, input }, forms) {
@@ -164,8 +168,9 @@ export class ApprovedCalls {
   }
 
   /**
-   * Throws if an expected call has neither a step nor a result. Usually each has a step, so no request is needed.
-   * @param {(id: string) => boolean} isTaken whether a tool or a new interrupt has taken a call
+   * Throws if the agent has ended without executing an expected call. It reads the conversation only if a call has no
+   * step.
+   * @param {(id: string) => boolean} isTaken whether a tool has run for a call, or a new interrupt is about it
    */
   async check(isTaken) {
     const remaining = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isTaken(id));
@@ -173,7 +178,7 @@ export class ApprovedCalls {
     /** @type {History} */
     const { messages } = await this.#nodes.json(
       runPath(this.#heldRun.runId, "/transcript?scope=branch&consistency=linearizable"),
-      this.#init,
+      this.#requestOptions,
     );
     for (const { id, name, interrupt, isClosed } of remaining) {
       if (isClosed) throw outdatedApproval(interrupt.id);
@@ -184,7 +189,7 @@ export class ApprovedCalls {
   }
 
   /**
-   * Returns an error with which the run fails even if the agent catches it. No further step begins.
+   * Fails the run even if the agent catches the error, and returns the error. No further step begins.
    * @param {unknown} error
    */
   #fail(error) {
@@ -192,7 +197,7 @@ export class ApprovedCalls {
     return error;
   }
 
-  get #init() {
+  get #requestOptions() {
     return { signal: this.#heldRun.signal, patienceMs: Infinity };
   }
 }

@@ -1,4 +1,6 @@
-// Checks of what an agent passes to its steps.
+// Validates the arguments of `run.step`, `tool`, `sleep`, `inbox`, `call` and `defer`, and converts them to their
+// internal form. Each function throws for an invalid argument. The parameters `method` and `what` name the method and
+// the argument in the error message.
 import { agentOf, isDeclared } from "../client/typed-agent.js";
 import { isObject } from "../json.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, optionError } from "../options/value-checks.js";
@@ -8,7 +10,7 @@ import { plainJson } from "../value-codec.js";
 /** @import { Attempt, Clock, Json, StepOptions, Usage } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
 
-/** A duration of more than 31 years is a time that was meant as a Date. */
+/** A duration of more than 31 years is probably a timestamp, which should have been a Date. */
 const longestMs = 1e12;
 const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
 
@@ -16,7 +18,7 @@ const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
 const isAbsent = (value) => value === undefined || value === null;
 
 /**
- * Checks the name and the function of a step, and returns the work of an attempt.
+ * Checks the name and the function of a step. It returns a function that calls `fn` with the `step` of an attempt.
  * @param {string} method
  * @param {string} what
  * @param {unknown} name
@@ -34,6 +36,7 @@ export function workOf(method, what, name, fn) {
 }
 
 /**
+ * Returns the name of a step, after checking it.
  * @param {string} method
  * @param {unknown} name
  */
@@ -61,8 +64,7 @@ export function stepOptionsOf(method, options) {
 }
 
 /**
- * Checks the arguments of `sleep`, and returns what the step waits for. The next three functions do the same for
- * `inbox`, `call` and `defer`.
+ * Checks the arguments of `sleep`, and returns the time that the step waits for.
  * @param {unknown} time
  * @param {Clock} clock
  * @param {unknown[]} extra
@@ -77,6 +79,7 @@ export function sleepOf(time, clock, extra) {
 }
 
 /**
+ * Checks the options of `inbox`, and returns what the step waits for. Without `until`, it does not wait at all.
  * @param {unknown} options
  * @param {Clock} clock
  * @returns {Awaited}
@@ -93,6 +96,7 @@ export function inboxOf(options, clock) {
 }
 
 /**
+ * Checks the arguments of `call`, and returns the child run that the step waits for.
  * @param {unknown} input
  * @param {unknown} options
  * @returns {Awaited}
@@ -103,6 +107,7 @@ export function callOf(input, options) {
 }
 
 /**
+ * Checks the arguments of `defer`, and returns the child run. `on` has the statuses of the caller for which it runs.
  * @param {unknown} input
  * @param {unknown} options
  * @returns {Awaited}
@@ -119,7 +124,7 @@ export function deferOf(input, options) {
 }
 
 /**
- * Copies the input, because the agent may change it before it is sent.
+ * Checks what `call` and `defer` share. It copies the input, because the agent may change it before it is sent.
  * @param {string} method
  * @param {unknown} input
  * @param {Json} options
@@ -191,11 +196,14 @@ export function usageOf(usage) {
     else if (!Number.isSafeInteger(value) || value < 0)
       throw optionError(`usage.${name}`, "a whole number that is 0 or more", value);
   }
-  warnOfUnknown("usage", usage); // the model has replied already, and an error would lose the reply
+  // Only warn of an unknown field. The model has replied already, and an error would lose the reply.
+  warnOfUnknown("usage", usage);
   return Object.fromEntries(given);
 }
 
-/** `Date` reads "3600" as a year, and "01.02.2030" as the second of January. */
+/**
+ * Matches strings that `Date` would misread: it takes "3600" for a year, and "01.02.2030" for the second of January.
+ */
 const misreadDate = /^\s*(?:[\d.]+\s*$|\d{1,2}[.-]\s*\d{1,2}[.-])/;
 
 /**

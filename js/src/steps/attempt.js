@@ -1,4 +1,9 @@
-// What the function of a step writes during one attempt: live text, events and token usage.
+// An attempt is one call of a step's function. This file builds the `step` argument of that function, and takes its
+// output, which has two ways into the log:
+// - Text and progress are *live*: they are streamed at once, through the outbox, which is the run's queue of appends.
+//   If the attempt fails, its messages are withdrawn.
+// - Emitted events, such as tool calls, are buffered. They are stored together with the step record, and only on
+//   success.
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
 import { serializeEvent } from "../lease/event-batches.js";
 import { digest } from "../platform/digest.js";
@@ -13,16 +18,22 @@ import { isOfSummary } from "./summary.js";
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
   #outbox;
-  /** @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata, isEnded?: boolean }>} */
+  /**
+   * The streamed messages, by id. `stored`: the START is in the log. `isEnded`: the END is in `#events`.
+   * @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata, isEnded?: boolean }>}
+   */
   #messages = new Map();
-  /** @type {string[]} */
+  /**
+   * The emitted events, as JSON.
+   * @type {string[]}
+   */
   #events = [];
   #isClosed = false;
   #calls;
   #name;
   #storedInstructions;
   /**
-   * The error with which the log has refused a live event.
+   * The error with which the log has rejected a live event. The outbox sets it, and it fails the attempt.
    * @type {unknown}
    */
   refused;
@@ -38,7 +49,7 @@ export class Attempt {
    */
   cost = {};
   /**
-   * What the record of a failure says about the prompt of a model call.
+   * Further fields for the record of a failure, which describe the prompt of a model call. The adapters set them.
    * @type {object | undefined}
    */
   mark;
@@ -46,10 +57,14 @@ export class Attempt {
   /**
    * @param {Outbox} outbox
    * @param {Scope} scope of the steps inside this one
-   * @param {{ id: string, name: string, calls: Set<string>, storedInstructions: Set<string>, key: string, attempt:
-   *   number, signal:
-   *   AbortSignal }} facts `calls` gets the ids of the calls that the step makes. `storedInstructions` has the digests
-   *   of the instructions that the run has stored
+   * @param {Object} facts
+   * @param {string} facts.id
+   * @param {string} facts.name of the step
+   * @param {Set<string>} facts.calls the ids of the run's tool calls. The attempt adds those that it emits
+   * @param {Set<string>} facts.storedInstructions the digests of the model instructions that the run has stored
+   * @param {string} facts.key the idempotency key of the step
+   * @param {number} facts.attempt the number of the attempt, from 1
+   * @param {AbortSignal} facts.signal
    */
   constructor(outbox, scope, { id, name, calls, storedInstructions, key, attempt, signal }) {
     this.#name = name;
@@ -80,7 +95,8 @@ export class Attempt {
       usage: (tokens) => {
         this.usage.push(usageOf(tokens));
       },
-      ...scope.forUsers(), // V8 is several times slower with properties after a spread
+      // `step`, `tool`, `sleep` and so on. They come last, because V8 is slow with properties after a spread.
+      ...scope.forUsers(),
     };
   }
 
@@ -93,6 +109,7 @@ export class Attempt {
    */
   say(kind, messageId, delta, metadata) {
     if (typeof delta !== "string") throw new TypeError(`the text of a step must be a string, not ${typeof delta}`);
+    // A step that summarizes the conversation shows no text to readers.
     if (this.#isClosed || isOfSummary(this.#name)) return;
     if (!this.#messages.has(messageId)) {
       const message = { kind, stored: false };
@@ -119,7 +136,7 @@ export class Attempt {
    */
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
-    // A refusal must not fail the step.
+    // If the log rejects the event, the step must not fail.
     if (!this.#isClosed) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
   }
 
@@ -130,13 +147,14 @@ export class Attempt {
    */
   async storeInstructions(request) {
     const instructions = instructionsIn(request);
-    const sum = await digest(JSON.stringify(instructions));
+    const hash = await digest(JSON.stringify(instructions));
     if (this.#isClosed) return;
     const event = serializeEvent(
-      stepRecord({ told: this.#name, digest: sum, ...(!this.#storedInstructions.has(sum) && instructions) }),
+      stepRecord({ told: this.#name, digest: hash, ...(!this.#storedInstructions.has(hash) && instructions) }),
     );
-    this.#storedInstructions.add(sum);
-    this.#outbox.stream({ event, source: {} }); // a refusal must not fail the step
+    this.#storedInstructions.add(hash);
+    // The event has a source of its own, so that a rejection does not fail this attempt.
+    this.#outbox.stream({ event, source: {} });
   }
 
   /**
@@ -166,8 +184,9 @@ export class Attempt {
   }
 
   /**
-   * Returns the value of the step in a form that fits into one append with its events. Long texts can become references
-   * to these events. So the step must have `withTexts` as its `recall`.
+   * Returns the value of the step in a form that fits into one append with its events. If needed, long texts in the
+   * value become references to the same texts in the events. A step that uses this must pass `withTexts` as its option
+   * `recall`, which restores the texts on a new host.
    * @template T
    * @param {T} value
    */
@@ -190,7 +209,7 @@ export class Attempt {
     };
   }
 
-  /** Returns the events that precede the record of a success. */
+  /** Returns the events to store with the record of a success: the ENDs of the messages, and the emitted events. */
   kept() {
     if (this.refused) throw this.refused;
     return [...this.#endEvents(), ...this.#events];
@@ -203,7 +222,7 @@ export class Attempt {
     );
   }
 
-  /** Returns the events that precede the record of a failure. */
+  /** Returns the events to store with the record of a failure: a withdrawal for each message that is in the log. */
   withdrawn() {
     return [...this.#messages]
       .filter(([, { stored }]) => stored)

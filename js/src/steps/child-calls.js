@@ -1,10 +1,18 @@
-// The requests with which `call` and `defer` create child runs.
+// `run.call` and `run.defer` create child runs. An agent can start thousands of them at once, so this file batches them
+// into few requests. Each child has an idempotency key, so a new host that repeats a call finds the same child.
 import { lookUpCalls } from "../cluster/rejections.js";
 import { turn } from "../platform/timers.js";
 
 /**
- * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?:
- *   string, cause?: import("../records/failures.js").Cause }} Child what the cluster says about a call
+ * @typedef {Object} Child what the cluster says about a child run
+ * @property {string} key
+ * @property {boolean} ended
+ * @property {number} [endedAt]
+ * @property {unknown} [value]
+ * @property {string} [error]
+ * @property {string} [runId]
+ * @property {string} [code]
+ * @property {import("../records/failures.js").Cause} [cause]
  * @typedef {{ key: string, json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
  */
 

@@ -1,6 +1,6 @@
-// A claimed run uses one slot of its host's `concurrency`, and one of its `limit` in the cluster. It gives both up
-// while it only waits for children, because these may need the slots. The API calls a slot a place, and a claim calls
-// it a seat.
+// A claimed run uses up to two slots: one of its host's `concurrency` (`claim.seat`), and one of its `limit` in the
+// cluster (the route `/place`). If the run kept them while it waits for children, these might never get a slot, which
+// would be a deadlock. So the run gives both up while it only waits, and takes them again before it continues.
 import { fallback } from "../errors.js";
 import { pause } from "../platform/timers.js";
 
@@ -19,6 +19,7 @@ export class ConcurrencySlot {
     this.#heldRun = heldRun;
   }
 
+  /** Gives up both slots, in the background. */
   leave() {
     const { claim } = this.#heldRun;
     if (this.#isGivenUp || !claim) return;
@@ -47,11 +48,15 @@ export class ConcurrencySlot {
     });
   }
 
+  /** Tries to take a slot of the limit, and reports whether one was free. */
   #takeLimitSlot() {
     return this.#heldRun.request("/place").then(() => true, fallback(false, "not_ready"));
   }
 
-  /** @param {() => Promise<void>} change */
+  /**
+   * Makes a change after the earlier ones. If it fails, the host stops working on the run.
+   * @param {() => Promise<void>} change
+   */
   #inOrder(change) {
     this.#lastChange = this.#lastChange.then(change).catch((error) => this.#heldRun.stop(error));
     return this.#lastChange;

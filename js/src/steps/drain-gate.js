@@ -1,4 +1,5 @@
-// A host that drains lets its running steps finish, and leaves new steps to the next host.
+// A host that drains (shuts down gracefully) lets its running steps finish, and leaves new steps to the next host. But
+// a running step may need a new step to finish, such as one that is nested inside it. This file tells the two apart.
 import { onAbort } from "../platform/abort-signals.js";
 /** @import { HeldRun, Task } from "../types.js" */
 
@@ -11,7 +12,7 @@ export class DrainGate {
   #openSteps;
   #draining;
   /**
-   * The steps between their `begin` and their record.
+   * The steps that were admitted, and have not ended.
    * @type {Set<Task>}
    */
   #running = new Set();
@@ -55,7 +56,9 @@ export class DrainGate {
   }
 
   /**
-   * Reports whether a running step may be waiting for this one.
+   * Reports whether a running step may be waiting for a new one. That is so if the new step is nested inside it, or if
+   * the runtime cannot tell (`doubtful`). It is also so if the running step is a stream that only advances while the
+   * agent reads it (`pulled`), because the reading code may await the new step.
    * @param {Task} task
    */
   #isAwaited({ name, doubtful }) {

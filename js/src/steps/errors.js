@@ -27,14 +27,14 @@ export class StepInterrupted extends StepFailed {
 }
 
 /**
- * What the functions of steps have thrown on this host.
+ * For each failure, what the function of its step has thrown on this host.
  * @type {WeakMap<object, unknown>}
  */
 const thrown = new WeakMap();
 
 /**
- * Attaches what the function of a failed step has thrown, and returns the failure. The agent does not get the thrown
- * value, because other hosts lack it.
+ * Stores what the function of a failed step has thrown, for `thrownIn`, and returns the failure. The thrown value is
+ * not a property of the failure, because the agent must see the same error on other hosts, which lack that value.
  * @param {StepFailed} failure
  * @param {unknown} error
  */
@@ -49,7 +49,7 @@ export function keepThrown(failure, error) {
  */
 export const thrownIn = (error) => (thrown.has(error) ? thrown.get(error) : error?.cause);
 
-/** Ends a step that nobody waits for, because its scope has ended. The caller of the step never sees it. */
+/** Ends a waiting step after the agent or the step that has called it has ended. User code never sees this error. */
 export class Abandoned extends Error {}
 
 /** The text of an error is cut here, so that its record always fits into an append. */
@@ -112,6 +112,7 @@ export function stackOf(error) {
         if (cause !== undefined && chain.size < maxChainLength) chain.add(cause);
     }
   } catch {} // a getter has thrown
-  const share = Math.floor(maxBytes / stacks.length) - causedBy.length; // a long message must not push the causes out
+  // Each stack gets an equal share, so that a long message cannot push the causes out.
+  const share = Math.floor(maxBytes / stacks.length) - causedBy.length;
   return stacks.map((stack) => cut(stack, share)).join(causedBy) || undefined;
 }

@@ -1,6 +1,15 @@
 // The execution of one run with steps on one host. `Steps` connects the parts in this folder: it reads the journal,
 // calls the agent, replays or performs each step, and builds the terminal event.
 //
+// Its life cycle is: `call` (the agent), `ready` (before the first step), `perform` (for each step), and `finish`.
+// The terms of this file:
+// - The *journal* is what earlier hosts have left in the log, and `past` is the index of its step records.
+// - A *scope* is code that calls steps: the agent (the root scope), or the function of one step.
+// - A *task* is one call of a step, with its options. A *note* is something to add to the terminal event.
+// - The *outbox* is the queue of the run's appends.
+// - An *earlier run* has resumed the same interrupt as this run, and did not finish.
+// - `heldRun.test` is set in tests. With `onlyReads`, the host only checks that the agent replays, and writes nothing.
+//
 // Other copies of this package use `Steps` and the objects that it leads to. So their public properties keep their
 // names.
 import { readInput, readRunHistory } from "../cluster/history.js";
@@ -55,9 +64,8 @@ import { summarize } from "./summary.js";
 import { WaitSteps } from "./wait-steps.js";
 import { Waits } from "./waits.js";
 /**
- * @import { Finished, History, HeldRun, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task,
- *   Tenant
- *   } from "../types.js"
+ * @import { Finished, History, HeldRun, Json, Level, Nodes, PlainRunner, Position, RecordContext } from "../types.js"
+ * @import { Summarize, Task, Tenant } from "../types.js"
  */
 
 /**
@@ -109,10 +117,10 @@ export class Steps {
    * @type {Map<Promise<unknown>, string | undefined>}
    */
   #running = new Map();
-  /** Whether the source of the run is a function. */
+  /** Whether the run has an agent function, and not just an iterable of events. */
   hasAgent = false;
   /**
-   * The argument of that function, from its call on.
+   * The `run` argument of the agent, once the agent was called.
    * @type {unknown}
    */
   agentContext;
@@ -121,22 +129,25 @@ export class Steps {
    * @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>}
    */
   scopes = new WeakMap();
-  /** @type {(() => void) | undefined} */
+  /**
+   * Tells async-context.js that this agent uses no steps.
+   * @type {(() => void) | undefined}
+   */
   #unfollow;
   /** @type {Promise<History & { resume?: Json[] }> | undefined} */
   #history;
   /**
-   * If the agent returns the result object of a framework, the function here gives the result of the run.
+   * For each result object of a framework, a function that extracts the run's result, in case the agent returns it.
    * @type {WeakMap<object, () => unknown>}
    */
   answers = new WeakMap();
   /**
-   * The prefix of the scope in which the tool of a call was called, by the id of the call.
+   * For each tool call id, the name prefix of the scope in which its tool was called.
    * @type {Map<string, string>}
    */
   toolPlaces = new Map();
   /**
-   * The models that the run has made histories for.
+   * The models for which the agent has asked for its conversation.
    * @type {Set<string>}
    */
   expectedModels = new Set();
@@ -146,7 +157,7 @@ export class Steps {
    */
   lastChecks = [];
   /**
-   * The durable fetch sets this. It returns the key of `storeOnce` for a call's result.
+   * The durable fetch sets this. It returns the key under which `storeOnce` stores the result of a tool call.
    * @type {(callId: string) => string}
    */
   resultKeyOf = () => "";
@@ -222,10 +233,7 @@ export class Steps {
     return this.#journal.callsWithoutResult;
   }
 
-  /**
-   * Returns the records of the tools that earlier runs have finished after resuming the same interrupt. Only the first
-   * call gets them.
-   */
+  /** Removes and returns the records of the tools that earlier runs have finished. */
   takeEarlierTools() {
     return this.#journal.resumes ? this.#journal.earlier.finishedTools.splice(0) : [];
   }
@@ -257,9 +265,9 @@ export class Steps {
   }
 
   /**
-   * Returns the conversation up to the run's user message, in the form of a provider.
+   * Returns the conversation up to the run's user message, in the format of a model provider.
    * @param {import("../cluster/prompt.js").PromptQuery} query
-   * @param {Json[]} conversation the same as AG-UI messages
+   * @param {Json[]} conversation the same conversation as AG-UI messages
    */
   prompt(query, conversation) {
     return readPrompt(this.#nodes, this.#heldRun, query, conversation);
@@ -314,11 +322,11 @@ export class Steps {
 
   /** The tokens that the run has used so far. */
   get usage() {
-    const noted = this.#root.notes.flatMap(({ usage }) => (usage ? [usage] : []));
-    return reportedUsage([...this.#journal.usage, ...noted]);
+    const fromOldRecords = this.#root.notes.flatMap(({ usage }) => (usage ? [usage] : []));
+    return reportedUsage([...this.#journal.usage, ...fromOldRecords]);
   }
 
-  /** Returns what steps add to the context of an agent. */
+  /** Returns the methods that steps add to the agent's `run` argument: `step`, `tool`, `sleep` and so on. */
   context() {
     const runner = () => {
       const scope = this.scope();
@@ -365,8 +373,8 @@ export class Steps {
   }
 
   /**
-   * Calls the agent. If an earlier host has used steps, it first prepares them. So an agent that kills each of its
-   * hosts is not called for ever.
+   * Calls the agent. If an earlier host has used steps, it awaits `ready` first, which fails a run with too many
+   * takeovers. So an agent that kills each of its hosts is not called for ever.
    * @template Context
    * @param {(context: Context) => unknown} agent
    * @param {() => Context | Promise<Context>} contextOf
@@ -393,7 +401,7 @@ export class Steps {
   /**
    * Returns the summarized conversation. From then on, histories and prompts are summarized, too.
    * @param {Summarize} options
-   * @param {Json[]} [claimed]
+   * @param {Json[]} [claimed] the summarized conversation, if the claim of the run had it
    */
   async summarize(options, claimed) {
     const heldRun = this.#heldRun;
@@ -408,7 +416,7 @@ export class Steps {
   }
 
   /**
-   * Returns a conversation with the results of the tools that an earlier run has begun after a decision.
+   * Returns a conversation to which the results of the tools of earlier runs are added.
    * @param {Json[]} messages up to the run's user message
    */
   async completed(messages) {
@@ -416,19 +424,19 @@ export class Steps {
     const journal = this.#journal;
     if (!this.used) await journal.peek();
     if (!this.#closedReason && (this.used || journal.earlier.results.length > 0)) await this.ready();
-    const owed = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
+    const fromEarlierRuns = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
     // An older version (commit 06136c83) closed such calls by itself. Its model has read that they were interrupted.
     const closed = [...journal.results.values()].filter(
       ({ toolCallId, metadata }) =>
         metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0,
     );
-    return withResults(messages, [...closed, ...owed]);
+    return withResults(messages, [...closed, ...fromEarlierRuns]);
   }
 
   /**
    * Creates the replay order of a scope.
    * @param {Scope} scope
-   * @param {number} entered
+   * @param {number} entered when this host entered the scope, as `performance.now` gives it
    */
   orderOf(scope, entered) {
     const { past, prefix } = scope;
@@ -458,13 +466,13 @@ export class Steps {
     });
   }
 
-  /** Returns the scope of the caller. */
+  /** Returns the scope of the calling code. From then on, the agent counts as one that uses steps. */
   scope() {
     if (!this.#closedReason) void this.ready();
     return currentScope(this) ?? this.#root;
   }
 
-  /** Says that the agent uses steps. It resolves when the first one can begin. */
+  /** Reads the journal, at the first call. It resolves when the first step can begin. */
   ready() {
     if (this.#closedReason) throw this.#heldRun.signal.reason ?? new TypeError(this.#closedReason);
     if (!this.#ready) {
@@ -475,7 +483,8 @@ export class Steps {
   }
 
   /**
-   * If no step may begin in a scope, returns the promise that a call from there gets. Otherwise it returns undefined.
+   * If no step may begin in a scope, returns the promise that such a step gets instead: it rejects, or never settles.
+   * Otherwise it returns undefined.
    * @param {Scope} scope
    */
   refusal(scope) {
@@ -505,7 +514,7 @@ export class Steps {
   }
 
   /**
-   * Keeps the run on this host while the package works for the agent outside steps.
+   * Does work for the agent outside steps. Meanwhile, the host does not release the run as one that only waits.
    * @template T
    * @param {() => Promise<T>} work
    */
@@ -553,6 +562,7 @@ export class Steps {
       const { notes } = this.#root;
       const { test, signal } = this.#heldRun;
       if (!test) await warnOfUnknownCalls(this.#nodes, this.#heldRun, notes, this.#journal.calls);
+      // An approved tool call must have run, or be the subject of a new interrupt.
       if (!test?.onlyReads)
         await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
 
@@ -623,7 +633,7 @@ export class Steps {
   }
 
   /**
-   * Returns the outcome of a step.
+   * Returns the promise that the agent gets for a step. It has the stored outcome, or else the step is performed.
    * @param {Task} task
    * @returns {Promise<any>}
    */
@@ -634,13 +644,14 @@ export class Steps {
     if (refusal) return refusal;
     const stored = this.#isReady && !this.#heldRun.test ? scope.past.recordOf(name) : undefined;
     if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
+    // `late` marks the start record of a step that is called after its scope has thrown.
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
-      const called = { late, ...scope.order.call(name, streams) };
+      const beginFields = { late, ...scope.order.call(name, streams) };
       const record = scope.past.recordOf(name);
       if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
       return this.#openSteps.during(task, () =>
-        record ? this.#storedOutcome(task, record) : this.#performer.perform(task, called),
+        record ? this.#storedOutcome(task, record) : this.#performer.perform(task, beginFields),
       );
     });
     const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
@@ -700,7 +711,7 @@ export class Steps {
   }
 
   /**
-   * Makes the end of the run wait for a promise. It resolves when that has settled.
+   * Makes the end of the run wait for a promise. It returns a promise that resolves when `outcome` has settled.
    * @param {Promise<unknown>} outcome
    * @param {{ scope?: Scope, name?: string }} [step] whose outcome it is
    */
@@ -725,8 +736,8 @@ export class Steps {
   }
 
   /**
-   * Appends events that belong to no step, unless a host has done that with the same key. If the log refuses them, they
-   * are dropped. It returns `stored` if the run has events with this key, or else the code of the refusal, if any.
+   * Appends events that belong to no step, unless a host has done so with the same idempotency key. It returns "stored"
+   * if the run has events with this key. If the log rejects the events, it drops them, and returns the error code.
    * @param {string} key
    * @param {Json[]} events
    * @returns {Promise<string | undefined>}
@@ -747,7 +758,7 @@ export class Steps {
   }
 
   /**
-   * Reports whether a model request has given a call its one result.
+   * Reports whether the durable fetch has stored the result of a tool call already, from a model request that had it.
    * @param {string} callId
    */
   hasResultOfRequest(callId) {
@@ -790,9 +801,9 @@ export class Steps {
   }
 
   /**
-   * Returns what the host stores before it releases the run. After a cancel, the cluster gives results only to the
-   * calls that this run has made. An approved call is from an earlier run, so the host gives results to the calls of
-   * its tools.
+   * Returns what the host stores before it releases the run. After a cancel, these are results for the running tools.
+   * The cluster adds such results only for the tool calls that this run has made, and not for an approved call from the
+   * interrupted run. After a release, it is a record that keeps the next lease from counting as a takeover.
    */
   #lastEvents() {
     const { reason } = this.#heldRun.signal;

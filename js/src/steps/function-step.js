@@ -1,5 +1,8 @@
-// The first decision about each step that the agent calls: whether a stored outcome stands for it, or its function must
-// run. step-runner.js then runs functions, and wait-steps.js performs the steps that only wait.
+// When the agent calls a step, this file decides what happens:
+// - If this run has an outcome for the step, that outcome is replayed.
+// - If an *earlier run* has one, it is copied. An earlier run has resumed the same interrupt, and did not finish.
+// - If a step with `repeat: false` was cut off by a crash, it ends as interrupted.
+// - Otherwise step-runner.js runs its function, or wait-steps.js performs its wait.
 import { firstRunOf } from "../cluster/history.js";
 import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
@@ -10,19 +13,19 @@ import { Abandoned } from "./errors.js";
 /** @import { Awaited } from "./wait-steps.js" */
 
 /**
- * @typedef {Object} Call one call of a step
- * @property {Scope} scope
- * @property {(attempt: Attempt) => unknown} [work]
- * @property {Awaited} [awaited] instead of `work`
- * @property {boolean} repeat
+ * @typedef {Object} Call one call of a step. Together with the step's name and tool call, it is a `Task`
+ * @property {Scope} scope the code that has called it: the agent, or the function of another step
+ * @property {(attempt: Attempt) => unknown} [work] its function
+ * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for
+ * @property {boolean} repeat whether it runs again after a crash has cut it off
  * @property {import("./retry.js").Retry} [retry]
  * @property {number} [timeoutMs] of each attempt
  * @property {AbortSignal} [endsWith] the attempt times out when it aborts
  * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
  * @property {boolean} [streams] code outside it sees its progress
  * @property {() => void} [onAbandoned] says that the step will never return
- * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
- * @property {boolean} [doubtful] it may be inside another step, although its scope is not
+ * @property {boolean} [pulled] it only advances while code outside it reads its stream, and that code can call steps
+ * @property {boolean} [doubtful] the runtime cannot tell whether it was called inside another step
  * @property {string} [callId] of a tool
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
@@ -33,12 +36,11 @@ import { Abandoned } from "./errors.js";
 
 /**
  * @typedef {Object} Start the starting point of a step that has no outcome in this run
- * @property {import("../records/step-history.js").StepHistory} past the step history. If the step continues one of an
- *   earlier
- *   run, it includes the records of that
- * @property {import("./scope.js").Origin} [origin] of that step
- * @property {object} begin the fields of its next `begin`
- * @property {() => Promise<string>} key
+ * @property {import("../records/step-history.js").StepHistory} past the step records, with those that an earlier run
+ *   has for this step
+ * @property {import("./scope.js").Origin} [origin] the run id and the name of the step in that earlier run
+ * @property {object} begin the fields of its next start record
+ * @property {() => Promise<string>} key computes its idempotency key
  */
 
 /** Decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
@@ -54,11 +56,11 @@ export class StepPerformer {
   }
 
   /**
-   * Returns the outcome of a step without a record. It waits until the scope has used its stored results.
+   * Performs a step that has no outcome in this run. It first waits until the scope has replayed its stored results.
    * @param {Task} task
-   * @param {object} called what the step's first `begin` says about the call
+   * @param {object} beginFields the fields of the step's first start record
    */
-  async perform(task, called) {
+  async perform(task, beginFields) {
     const { name, scope, awaited } = task;
     const { drainGate, heldRun, slot, runner, waiter } = this.#parts;
     scope.throwIfStopped();
@@ -69,7 +71,7 @@ export class StepPerformer {
     await slot.take();
     scope.throwIfStopped();
     if (scope.ended === "retried") throw new Abandoned();
-    const start = this.#startOf(task, earlier, called);
+    const start = this.#startOf(task, earlier, beginFields);
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#inheritOutcome(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
@@ -84,6 +86,7 @@ export class StepPerformer {
    * @param {(isFailure: boolean, outcome: unknown) => void} settle
    */
   replay(task, record, settle) {
+    // Consume the earlier run's step for this tool call, as `#earlierStepOf` does when the step is performed.
     if (task.callId !== undefined) this.#parts.journal.earlier.takeTool(task.callId);
     task.scope.order.stored(
       task.name,
@@ -91,7 +94,7 @@ export class StepPerformer {
         let value;
         try {
           task.scope.throwIfStopped();
-          value = this.#skip(task, record);
+          value = this.#restoreOutcome(task, record);
         } catch (error) {
           return settle(true, error);
         }
@@ -102,7 +105,8 @@ export class StepPerformer {
   }
 
   /**
-   * Returns the step of an earlier run that this one continues. Some models use the id of a call again.
+   * Returns the step of an earlier run that this one continues, if any. A tool call that this run has made itself
+   * continues nothing, even if the model has reused the id of an earlier call.
    * @param {Task} task
    */
   #earlierStepOf({ name, callId, scope }) {
@@ -114,12 +118,13 @@ export class StepPerformer {
   }
 
   /**
+   * Returns the records, the origin and the idempotency key with which a step starts.
    * @param {Task} task
    * @param {EarlierStep | undefined} earlier
-   * @param {object} called
+   * @param {object} beginFields
    * @returns {Start}
    */
-  #startOf({ name, scope, callId, repeat }, earlier, called) {
+  #startOf({ name, scope, callId, repeat }, earlier, beginFields) {
     // Only tools and steps with `repeat: false` continue an earlier step. Other steps run again, but keep its key.
     const continued = callId !== undefined || !repeat ? earlier : undefined;
     const outer = scope.outer?.origin;
@@ -128,7 +133,7 @@ export class StepPerformer {
     return {
       past: continued ? scope.past.continuing(name, continued) : scope.past,
       origin,
-      begin: scope.order.hasCall(name) ? {} : called,
+      begin: scope.order.hasCall(name) ? {} : beginFields,
       key: () => digest(`${first.runId}\0${first.name}`),
     };
   }
@@ -142,7 +147,7 @@ export class StepPerformer {
   async #inheritOutcome(task, { begin }, inherited) {
     const record = await storeCopy(this.#parts.outbox, begin, inherited);
     await task.scope.order.live();
-    return this.#skip(task, record);
+    return this.#restoreOutcome(task, record);
   }
 
   /**
@@ -157,15 +162,16 @@ export class StepPerformer {
     if (scope.past.attemptsOf(name) === 0) await outbox.storeBegin(name, begin); // an earlier run has begun it
     const record = await storeInterruption(outbox, { name, call: earlier?.answered ? undefined : call });
     await scope.order.live();
-    return this.#skip(task, record);
+    return this.#restoreOutcome(task, record);
   }
 
   /**
-   * Returns the outcome of a step whose function this host does not call. The notes and the context are as if it had.
+   * Returns or throws the outcome in a record. It also restores what the function has done on its host: its additions
+   * to the terminal event (`notes`), and its changes of the framework's context object.
    * @param {Task} task
    * @param {Finished} record
    */
-  #skip(task, record) {
+  #restoreOutcome(task, record) {
     const { scope, watch } = task;
     const { journal, halt } = this.#parts;
     for (const note of record.notes ?? []) scope.note(note);

@@ -1,4 +1,9 @@
-// The `inbox` step, with which an open run takes the messages of the runs that are queued behind it in its thread.
+// If a user sends messages while a run works, each becomes a run that is queued in the thread. With the step `inbox`,
+// the working run takes those messages, which ends the queued runs.
+//
+// Taking cannot be undone, so a message is taken only if the agent still waits for it. The agent may have aborted the
+// inbox with its signal, or the inbox may have lost a race, which `task.audience` detects. Once `task.isDecided` is
+// set, the result is on its way to the log, and an abort comes too late.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/event-batches.js";
@@ -15,8 +20,11 @@ class NotAwaited extends Error {}
 export class Inbox {
   #heldRun;
   #outbox;
-  /** @type {Promise<unknown>} */
-  #last = Promise.resolve();
+  /**
+   * Resolves when the last call of `take` has ended.
+   * @type {Promise<unknown>}
+   */
+  #queueEnd = Promise.resolve();
 
   /**
    * @param {HeldRun} heldRun
@@ -34,8 +42,8 @@ export class Inbox {
    * @param {Task} task
    */
   take(task) {
-    const inputs = this.#last.then(() => this.#take(task));
-    this.#last = inputs.catch(() => {});
+    const inputs = this.#queueEnd.then(() => this.#take(task));
+    this.#queueEnd = inputs.catch(() => {});
     return inputs;
   }
 
@@ -44,7 +52,7 @@ export class Inbox {
    * @returns {Promise<unknown[] | undefined>}
    */
   async #take(task) {
-    let refused;
+    let rejectedEvents;
     for (;;) {
       const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
@@ -57,18 +65,18 @@ export class Inbox {
       } catch (error) {
         task.isDecided = false;
         if (error instanceof NotAwaited) return undefined;
-        // One of the runs may have been cancelled since the response. So try again, unless the same events were
-        // refused.
-        if (!hasCode(error, "invalid_event") || refused === events.join()) throw error;
-        refused = events.join();
+        // One of the queued runs may have been cancelled since the response. So try again, unless the log has rejected
+        // the same events before.
+        if (!hasCode(error, "invalid_event") || rejectedEvents === events.join()) throw error;
+        rejectedEvents = events.join();
       }
     }
   }
 }
 
 /**
- * Throws if the agent no longer waits for an inbox. The agent first gets time to use the stored results. It may then
- * return, or go on with another winner of a race, and nobody would reply to the messages.
+ * Throws if the agent no longer waits for an inbox. It first lets the agent react to the results of its other steps,
+ * because one of them may win a race against the inbox, or make the agent return.
  * @param {Task} task
  */
 async function throwUnlessAwaited(task) {
@@ -88,8 +96,8 @@ async function throwUnlessAwaited(task) {
 }
 
 /**
- * Rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
- * goes on at the same point on each host.
+ * Returns the outcome of an inbox, but rejects when its signal aborts before it has a result. The rejection does not
+ * wait for the log, so the agent continues at the same point on each host.
  * @param {Task} task
  * @param {AbortSignal} signal
  * @param {Promise<unknown>} outcome
@@ -109,7 +117,8 @@ export function endingWith(task, signal, outcome, waits) {
 }
 
 /**
- * Ends an inbox that an earlier host has aborted, if this host does not do that during its replay.
+ * Rejects for an inbox that was aborted on an earlier host. It waits for the end of the replay first, so that the
+ * agent's own signal can abort the inbox before that.
  * @param {Task} task
  */
 export async function abortedEarlier({ scope }) {

@@ -1,24 +1,26 @@
-// Code can go on calling steps after its run or step has stopped, for example in `catch` and `finally` blocks.
+// Code can continue to call steps after its run or step has stopped, for example in `catch` and `finally` blocks. Such
+// calls are rejected, so that the code unwinds. But a loop that catches all errors would then spin for ever. So after
+// some rounds of rejections, the calls never return.
 import { turn } from "../platform/timers.js";
 
-/** The most consecutive calls that are rejected. That is enough for nested `finally` blocks. */
+/** The most rounds that are rejected. That is enough for nested `finally` blocks. */
 const maxRounds = 20;
-/** The same for the jobs of a queue. A run can have many, and one that never returns would block its queue. */
+/**
+ * The limit for jobs in a queue that runs share. A run can have many, and a job that never returns blocks the queue.
+ */
 const maxJobs = 1000;
 
-/**
- * Handles the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
- * But a loop that catches all errors would never end, so the later calls never return.
- */
+/** Handles the late calls of one scope, which is the agent or the function of a step. */
 export class LateCalls {
   #rounds = 0;
   /**
-   * The calls of parallel branches share a round.
+   * Resolves at the end of the current round. All calls in one turn of the event loop are one round.
    * @type {Promise<unknown> | undefined}
    */
   #round;
 
   /**
+   * Returns the promise for a late call. It rejects with `why`, or never settles.
    * @param {unknown} why
    * @param {boolean} [isJob]
    * @returns {Promise<never>}

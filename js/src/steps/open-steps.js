@@ -1,5 +1,9 @@
 // A run that only waits for a time, a message or a child needs no host. This file decides when a host releases such a
-// run. The cluster wakes the run when a wait is over.
+// run. The cluster wakes the run when a wait is over, and a host then replays its steps.
+//
+// Each open step is busy, replaying or waiting. After each change, `review` checks whether all of them wait. A replay
+// has a cost, and the agent may be in code outside steps, so the host releases the run only for a long wait, and only
+// some time after the last result.
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -14,8 +18,8 @@ const shortMs = 5000;
 /** For this time after a result, the agent may be in code outside steps, or about to return. */
 const afterResultMs = 1000;
 /**
- * If the replay had more steps, a run stays on its host while it waits for children. Otherwise each child would cost
- * such a replay.
+ * If the replay had more steps than this, a run stays on its host for a while when it waits for children. Otherwise
+ * each child would cost such a replay.
  */
 const fewSteps = 50;
 /** The cluster accepts a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
@@ -40,11 +44,11 @@ export class OpenSteps {
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */
   #isBlockedByDrain = false;
-  /** The loops of frameworks that run. They do work between their steps. */
+  /** The number of running agent loops of frameworks. They work between their steps, so they keep the run here. */
   #loops = 0;
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
-  /** When the agent last got a result, or began to listen. */
+  /** When the agent last got a result, or began to wait for an inbox with a signal. */
   #progressAt = -Infinity;
   /** The number of steps that earlier hosts have called. */
   replayedSteps = 0;
@@ -158,7 +162,7 @@ export class OpenSteps {
       });
   }
 
-  /** Reports whether each function that runs has a wait inside it. */
+  /** Reports whether the run only waits. A busy step counts as waiting if it has a waiting step inside it. */
   #onlyWaits() {
     if (this.replaying.size > 0) return false;
     if (this.#busy.size === 0) return this.#waits.size > 0 || this.#isBlockedByDrain;
@@ -175,28 +179,32 @@ export class OpenSteps {
     const { claim } = this.#heldRun;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - this.#heldRun.clock.now() > shortMs;
-    const { aborted: drains } = this.#draining;
+    const isDraining = this.#draining.aborted;
     const hasChildren = waits.some(({ call }) => call);
     // If only inboxes with signals are open, code outside steps may be about to abort them.
-    const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal);
+    const onlyAbortableInboxes = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal);
+    // How long the run stays on this host after its last progress.
     let stayMs = 0;
-    if (onlyListens) stayMs = shortMs;
-    else if (hasChildren && !drains && this.replayedSteps > fewSteps) stayMs = claim?.stayMs ?? 0;
-    const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
+    if (onlyAbortableInboxes) stayMs = shortMs;
+    else if (hasChildren && !isDraining && this.replayedSteps > fewSteps) stayMs = claim?.stayMs ?? 0;
+    const releaseInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
+    // Only a claimed run is woken by the cluster. An inbox that has lost a race (`unheard`) is no reason to release it.
     const canSleep =
       claim !== undefined &&
       this.#busy.size + this.#loops === 0 &&
       !this.#isBlockedByDrain &&
       !waits.every(({ unheard }) => unheard);
-    if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
-      if (onlyListens)
+    if (canSleep && releaseInMs <= 0 && (isLong || isDraining)) {
+      if (onlyAbortableInboxes)
         warnOnce(
           "a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step",
         );
       return this.#release("the run waits", this.#wakeFor(waits, until));
     }
-    if (drains && [...this.#busy].every(({ repeat }) => repeat && isLong)) return this.#release("the client drains");
-    if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), settlesInMs);
+    // A drain also gives up the steps around a long wait, if the next host may run them again.
+    if (isDraining && [...this.#busy].every(({ repeat }) => repeat && isLong))
+      return this.#release("the client drains");
+    if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), releaseInMs);
     if (hasChildren) this.#slot.leave();
   }
 

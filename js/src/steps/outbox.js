@@ -1,5 +1,9 @@
-// The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. To save
-// appends, it joins text deltas, and lets the start record of a step wait for the next append.
+// The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. It has
+// three ways to write, which save as many appends as they can:
+// - `stream` and `streamText` write *live events* in the background. Those that queue up share an append, and text
+//   deltas are merged. An append with only text is also *paced*: it waits for a ticket, in a queue that runs share.
+// - `defer` lets the start record of a step (`begin`) wait for the next append.
+// - `store` writes events atomically in one append, such as the outcome of a step.
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
 import { splitIntoBatches, checkOneAppend, serializeEvent } from "../lease/event-batches.js";
@@ -24,15 +28,18 @@ const maxDeltaChars = 100_000;
 /** Writes the events of all steps of a run in order. Live events that wait together share an append. */
 export class Outbox {
   #heldRun;
-  /** @type {Promise<unknown>} */
-  #last = Promise.resolve();
+  /**
+   * Resolves when the last append in the queue has ended.
+   * @type {Promise<unknown>}
+   */
+  #queueEnd = Promise.resolve();
   /**
    * The live events of the last append in the queue, until that append begins.
    * @type {LiveEvent[] | undefined}
    */
   #waiting;
   /**
-   * The ticket for the pacing of appends. It is set while `#waiting` has only text, and nobody waits for it.
+   * The pacing ticket of `#waiting`. It is set while that has only text, and nobody waits for its append.
    * @type {import("../cluster/append-pacing.js").Ticket | undefined}
    */
   #ticket;
@@ -50,7 +57,7 @@ export class Outbox {
    * @type {Timer | undefined}
    */
   #timer;
-  /** The number of deferred records that have joined the queue, and are not in the log. */
+  /** The number of start records that have left `#deferred`, and are not in the log yet. */
   #beginsInFlight = 0;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
@@ -89,6 +96,7 @@ export class Outbox {
     if (this.#timer === undefined) this.#timer = setTimeout(this.#streamOverdue, deferMs);
   }
 
+  /** Sends the deferred start records if the oldest has waited for `deferMs`. Otherwise it sets the timer again. */
   #streamOverdue = () => {
     this.#timer = undefined;
     if (this.#deferred.length === 0 || this.#heldRun.signal.aborted) return;
@@ -97,11 +105,11 @@ export class Outbox {
     else this.#streamDeferred();
   };
 
-  /** Returns the start records that a host has not sent when it stops, unless earlier ones may be missing. */
+  /** Returns the deferred start records, for the last append of a host. It returns none if that could leave a gap. */
   takeUnsent() {
-    const isWhole = this.#beginsInFlight === 0;
+    const hasNoGap = this.#beginsInFlight === 0;
     const begins = this.#takeDeferred();
-    return isWhole && fitTogether(begins) ? begins : [];
+    return hasNoGap && fitTogether(begins) ? begins : [];
   }
 
   /**
@@ -144,7 +152,10 @@ export class Outbox {
     return this.#deferred.splice(0);
   }
 
-  /** @param {string[]} begins */
+  /**
+   * Wraps start records as live events. Each has its own source, so a rejection drops no other event.
+   * @param {string[]} begins
+   */
   #asLive(begins) {
     const onStored = () => {
       this.#beginsInFlight--;
@@ -152,7 +163,10 @@ export class Outbox {
     return begins.map((event) => ({ event, source: {}, isBegin: true, onStored }));
   }
 
-  /** @param {LiveEvent} live */
+  /**
+   * Adds a live event to the append that waits, or queues a new append.
+   * @param {LiveEvent} live
+   */
   #enqueue(live) {
     const isText = typeof live.event !== "string";
     if (!isText) this.#stopPacing();
@@ -161,7 +175,7 @@ export class Outbox {
       return;
     }
     const waiting = [live];
-    const ticket = isText ? {} : undefined;
+    const ticket = isText ? {} : undefined; // the pacer fills it in
     this.#waiting = waiting;
     this.#ticket = ticket;
     void this.#inOrder(async () => {
@@ -193,7 +207,7 @@ export class Outbox {
     const source = {};
     let stored = false;
     this.stream({ event: checkOneAppend([event])[0], source, onStored: () => (stored = true) });
-    await this.#last;
+    await this.#queueEnd;
     if (!stored) throw source.refused ?? this.#heldRun.signal.reason;
   }
 
@@ -207,12 +221,14 @@ export class Outbox {
     this.#waiting = undefined;
     return this.#inOrder(async () => {
       try {
-        const own = checkOneAppend(events());
-        if (begins.length > 0 && !fitTogether([...begins, ...own])) await this.#send(this.#asLive(begins.splice(0)));
-        await this.#heldRun.appendWhole([...begins, ...own]);
+        const checkedEvents = checkOneAppend(events());
+        if (begins.length > 0 && !fitTogether([...begins, ...checkedEvents]))
+          await this.#send(this.#asLive(begins.splice(0)));
+        await this.#heldRun.appendWhole([...begins, ...checkedEvents]);
         this.#beginsInFlight -= begins.length;
       } catch (error) {
-        if (!this.#heldRun.signal.aborted) await this.#send(this.#asLive(begins)); // the steps have begun all the same
+        // The steps have begun all the same, so send their start records alone.
+        if (!this.#heldRun.signal.aborted) await this.#send(this.#asLive(begins));
         throw error;
       }
     });
@@ -233,13 +249,13 @@ export class Outbox {
   drained() {
     this.#streamDeferred();
     this.#stopPacing();
-    return this.#last;
+    return this.#queueEnd;
   }
 
   /** @param {() => Promise<void>} work */
   #inOrder(work) {
-    const done = this.#last.then(work);
-    this.#last = done.catch(() => {}); // a refusal reaches its step, and any other error stops the held run
+    const done = this.#queueEnd.then(work);
+    this.#queueEnd = done.catch(() => {}); // a refusal reaches its step, and any other error stops the held run
     return done;
   }
 
@@ -262,7 +278,8 @@ export class Outbox {
         for (const { onStored } of rest.splice(0, batch.length)) onStored?.();
       } catch (error) {
         if (!isRefusedEvent(error)) throw error;
-        // A proxy names no event. A start record is small, so it is the last one to blame.
+        // A proxy does not say which event it rejects. Blame the first that is not a start record, because those are
+        // small.
         const index = error.problem?.index ?? rest.slice(0, batch.length).findIndex(({ isBegin }) => !isBegin);
         rest[Math.max(index, 0)].source.refused = error;
       }

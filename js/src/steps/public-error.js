@@ -1,9 +1,10 @@
-// Readers of a run do not get the text of an exception, because it can be private. A PublicError is the exception to
-// that.
+// Readers of a run do not get the text of an exception, because it can be private. An agent throws a PublicError to
+// give them a code and a message.
 import { optionError } from "../options/value-checks.js";
 
 /**
- * The property of an error that has its public `code` and `message`. A bundler can make several copies of this package.
+ * The property of an error that has its public `code` and `message`. It is checked instead of `instanceof`, because a
+ * bundler can make several copies of this package.
  */
 export const publicText = Symbol.for("runlog.publicText");
 
@@ -23,7 +24,7 @@ export class PublicError extends Error {
       throw optionError("the message of a PublicError", "a text for the user", message);
     super(message, options);
     this.code = code;
-    // A library can add private details to `message`.
+    // Keep a copy, because a library can add private details to `message` later.
     Object.defineProperty(this, publicText, { value: { code, message } });
   }
 }

@@ -9,7 +9,7 @@ const longestMs = 3_600_000;
 /**
  * Reports whether a step gets another attempt. If `when` throws, it gets none.
  * @param {Retry} retry
- * @param {number} failures the one with this error included
+ * @param {number} failures the number of failed attempts, including this one
  * @param {unknown} error
  */
 export async function triesAgain({ attempts, when }, failures, error) {
@@ -24,7 +24,7 @@ export async function triesAgain({ attempts, when }, failures, error) {
 /**
  * Returns how long a step waits for its next attempt, in milliseconds.
  * @param {Retry} retry
- * @param {number} failures the one with this error included
+ * @param {number} failures the number of failed attempts, including this one
  * @param {any} error
  */
 export function delayOf({ delayMs }, failures, error) {

@@ -1,5 +1,10 @@
 // Steps can be nested. A scope is the code that calls steps: the agent, or the function of one step. A step's full name
-// has the names of the steps around it, and counts the uses of each name, as in `order#1/charge#2`.
+// has the names of the steps around it, and counts the uses of each name, as in `order#1/charge#2`. A new host finds
+// the stored result of a step by that name.
+//
+// A `Scope` gives out these names, and passes each step on to `Steps`, the execution of the whole run. In a runtime
+// without AsyncLocalStorage, a call of `run.step` after an `await` may come from inside any running step. Such a call
+// is *doubtful*: it counts for the agent's scope, and its name may be used only once.
 import { turn } from "../platform/timers.js";
 import { enter } from "../runtime/async-context.js";
 import { Races } from "../runtime/promise-races.js";
@@ -32,9 +37,9 @@ export function scopeOf(run) {
  * @property {string} name the numbered name
  * @property {import("../records/step-history.js").StepHistory} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
- * @property {Watch} [watch]
+ * @property {Watch} [watch] tracks the changes of a framework's context object
  * @property {boolean} [isModelCall] an adapter calls a model in it
- * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
+ * @typedef {{ runId: string, name: string }} Origin where a step first began. Its idempotency key comes from there
  * @typedef {Partial<Pick<Task, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" | "doubtful" |
  *   "watch">>} Options of a step
  */
@@ -42,18 +47,21 @@ export function scopeOf(run) {
 /**
  * The agent, or the function of one step. It numbers the names of the steps directly inside it.
  *
- * Most steps have no steps inside them, so a scope makes its collections at their first use. Its entry in a WeakMap
- * keeps it until the next full garbage collection.
+ * Most steps have no steps inside them, so a scope allocates its collections lazily. That matters because its entry in
+ * the WeakMap `Steps.scopes` keeps it in memory until the next full garbage collection.
  */
 export class Scope {
   #steps;
   #entered = performance.now();
   /** @type {import("../records/replay-order.js").ReplayOrder | undefined} */
   #order;
-  /** @type {Map<string, number> | undefined} */
+  /**
+   * How often each step name was used.
+   * @type {Map<string, number> | undefined}
+   */
   #counts;
   /**
-   * Names that may have been used inside a step, although this scope has counted them.
+   * The names of doubtful calls.
    * @type {Set<string> | undefined}
    */
   #ambiguousNames;
@@ -96,6 +104,7 @@ export class Scope {
     this.signal = signal;
     this.#steps = steps;
     this.outer = outer;
+    /** Stands for this scope in the async context, without keeping the run in memory. */
     this.mark = { run: steps.remains };
     steps.scopes.set(this.mark, this);
     /** What the names of the steps in this scope begin with. */
@@ -107,12 +116,15 @@ export class Scope {
     return this.outer?.past ?? this.#steps.past;
   }
 
-  /** @returns {import("./approved-call-lock.js").ApprovedCallLock} */
+  /**
+   * The outcomes of the approved tool calls that the run has executed.
+   * @returns {import("./approved-call-lock.js").ApprovedCallLock}
+   */
   get executions() {
     return this.#steps.executions;
   }
 
-  /** The order of the steps in this scope. It is known when `ready` has resolved. */
+  /** Makes the steps of this scope return in their recorded order. Use it only after `ready` has resolved. */
   get order() {
     return (this.#order ??= this.#steps.orderOf(this, this.#entered));
   }
@@ -126,11 +138,12 @@ export class Scope {
     return Boolean(this.#running?.size);
   }
 
+  /** Detects whether an inbox of this scope has lost a race. */
   get races() {
     return (this.#races ??= new Races());
   }
 
-  /** Whether an earlier host came further in this scope than this one is. */
+  /** Whether this host has not yet repeated all that an earlier host has done in this scope. */
   get isReplaying() {
     return this.#order?.isBehind ?? this.past.recordsIn(this.prefix).length > 0;
   }
@@ -163,11 +176,13 @@ export class Scope {
   }
 
   /**
+   * Runs a function as a step.
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
    * @param {Options & Pick<Task, "streams" | "pulled" | "callId" | "recall" | "usageOf" | "onAbandoned">} [options]
-   * `callId`: it is the tool of this call, but stores no result for it. `recall` is called only on a later host
+   *   `callId`: the step executes this tool call, but stores no TOOL_CALL_RESULT. `recall` is called only on a later
+   *   host
    * @returns {Promise<T>}
    */
   step(name, work, options = {}) {
@@ -183,7 +198,7 @@ export class Scope {
   }
 
   /**
-   * A step whose outcome is also the result of a call.
+   * Runs a function as a step whose outcome is also stored as the result of a tool call.
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
@@ -192,6 +207,7 @@ export class Scope {
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
     this.#steps.toolPlaces.set(callId, this.prefix);
+    // A tool call gets only one result. The durable fetch may have stored it already.
     const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
     const outcome = this.#steps.perform({
       scope: this,
@@ -204,12 +220,13 @@ export class Scope {
       call,
       ...options,
     });
+    // A tool call from another run is an approved one. Keep its outcome, so that no later loop executes it again.
     if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
 
   /**
-   * A step without a function.
+   * Runs a step without a function, which waits for a time, a message or a child.
    * @param {string} name
    * @param {import("./wait-steps.js").Awaited} awaited
    * @param {boolean} [doubtful]
@@ -225,7 +242,8 @@ export class Scope {
   }
 
   /**
-   * Reports whether a step of this scope stops waiting. Only an agent that has returned still waits for retries.
+   * Reports whether a waiting step is given up, because the code of this scope has ended. The one exception is a step
+   * that waits for its next attempt after the agent has returned.
    * @param {Task} task
    */
   abandons({ awaited }) {
@@ -240,7 +258,7 @@ export class Scope {
     while (this.running.size + this.replaying.size > 0) await Promise.all([...this.running, this.replaying.zero()]);
   }
 
-  /** Ends this scope before a retry. It resolves when its steps have ended, and takes their notes back. */
+  /** Ends this scope before a retry. It waits for its steps, and removes their notes from the scopes around it. */
   async retract() {
     this.ended = "retried";
     await this.stepsEnded();
@@ -263,8 +281,8 @@ export class Scope {
   }
 
   /**
-   * Reports whether this scope takes the new path of a change in the code. It does not if an earlier host has called
-   * further steps without calling `changed`.
+   * Implements `run.changed`: reports whether this scope takes the new path of a change in the code. It takes the old
+   * path if an earlier host has come past this point without calling `changed`. The new path is stored as a step.
    * @param {string} change
    */
   changed(change) {
@@ -275,8 +293,9 @@ export class Scope {
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
     const decide = () => {
       if (isNew()) return store();
-      // If a recorded call is due, a parallel branch can still make it in this turn. For a later call, waiting would
-      // let other results overtake this one.
+      // If the replay waits for a recorded call, a parallel branch may still make that call in this turn of the event
+      // loop, so check again after it. Otherwise decide at once, because waiting would let other results overtake this
+      // one.
       if (!this.order.isCallDue) return false;
       return turn().then(() => (isNew() ? store() : false));
     };
@@ -307,7 +326,7 @@ export class Scope {
   }
 
   /**
-   * Gives a context the changes of the tools that an earlier run has finished after a decision.
+   * Applies the context changes of the tools that an earlier run has finished, when it resumed the same interrupt.
    * @param {ChangeTracker} context
    */
   restoreEarlier(context) {
@@ -417,7 +436,7 @@ export class Scope {
 }
 
 /**
- * Returns a name without the characters that structure the names in records.
+ * Percent-encodes `%`, `/` and `#`, which have a meaning in the full name of a step.
  * @param {string} name
  */
 export const escaped = (name) => (/[%/#]/.test(name) ? name.replace(/[%/#]/g, encodeURIComponent) : name);

@@ -1,4 +1,5 @@
-// A run that wakes replays all its steps, so a very long run becomes slow. The host warns of that.
+// A host releases a run that only waits. When the wait is over, a host calls the agent again, and replays all its
+// steps. So a very long run becomes slow, and this file warns of that.
 
 /** A host warns of a replay that takes longer. */
 const slowMs = 1000;

@@ -1,4 +1,10 @@
-// Runs the function of a step: its start record, its attempts with their timeouts and retries, and its outcome.
+// Runs the function of a step that has no outcome yet. Each attempt, which is one call of the function, goes like this:
+// 1. Write a start record (`begin`). Usually the function need not wait for that append.
+// 2. Call the function in a new scope, which numbers the steps inside it, and with its timeout.
+// 3. Store the value, the error, or a `retry` record with the time of the next attempt.
+// 4. Wait until the results that were stored before have reached the agent (`order.live`), and return the outcome.
+//
+// A `Task` is the step with its options, and the outbox is the queue of the run's appends.
 import { timeoutCode } from "../events.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorOf } from "../records/failures.js";
@@ -15,11 +21,14 @@ import { Scope } from "./scope.js";
  * @typedef {Object} AttemptState one attempt, with all that belongs to it
  * @property {Task} task
  * @property {Attempt} attempt
- * @property {Scope} inner
+ * @property {Scope} inner the scope of the step's function
  * @property {StepTimeout} [timeout]
  * @property {number} failures of the attempts before it
- * @property {Finished["context"]} [context] what it has changed
- * @typedef {{ value?: unknown, retry?: { until: number, hasSteps: boolean } }} End
+ * @property {Finished["context"]} [context] what it has changed in the context object of a framework
+ * @typedef {Object} End how an attempt has ended, unless it throws
+ * @property {unknown} [value]
+ * @property {{ until: number, hasSteps: boolean }} [retry] when the next attempt begins, and whether this one had inner
+ *   steps
  */
 
 /** The log may refuse the start record of a step with a longer name. */
@@ -28,18 +37,19 @@ export const longNameChars = 10_000;
 /** Calls the functions of steps, and stores how each attempt ends. */
 export class StepRunner {
   #parts;
+  /** Counts the attempts of all steps, to give each a unique id. */
   #attempts = 0;
-  /** The number of attempts that wait for their function. */
+  /** The number of attempts in progress. Unlike `functions`, it omits a function whose signal has aborted. */
   working = 0;
   /** The functions that have not returned, also after their signal has aborted. */
   functions = new WaitGroup();
   /**
-   * The ids of the calls whose tools run, or ran when the work was stopped.
+   * The ids of the tool calls whose tools run, or ran when the host stopped.
    * @type {Set<string>}
    */
   calls = new Set();
   /**
-   * The attempts that run, or ran when the work was stopped.
+   * The attempts that run, or ran when the host stopped. No record has their token usage.
    * @type {Set<Attempt>}
    */
   unrecorded = new Set();
@@ -76,6 +86,7 @@ export class StepRunner {
       });
       if (!end.retry) return end.value;
       until = end.retry.until;
+      // The next attempt must see the inner steps that this one has stored.
       if (end.retry.hasSteps) past = past.renewed(await journal.readAgain());
       attempt++;
       failures++;
@@ -84,7 +95,7 @@ export class StepRunner {
   }
 
   /**
-   * Waits for the time of the next attempt.
+   * Waits for the time of the next attempt. The signal `hurriesWith` ends the delay early.
    * @param {Task} task
    * @param {number} until
    */
@@ -104,13 +115,15 @@ export class StepRunner {
     const { heldRun, journal, outbox } = this.#parts;
     if (!repeat || !heldRun.isConfirmed || name.length > longNameChars || scope.order.replies.actsOnReply(name))
       return true;
-    // If the interrupt opens again, the next run learns from these records what has begun, and with which keys.
+    // If this run fails and its interrupt reopens, the next run needs the record to know that the step has begun.
     if (journal.mayResume || (callId !== undefined && !journal.calls.has(callId))) return true;
-    // The record lets `attempt` grow even if the step kills each of its hosts.
+    // After a failure or a takeover, store the record first. So `attempt` grows even if the step kills each of its
+    // hosts.
     return attempt > 1 || (heldRun.leases > 1 && !outbox.hasBegun);
   }
 
   /**
+   * Creates the scope, the timeout and the `Attempt` for one call of the function.
    * @param {Task} task
    * @param {import("./scope.js").Outer} outer
    * @param {{ key: string, number: number, failures: number }} facts
@@ -136,6 +149,7 @@ export class StepRunner {
   }
 
   /**
+   * Calls the function once, and stores how that ends.
    * @param {AttemptState} state
    * @returns {Promise<End>}
    */
@@ -154,7 +168,7 @@ export class StepRunner {
   }
 
   /**
-   * Calls the function. It does not wait for one whose signal has aborted.
+   * Calls the function, and keeps the counters of this class. It rejects at once when the attempt's signal aborts.
    * @param {AttemptState} state
    */
   async #work(state) {
@@ -171,7 +185,9 @@ export class StepRunner {
     if (call) this.calls.add(call.id);
     try {
       timeout?.start();
-      const value = await inner.run(() => steps.spans.inAttempt(name, () => this.#call(() => work?.(attempt))));
+      const value = await inner.run(() =>
+        steps.spans.inAttempt(name, () => this.#countWhileRunning(() => work?.(attempt))),
+      );
       timeout?.stop();
       steps.end(inner, "returned");
       if (inner.hasSteps) await inner.order.replayed();
@@ -189,8 +205,11 @@ export class StepRunner {
     }
   }
 
-  /** @param {() => unknown} work */
-  async #call(work) {
+  /**
+   * Counts a function in `functions` until it really returns.
+   * @param {() => unknown} work
+   */
+  async #countWhileRunning(work) {
     this.functions.up();
     try {
       return await work();
@@ -221,17 +240,19 @@ export class StepRunner {
 
   /**
    * Ends an attempt without an outcome, because the work around it has stopped.
-   * @param {AttemptState} one
+   * @param {AttemptState} state
    * @returns {Promise<never>}
    */
   async #cutOff({ task, attempt }) {
     const { heldRun, outbox } = this.#parts;
-    if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt); // no takeover will withdraw its text
+    // If this host keeps the run, no takeover will withdraw the attempt's text, so do it here.
+    if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt);
     throw task.scope.stopReason;
   }
 
   /**
-   * @param {AttemptState} one
+   * Stores a failed attempt that gets another one, after its inner steps have ended.
+   * @param {AttemptState} state
    * @param {unknown} error
    */
   async #retry({ task, attempt, inner, timeout, failures }, error) {
@@ -257,7 +278,10 @@ export class StepRunner {
   }
 }
 
-/** @param {AttemptState} one */
+/**
+ * Returns what step-outcome.js needs to store the outcome of an attempt.
+ * @param {AttemptState} state
+ */
 const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({
   name,
   call,
@@ -270,8 +294,8 @@ const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, cont
 /**
  * Reports whether a failed attempt gets another one. A function that has returned gets none, because it has had its
  * effect even if its value cannot be stored. The step around it gets none either: it would only get the same failure
- * again.
- * @param {AttemptState} one
+ * again. Nor does an attempt that has raised an interrupt.
+ * @param {AttemptState} state
  * @param {unknown} error
  */
 const mayRetry = ({ task: { retry }, inner, failures }, error) =>

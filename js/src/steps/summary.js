@@ -1,5 +1,6 @@
-// The steps that shorten a long conversation before its agent starts. The node says when one is due, and what it
-// covers.
+// With the option `summarize`, a host replaces the older messages of a long conversation with a summary, before the
+// agent starts. The node says when a summary is due, and which messages it covers. The user's function `write` makes
+// the text. Each summary is a step (`%summary#1`, `%summary#2`, …), so that a new host does not write it again.
 import { readSummarized } from "../cluster/history.js";
 import { summaryType } from "../events.js";
 /** @import { Attempt, HeldRun, Json, Nodes, Steps, Summarize } from "../types.js" */
@@ -13,7 +14,7 @@ const prefix = "%summary#";
 export const isOfSummary = (name) => name.startsWith(prefix);
 
 /**
- * Repeats the summaries of earlier hosts, writes those that are due, and returns the short conversation.
+ * Replays the summary steps of earlier hosts, writes the summaries that are due, and returns the short conversation.
  * @param {{ steps: Steps, nodes: Nodes, heldRun: HeldRun, resumes: boolean }} run whose steps are ready
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
@@ -22,6 +23,7 @@ export async function summarize({ steps, nodes, heldRun, resumes }, { aboveChars
   const scope = steps.scope();
   const begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
   const limits = { aboveChars, keepChars };
+  // No new summary begins in a run that resumes an interrupt, or after the agent has begun its own steps.
   const mayBegin = !resumes && begun.every(isOfSummary);
   /** @type {import("../cluster/history.js").StoredSummary | undefined} */
   let newest;
@@ -38,7 +40,7 @@ export async function summarize({ steps, nodes, heldRun, resumes }, { aboveChars
     }
     const work = async (/** @type {Attempt} */ { step }) => {
       due ??= (await readSummarized(nodes, heldRun, newest, limits)).nextSummary;
-      if (!due) return null; // a host with a lower limit has begun this step
+      if (!due) return null; // an earlier host with a lower limit began this step, but none is due here
       const text = await write(/** @type {any[]} */ (due.messages), step);
       const messageId = crypto.randomUUID();
       if (typeof text !== "string" || text.trim() === "")

@@ -1,4 +1,8 @@
-// The steps that have no function, and only wait for a time, a message or a child. waits.js ends their waits.
+// Performs the steps that have no function: `sleep` waits for a time, `inbox` for user messages, and `call` for a child
+// run. `defer` only creates a child. Each of them writes a start record, waits, and stores its outcome. The start
+// record has the deadline, so a new host does not begin the wait anew.
+//
+// The timers and the polling are in waits.js. `scope.order.live()` makes results reach the agent in their stored order.
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
@@ -17,8 +21,13 @@ import { endOf } from "./waits.js";
  * @property {boolean} [inbox]
  * @property {AbortSignal} [signal] ends an inbox
  * @property {Child} [call]
- * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?:
- *   string[] } }} Child
+ * @typedef {Object} Child the input and the options of a child run
+ * @property {object} [input]
+ * @property {string} [agent]
+ * @property {object} [limit]
+ * @property {object} [metadata]
+ * @property {number} [timeoutMs]
+ * @property {{ on?: string[] }} [defer]
  */
 
 /** Performs `sleep`, `inbox`, `call` and `defer`. */
@@ -45,11 +54,11 @@ export class WaitSteps {
     const { name, scope } = task;
     const { heldRun, outbox, waits } = this.#parts;
     const { clock } = heldRun;
-    const stored = scope.past.untilOf(name, clock);
-    const until = stored ?? awaited.until;
-    const time = until === Infinity ? undefined : until;
-    const fields = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
-    const hasBeginRecord = scope.order.hasCall(name) && time === stored;
+    const storedUntil = scope.past.untilOf(name, clock);
+    const until = storedUntil ?? awaited.until;
+    const finiteUntil = until === Infinity ? undefined : until;
+    const fields = finiteUntil === undefined ? begin : { ...begin, until: finiteUntil, clock: clock.stamp };
+    const hasBeginRecord = scope.order.hasCall(name) && finiteUntil === storedUntil;
     const begun = hasBeginRecord ? undefined : outbox.join(outbox.beginEvent(name, fields));
     try {
       if (call) return await this.#call(task, call, key(), begun);
@@ -58,6 +67,7 @@ export class WaitSteps {
       await waits.wait(task, { until });
       return await this.#store(task, { value: null });
     } catch (error) {
+      // A rejected event, or an option of a child that the cluster is too old for, fails only this step.
       if (!isRefusedEvent(error) && !(call && hasCode(error, "upgrade_pending"))) throw error;
       const record = await storeError(outbox, task, undefined, error);
       await scope.order.live();
@@ -66,7 +76,7 @@ export class WaitSteps {
   }
 
   /**
-   * Rejects if a node would not know an option of a child.
+   * Rejects if the cluster is too old for an option of a child.
    * @param {Child} call
    */
   #needLevel({ defer, timeoutMs, metadata }) {
@@ -86,8 +96,8 @@ export class WaitSteps {
   async #call(task, call, keyPromise, begun) {
     const { heldRun, journal, tenant, waits } = this.#parts;
     const { clock } = heldRun;
-    // A deferred child need not wait for the start record: it does nothing yet, and a new host has the same key. Only
-    // the run after a reopened interrupt takes the key from the record.
+    // A deferred child can be created before the start record is stored: it does nothing yet, and a new host computes
+    // the same idempotency key. But a run that resumes the same interrupt again needs the record to find that key.
     const needsBegin = !call.defer || journal.mayResume || task.name.length > longNameChars;
     const starting = Promise.all([keyPromise, needsBegin && begun, this.#needLevel(call)]).then(([key]) => {
       task.scope.throwIfStopped();
@@ -99,6 +109,7 @@ export class WaitSteps {
         task,
         typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null },
       );
+    // If the child had ended already, the wait is over at once.
     const { child = started } = await waits.wait(
       task,
       { call: started.key },
@@ -118,6 +129,7 @@ export class WaitSteps {
    */
   async #readInbox(task, until) {
     const { outbox, waits } = this.#parts;
+    // For an inbox without a signal, `audience` tracks whether the agent still waits, or the inbox has lost a race.
     const { audience } = task;
     const signal = task.awaited?.signal;
     while (!signal?.aborted) {
@@ -145,6 +157,7 @@ export class WaitSteps {
   }
 
   /**
+   * Stores the outcome of a step, and returns its record when the agent may get it.
    * @param {Task} task
    * @param {Omit<Finished, "step">} outcome
    */

@@ -1,5 +1,9 @@
-// While a run stays on its host, the host itself ends its waits: times with a timer, and messages and children with a
-// long poll.
+// A step can wait for a time, for a user message in the inbox, or for the end of a child run. While the run stays on
+// its host, this file ends those waits: times with one timer, and messages and children with one long poll.
+//
+// Several waits can be over at once, for example when a run wakes. The agent may race them, so they resolve in the
+// order in which they really ended. A *watched* wait is one for a message or a child, which only the cluster can
+// report.
 import { pause, turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
 /** @import { Clock, HeldRun, Task, Timer } from "../types.js" */
@@ -11,7 +15,8 @@ import { Abandoned } from "./errors.js";
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
  * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
- * @typedef {{ at: number, message?: boolean, child?: Child }} End when and why a wait has ended
+ * @typedef {{ at: number, message?: boolean, child?: Child }} End when and why a wait has ended. An `at` of 0 sorts
+ *   first
  * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait
  */
 
@@ -30,12 +35,14 @@ export class Waits {
   /** @type {Set<OpenWait>} */
   #open = new Set();
   /**
-   * The waits that are over, until their steps go on.
+   * The waits that are over, and that `#handOver` has not resolved yet.
    * @type {Array<OpenWait & { end: End }>}
    */
   #over = [];
-  /** The open requests that `look` has got. */
-  /** @type {Set<Promise<unknown>>} */
+  /**
+   * The open requests that check whether a wait is over. See `look`.
+   * @type {Set<Promise<unknown>>}
+   */
   #checks = new Set();
   /** @type {Timer | undefined} */
   #timer;
@@ -136,7 +143,7 @@ export class Waits {
     if (this.#over.length === 1) void this.#handOver();
   }
 
-  /** Lets the steps go on whose waits are over, in the order in which the waits have ended. */
+  /** Resolves the waits that are over, in the order in which they have ended. */
   async #handOver() {
     await turn();
     await Promise.allSettled(this.#checks);
@@ -149,7 +156,9 @@ export class Waits {
     }
   }
 
-  /** Checks for messages and children before a time wins against them. The long poll may be at an unresponsive node. */
+  /**
+   * Polls for messages and children once, before a timeout wins against them. The long poll may hang at a dead node.
+   */
   async lookAtWatched() {
     const watched = [...this.#open].filter(isWatched);
     if (watched.length > 0) await this.#pollCluster(watched, 0).catch((error) => this.#heldRun.stop(error));
@@ -175,6 +184,7 @@ export class Waits {
       this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#heldRun.clock.now(), rereadMs));
   }
 
+  /** Starts or restarts the long poll, after the set of watched waits has changed. */
   #watchAgain() {
     if (this.#longPoll?.signal.aborted) return; // the next request is planned
     if (this.#longPoll) return this.#longPoll.abort();
@@ -234,7 +244,10 @@ export class Waits {
  */
 export const endOf = (child, clock) => ({ at: child.endedAt ? clock.fromLog(child.endedAt) : 0, child });
 
-/** @param {Task} task */
+/**
+ * Reports whether a step stops waiting, because the agent or the step that has called it has stopped or ended.
+ * @param {Task} task
+ */
 const isDropped = (task) => task.scope.isStopped || task.scope.abandons(task);
 
 /** @param {Task} task */
