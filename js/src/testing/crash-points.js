@@ -1,4 +1,6 @@
-// The points of a run at which a crash test can kill its host, such as before and after the function of each step.
+// A crash test runs an agent many times, and kills its host at another point each time: for example, before or after
+// the function of a step. The code that performs steps calls the hooks of a `Probe`, which turns them into these
+// points. A `Task` is one call of a step, and its scope is the code that has called it: the agent, or another step.
 import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
@@ -15,8 +17,8 @@ import { CallSite } from "./call-site.js";
  */
 
 /**
- * Follows the steps of one run on one host. It reports each point to the host. If the host dies there, the run goes no
- * further.
+ * Follows the steps of one run on one simulated host. It reports each point to the host. If the host dies there, the
+ * run goes no further.
  */
 export class Probe {
   #heldRun;
@@ -36,7 +38,7 @@ export class Probe {
    */
   called = [];
   /**
-   * The keys of the steps whose functions have begun.
+   * The idempotency keys of the steps whose functions have begun.
    * @type {string[]}
    */
   keys = [];
@@ -44,7 +46,7 @@ export class Probe {
   /**
    * @param {HeldRun} heldRun
    * @param {Steps} steps
-   * @param {(point: Point) => void} reached may call `crash`
+   * @param {(point: Point) => void} reached is called at each point, and may call `crash`
    */
   constructor(heldRun, steps, reached) {
     this.#heldRun = heldRun;
@@ -57,8 +59,8 @@ export class Probe {
   }
 
   /**
-   * Stops the run after the events that are on their way. The host releases it, but stores none of the records of a
-   * release.
+   * Simulates a crash, after the events that are on their way are stored. It releases the run, so that the next host
+   * need not wait for the lease. But it stores none of the records of a graceful release.
    */
   crash() {
     const heldRun = this.#heldRun;
@@ -107,7 +109,7 @@ export class Probe {
    */
   async attempt(task, attempt, work) {
     this.keys.push(attempt.step.key);
-    // The first text of the attempt is a point, too.
+    // The first text of the attempt is a point, too. So patch `say`, which streams text, for one call.
     const { say } = attempt;
     attempt.say = (...text) => {
       attempt.say = say;
@@ -118,11 +120,15 @@ export class Probe {
     return work().finally(() => this.#pass("after", task));
   }
 
-  /** @param {Task} task */
+  /**
+   * Reports that a step begins to wait.
+   * @param {Task} task
+   */
   waits(task) {
     this.#report("waits", task);
   }
 
+  /** Reports that the terminal event is about to be stored. */
   ends() {
     return this.#pass("end");
   }

@@ -10,9 +10,10 @@ import { Trial } from "./trial.js";
 /** @import { Point } from "./crashing-host.js" */
 
 /**
- * @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./trial-report.js").Report
- *   }>}
- *   Run runs a trial to its end
+ * @typedef {{ trial: Trial, report: import("./trial-report.js").Report }} Outcome
+ * @typedef {(diesAt?: (point: Point) => boolean) => Promise<Outcome>} Run runs one trial to its end. Its first host
+ *   dies
+ *   at the point for which `diesAt` returns true
  */
 
 const optionNames = [
@@ -97,6 +98,7 @@ async function tryPoints(run, concurrency, status) {
   if (failed)
     console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
 
+  // The idempotency keys of an effect are compared only if both trials without a crash have the same ones.
   const hasFixedKeys = (/** @type {string} */ name) =>
     isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
   const newPointNamer = pointNamerOf(first.trial.points, second.trial.points);
@@ -120,9 +122,9 @@ async function tryPoints(run, concurrency, status) {
 }
 
 /**
- * Returns a factory of functions that name the points of one trial. A point gets the same name in each trial, also if
- * parallel steps end in another order. The name of a step can contain a new id, so it only counts if both trials have
- * it.
+ * Returns a factory of functions that name the points of one trial, by their kind, their step and a counter. A point
+ * gets the same name in each trial, also if parallel steps end in another order. A step's name can contain a random id.
+ * So it is replaced by "?" unless both trials without a crash have it.
  * @param {Point[]} first
  * @param {Point[]} second
  */
@@ -163,7 +165,10 @@ async function forEachConcurrently(items, concurrency, work) {
   if (errors.size > 0) throw errors.get(Math.min(...errors.keys()));
 }
 
-/** @param {Trial} trial */
+/**
+ * Describes where the host of a trial has died, for an error message.
+ * @param {Trial} trial
+ */
 function afterCrash({ crash }) {
   if (!crash) return "";
   const { kind, step, agent, line = "" } = crash;

@@ -1,4 +1,5 @@
-// A simulated host of a crash test. It runs in the process of the test, and can die at any crash point.
+// A simulated host of a crash test. It runs in the process of the test. Each of its runs has a `Probe`, which reports
+// the points at which a crash is possible, such as before and after each step. The host asks `diesAt` at each point.
 import { findHeldRun } from "../lease/leases.js";
 import { stepsSymbol } from "../steps/scope.js";
 import { Probe } from "./crash-points.js";
@@ -24,9 +25,9 @@ export class CrashingHost {
 
   /**
    * @param {(point: Point) => boolean} diesAt is called for each point that the host reaches
-   * @param {number} since when the first host began, as `performance.now` gives it. The times of records cannot tell
-   *   that,
-   *   because they include skipped time
+   * @param {number} since when the first host began, as `performance.now` gives it. The times in step records cannot
+   *   tell
+   *   that, because the test moves the clock of the log forward
    */
   constructor(diesAt, since) {
     this.#since = since;
@@ -41,8 +42,8 @@ export class CrashingHost {
   /**
    * Attaches a run to this host. Call it before the agent.
    * @param {RecordContext} run
-   * @param {string} holder of the client that has the run
-   * @param {string} [agent]
+   * @param {string} holder the name under which the client has the run's lease
+   * @param {string} [agent] the name of the agent, if the run is a child
    */
   attach(run, holder, agent) {
     const steps = /** @type {any} */ (run)[stepsSymbol];

@@ -1,5 +1,7 @@
 // In a crash test, an agent reports each side effect with `effect(name, key)`. Reports with the same idempotency key
-// count as one effect.
+// count as one effect, because a real service would deduplicate them. This file collects the reports of one trial,
+// which is one execution of the agent with at most one crash. The test compares them with those of a trial without a
+// crash.
 import { currentMarks, scopeAt } from "../runtime/async-context.js";
 import { CallSite } from "./call-site.js";
 /** @import { Scope, Task } from "../types.js" */
@@ -10,7 +12,7 @@ import { CallSite } from "./call-site.js";
  * @property {string} name
  * @property {string | undefined} key
  * @property {CrashingHost} host
- * @property {Scope | undefined} scope
+ * @property {Scope | undefined} scope the code that has reported it: the agent, or the function of a step
  * @property {CallSite} line
  */
 
@@ -20,6 +22,7 @@ export class Effects {
   #all = [];
 
   /**
+   * Records an effect, unless its host has died.
    * @param {CrashingHost} host
    * @param {unknown} name
    * @param {unknown} key
@@ -47,7 +50,10 @@ export class Effects {
     ];
   }
 
-  /** @param {string} name */
+  /**
+   * Returns the line of the user's program that has last reported an effect.
+   * @param {string} name
+   */
   lineOf(name) {
     return this.#named(name).at(-1)?.line;
   }
@@ -96,7 +102,10 @@ function keyText(key) {
   return typeof key === "object" ? JSON.stringify(key) : String(key);
 }
 
-/** @param {Reported} reported */
+/**
+ * Returns the name of the step that has reported an effect, or undefined outside steps.
+ * @param {Reported} reported
+ */
 const stepOf = ({ scope }) => scope?.outer?.name;
 
 /**

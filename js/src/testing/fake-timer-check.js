@@ -1,4 +1,5 @@
-// Hosts share their timers with the test. If fake timers stop these, the test would hang without a message.
+// The hosts of the test kit run in the process of the test. If the test installs fake timers, the hosts stand still,
+// and the test would hang without a message. This file detects that, with a timer that cannot be faked.
 import { Socket } from "node:net";
 import { MessageChannel } from "node:worker_threads";
 import { pause, turn } from "../platform/timers.js";
@@ -22,6 +23,7 @@ function realTimer(callback) {
 
 /** Rejects if the timers stand still. Real ones fire in the order of their times, so a slow machine passes, too. */
 export async function needRealTimers() {
+  // `realTimer` does not keep the process alive, so an open port does.
   const { port1: keepAlive } = new MessageChannel();
   const began = performance.now();
   const over = new AbortController();
@@ -29,7 +31,7 @@ export async function needRealTimers() {
   let cancel = () => {};
   const fired = await new Promise((resolve) => {
     void Promise.all([pause(1, over.signal), turn()]).then(() => resolve(true));
-    // After a blocked event loop, the turn comes between these two.
+    // Wait twice. If the event loop was blocked, the first wait can end before real timers have had their turn.
     cancel = realTimer(() => {
       cancel = realTimer(() => resolve(false));
     });

@@ -1,4 +1,9 @@
-// The first difference between two trials, in plain words.
+// A crash test compares each trial, which is one execution of the agent, with a trial without a crash. This file finds
+// the first difference between their reports, and describes it for the error message. It compares the runs (status,
+// result, transcript and interrupts), and then the side effects that the agent has reported with their idempotency
+// keys.
+//
+// In all functions, `got` is from the trial under test, and `wanted` is from the trial that `baseline` names.
 import { isDeepStrictEqual } from "node:util";
 /** @import { Report, RunReport } from "./trial-report.js" */
 
@@ -8,6 +13,7 @@ import { isDeepStrictEqual } from "node:util";
 const maxChars = 300;
 
 /**
+ * Returns the first difference between two trials, if any.
  * @param {Report} got
  * @param {Report} wanted
  * @param {string} baseline names the trial of `wanted` in a message, such as "without a crash"
@@ -15,6 +21,8 @@ const maxChars = 300;
  * @returns {Difference | undefined}
  */
 export function differenceOf(got, wanted, baseline, hasFixedKeys) {
+  // A step with `repeat: false` that a crash has interrupted may change the outcome. Only a repeated effect is a
+  // mistake.
   if (got.interrupted) {
     const name = got.effects.ofInterruptedSteps.find(
       (name) => got.effects.keysOf(name).length > wanted.effects.keysOf(name).length,
@@ -23,8 +31,8 @@ export function differenceOf(got, wanted, baseline, hasFixedKeys) {
       "The crash has interrupted a step with repeat: false, and the agent has done its work again. Nobody knows whether such a step had its effect.";
     return name === undefined ? undefined : { text: countDifference(name, got, wanted, baseline), advice };
   }
-  const text = inRuns(got.runs, wanted.runs, baseline);
-  const difference = text ? { text } : inEffects(got, wanted, baseline, hasFixedKeys);
+  const text = differenceInRuns(got.runs, wanted.runs, baseline);
+  const difference = text ? { text } : differenceInEffects(got, wanted, baseline, hasFixedKeys);
   if (!difference || difference.advice) return difference;
   const divergence = wanted.runs
     .map((run) => divergenceOf(got.runs.find(({ who }) => who === run.who) ?? run, run, baseline))
@@ -43,7 +51,8 @@ function divergenceOf(got, wanted, baseline) {
   const lacks = (/** @type {RunReport} */ { steps }, /** @type {string} */ name) =>
     !steps.some(({ step }) => step === name);
   const left = [...wanted.steps];
-  let result; // it may be a time or an id, so it only counts if the calls are the same
+  // A step's result may be a time or an id. So a different result is reported only if all calls are the same.
+  let resultDifference;
   for (const { step, line, value } of got.steps) {
     const at = left.findIndex((other) => other.step === step);
     if (at < 0 || (at > 0 && isOrdered)) {
@@ -53,11 +62,11 @@ function divergenceOf(got, wanted, baseline) {
     const [other] = left.splice(at, 1);
     // The steps of an adapter have no line, and their results contain times.
     if (line && value !== other.value)
-      result ??= `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(other.value ?? "nothing")} ${baseline}.`;
+      resultDifference ??= `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(other.value ?? "nothing")} ${baseline}.`;
   }
   return left.length > 0
     ? `The agent does not call the step ${left[0].step}${left[0].line}, but it does ${baseline}.`
-    : result;
+    : resultDifference;
 }
 
 /**
@@ -72,12 +81,12 @@ export const keysIn = ({ effects, withoutIds }, name) => withoutIds(effects.keys
  * @param {RunReport[]} wanted
  * @param {string} baseline
  */
-function inRuns(got, wanted, baseline) {
+function differenceInRuns(got, wanted, baseline) {
   const left = [...got];
   for (const run of wanted) {
     const at = left.findIndex(({ who }) => who === run.who);
     if (at < 0) return `The test lacks ${cut(run.who)}, which exists ${baseline}.`;
-    const text = inRun(left.splice(at, 1)[0], run, baseline);
+    const text = differenceInRun(left.splice(at, 1)[0], run, baseline);
     if (text) return run.who ? `In ${cut(run.who)}: ${text}` : text;
   }
   return left.length > 0 ? `The test has ${cut(left[0].who)}, which does not exist ${baseline}.` : undefined;
@@ -88,7 +97,7 @@ function inRuns(got, wanted, baseline) {
  * @param {RunReport} wanted
  * @param {string} baseline
  */
-function inRun(got, wanted, baseline) {
+function differenceInRun(got, wanted, baseline) {
   const statusOf = (/** @type {RunReport} */ { status, error }) => (error ? `${status} (${cut(error)})` : status);
   if (got.status !== wanted.status || got.code !== wanted.code)
     return `The status is ${statusOf(got)}, but ${statusOf(wanted)} ${baseline}.`;
@@ -96,10 +105,8 @@ function inRun(got, wanted, baseline) {
   if (path !== undefined)
     return `The result${path && ` at ${path}`} is ${printed(value)}, but ${printed(other)} ${baseline}.`;
 
-  const [lacking, additional] = [
-    without(wanted.transcript, got.transcript),
-    without(got.transcript, wanted.transcript),
-  ];
+  const lacking = without(wanted.transcript, got.transcript);
+  const additional = without(got.transcript, wanted.transcript);
   const changed = (/** @type {number} */ at, /** @type {unknown} */ message) =>
     `Message ${at + 1} of the transcript is ${printed(got.transcript[at])}, but ${printed(message)} ${baseline}.`;
   if (lacking.length > 0 && additional.length > 0) return changed(got.transcript.indexOf(additional[0]), lacking[0]);
@@ -115,7 +122,7 @@ function inRun(got, wanted, baseline) {
 }
 
 /** @type {typeof differenceOf} */
-function inEffects(got, wanted, baseline, hasFixedKeys) {
+function differenceInEffects(got, wanted, baseline, hasFixedKeys) {
   for (const name of new Set([...wanted.effects.names, ...got.effects.names])) {
     const [keys, others] = [keysIn(got, name), keysIn(wanted, name)];
     const repeat = keys.length > others.length ? got.effects.explainRepeat(name) : undefined;
@@ -131,6 +138,7 @@ function inEffects(got, wanted, baseline, hasFixedKeys) {
 }
 
 /**
+ * Says how often an effect happens in each of the two trials.
  * @param {string} name of an effect
  * @param {Report} got
  * @param {Report} wanted

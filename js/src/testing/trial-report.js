@@ -1,4 +1,5 @@
-// What a trial has left behind, without the ids that are new in each trial.
+// A crash test executes an agent many times, and compares these trials. This file reads what one trial has left in the
+// log, and normalises it for that comparison: it masks the ids that are new in each trial, and sorts the runs.
 import { runPath } from "../cluster/nodes.js";
 import { textOf } from "../steps/errors.js";
 /** @import { Json, RunInfo } from "../types.js" */
@@ -9,7 +10,7 @@ import { textOf } from "../steps/errors.js";
  * @property {string} who names the run in messages. It is empty for the first one
  * @property {string} status
  * @property {string} [code] of its error
- * @property {string} [error] is only shown
+ * @property {string} [error] only for messages. It is not compared
  * @property {unknown} result
  * @property {unknown[]} transcript
  * @property {unknown[]} interrupts
@@ -18,13 +19,13 @@ import { textOf } from "../steps/errors.js";
  *   explain a difference
  * @typedef {Object} Report
  * @property {RunReport[]} runs
- * @property {RunReport} last the first run, or the one that has got its last decision
+ * @property {RunReport} last the newest run in the thread of the tested agent
  * @property {import("./effects.js").Effects} effects
- * @property {<T>(value: T) => T} withoutIds
+ * @property {<T>(value: T) => T} withoutIds masks the ids of this trial in a value
  * @property {boolean} interrupted whether the crash has interrupted a step with `repeat: false`
  */
 
-/** A shorter id was chosen by a script, and could be a part of any text. */
+/** A shorter id is not masked. It was chosen by a script, and could be a part of any text. */
 const shortestId = 8;
 
 /**
@@ -36,7 +37,8 @@ export async function reportOf(trial, runs) {
   const { log, hosts, seen, effects } = trial;
   const read = await Promise.all(
     runs.map(async (listed) => {
-      const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed; // a list lacks the errors
+      // The list of runs lacks their errors, so read a failed run again.
+      const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed;
       /** @type {{ messages: Json[] }} */
       const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
       const interrupts =
@@ -68,7 +70,8 @@ export async function reportOf(trial, runs) {
   ]);
   const reports = read.map(({ run, messages, interrupts, result }) => {
     const { runId, status, error } = run;
-    const wasStopped = status === "cancelled" || error?.code === "run_timeout"; // how far it came is a matter of time
+    // How far a stopped run came depends on timing, so its transcript is not compared.
+    const wasStopped = status === "cancelled" || error?.code === "run_timeout";
     const thrown = seen.get(runId)?.error;
     return withoutIds({
       who: nameOf(trial, run, runs),
@@ -91,9 +94,10 @@ export async function reportOf(trial, runs) {
     });
   });
   const last = reports[runs.findLastIndex(({ threadId }) => threadId === trial.threadId)];
-  const orderOf = (/** @type {RunReport} */ { who, status, result, transcript }) =>
+  const sortKeyOf = (/** @type {RunReport} */ { who, status, result, transcript }) =>
     JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
-  reports.sort((a, b) => Number(a.who !== "") - Number(b.who !== "") || (orderOf(a) < orderOf(b) ? -1 : 1));
+  // The first run comes first. Children can start in any order, so the others are sorted by their content.
+  reports.sort((a, b) => Number(a.who !== "") - Number(b.who !== "") || (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));
   return {
     runs: reports,
     last,

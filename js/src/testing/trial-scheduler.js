@@ -1,4 +1,6 @@
-// The trials of a crash test share one node, and so one test clock. The scheduler skips their sleeps together.
+// A crash test executes an agent many times, and these trials run concurrently on one node. An agent may sleep for
+// days, so the test *skips* time: it moves the node's clock forward. All trials share that clock. So this file polls
+// them, and skips only when each of them is idle, which means that it only waits for some time to come.
 import { pause } from "../platform/timers.js";
 import { advanceClock, longestSkipMs } from "./test-cluster.js";
 import { reportOf } from "./trial-report.js";
@@ -7,13 +9,16 @@ import { reportOf } from "./trial-report.js";
 /**
  * @typedef {{ report: import("./trial-report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending how a
  *   trial has ended. `obstacle` says why its run does not end
- * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running
+ * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running `leftMs` is the real time
+ *   that the trial may still work
  */
 
 /** The time between two polls of the trials. It grows while nothing happens. */
 const shortestPollMs = 3;
 const longestPollMs = 50;
-/** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
+/**
+ * A run that waits for its caller or a limit becomes ready with a delay. So a trial gets this long before it is stuck.
+ */
 const settleMs = 250;
 
 /**
@@ -29,7 +34,10 @@ export class TrialScheduler {
   #startingOrStopping = 0;
   /** How far the time of the log is ahead of `performance.now`. A test can have set `Date` to any time. */
   #aheadMs;
-  /** @type {Promise<unknown>} */
+  /**
+   * The last request to skip time.
+   * @type {Promise<unknown>}
+   */
   #skip = Promise.resolve();
   #isDriving = false;
   #pollMs = shortestPollMs;
@@ -71,6 +79,7 @@ export class TrialScheduler {
     await this.#skip.then(work, work).finally(() => this.#startingOrStopping--);
   }
 
+  /** Polls until no trial runs. */
   async #drive() {
     this.#isDriving = true;
     try {
@@ -89,10 +98,10 @@ export class TrialScheduler {
     const before = changes();
     const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
     const idleStates = states.flatMap((idle) => idle ?? []);
-    const dueAt = Math.min(
-      Math.max(...idleStates.map(({ dueAt }) => dueAt)),
-      ...idleStates.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])),
-    );
+    // Skip far enough to wake all trials, but not beyond the first time of a trial that waits for several.
+    const lastDueAt = Math.max(...idleStates.map(({ dueAt }) => dueAt));
+    const racesDueAt = idleStates.filter(({ hasRace }) => hasRace).map(({ dueAt }) => dueAt);
+    const dueAt = Math.min(lastDueAt, ...racesDueAt);
     const skips =
       this.#startingOrStopping === 0 &&
       idleStates.length === trials.length &&
@@ -104,7 +113,9 @@ export class TrialScheduler {
     } else {
       await pause(this.#pollMs);
     }
+    // Back off while nothing happens.
     this.#pollMs = changes() === before ? Math.min(1.2 * this.#pollMs, longestPollMs) : shortestPollMs;
+    // Charge the round to the timeout of each trial, except one that was only idle while it waited for the others.
     for (const [at, [trial, running]] of trials.entries()) {
       if (skips || states[at] === undefined) running.leftMs -= performance.now() - began;
       if (running.leftMs > 0 || !this.#running.has(trial)) continue;

@@ -1,5 +1,9 @@
-// One trial of a crash test. It serves the agent on simulated hosts, decides on its interrupts, and tells the scheduler
-// when it is idle.
+// A crash test executes an agent many times, and each execution is a trial. A trial serves the agent on a simulated
+// host, which may die at one chosen point, such as after a step. A second host then takes over. The trial also resumes
+// the agent's interrupts, with the user's function `answer`.
+//
+// The scheduler of the test *skips* sleeps, by moving the node's clock forward. It may do so only while the trial is
+// idle, so much of this file decides whether anything can still happen without a skip.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
@@ -23,12 +27,12 @@ import { CrashingHost } from "./crashing-host.js";
  *   happen
  * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
  * @property {RunInfo[]} runs the oldest first
- * @property {number} since
+ * @property {number} since when the trial was found idle, as `performance.now` gives it
  * @property {number} changes the number of the trial's changes at that time
  */
 
 /**
- * The host whose code runs. An agent can have got its `effect` from an earlier host.
+ * The host whose code runs. `effect` looks it up here, because an agent can have kept the `effect` of an earlier host.
  * @type {AsyncLocalStorage<{ trial: Trial, host: CrashingHost }>}
  */
 const current = new AsyncLocalStorage();
@@ -41,7 +45,7 @@ export class Trial {
   #subject;
   #diesAt;
   /**
-   * The living host, with its agents by their names.
+   * The living host, with its agents by their names. The name of the tested agent is undefined.
    * @type {Promise<{ host: CrashingHost, agents: Map<string | undefined, Agent> }> | undefined}
    */
   #livingHost;
@@ -53,11 +57,14 @@ export class Trial {
    */
   #resumed = new Set();
   #began = performance.now();
-  /** It grows with each thing that happens in the trial. */
+  /** Counts all that happens in the trial. While it stays the same, the last idle state is still valid. */
   changes = 0;
   /** @type {IdleState | undefined} */
   #idle;
-  /** @type {{ error: unknown } | undefined} */
+  /**
+   * Set if the test itself has failed, for example because of a wrong option. `idleState` throws the error.
+   * @type {{ error: unknown } | undefined}
+   */
   #broken;
   /** @type {CrashingHost[]} */
   hosts = [];
@@ -94,6 +101,7 @@ export class Trial {
     return this.hosts[0]?.signal.aborted ? this.points.at(-1) : undefined;
   }
 
+  /** Starts the first host, and creates the run. */
   async start() {
     this.#livingHost = this.#startHost();
     const { agents } = await this.#livingHost;
@@ -156,7 +164,8 @@ export class Trial {
   }
 
   /**
-   * Says why a trial in which nothing will happen is not over. A deferred child needs no agent.
+   * Says why the tested run has not ended, although nothing more will happen. It returns undefined if the run has
+   * ended.
    * @param {RunInfo[]} runs
    */
   obstacle(runs) {
@@ -190,7 +199,10 @@ export class Trial {
     return this.log._leases.all.every(({ waits }) => waits?.rests);
   }
 
-  /** @param {RunInfo} run */
+  /**
+   * Reports whether a host of this trial is about to claim a run.
+   * @param {RunInfo} run
+   */
   #getsHost({ agent, wait }) {
     return this.#served.has(agent) && !["thread", "caller", "limit"].includes(wait?.for ?? "");
   }
@@ -201,6 +213,7 @@ export class Trial {
     return runs;
   }
 
+  /** Creates a host, and calls the user's functions that create its agents. Only the first host can die. */
   async #startHost() {
     const isFirst = this.hosts.length === 0;
     const host = new CrashingHost((point) => {
@@ -238,6 +251,7 @@ export class Trial {
   }
 
   /**
+   * Calls an agent on the living host, and records its input and its result.
    * @param {ServeContext} run
    * @param {string | undefined} name
    */
