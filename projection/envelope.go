@@ -12,7 +12,8 @@ import (
 )
 
 // A new run can need the earlier conversation of its thread, which can be too long for a model. An envelope is that
-// conversation, shortened to a limit and written in one of several formats. The unit that it keeps or omits is a [messageGroup].
+// conversation, shortened to a limit and written in one of several formats. It keeps or omits whole groups: a [messageGroup] is
+// one message, followed by the results of its tool calls. This file has the entry points, and writes the formats "agui" and "text".
 
 // EnvelopeFormat is the format of an envelope.
 type EnvelopeFormat string
@@ -130,8 +131,8 @@ func (p Packing) pack(msgs []*message, groups, kept []messageGroup) ([]messageGr
 	return kept, r
 }
 
-// withoutReasoning removes the reasoning from a conversation that was shortened. Anthropic signs thinking together with all
-// messages before it, and rejects it after other messages.
+// withoutReasoning removes the reasoning from a conversation that was shortened. Anthropic's signature on a thinking block also
+// covers all messages before it. So Anthropic rejects the block if these messages have changed.
 func withoutReasoning(groups []messageGroup) []messageGroup {
 	groups = slices.Clone(groups)
 	for i := range groups {
@@ -160,7 +161,7 @@ func explanation(omitted int) string {
 	return s
 }
 
-// aguiWriter writes messages.
+// aguiWriter writes an envelope as a list of AG-UI messages.
 type aguiWriter struct{}
 
 func (aguiWriter) chars(g messageGroup) int {
@@ -196,7 +197,7 @@ func (aguiWriter) write(r *Rehydration, groups []messageGroup, _ bool, _ export.
 	}
 }
 
-// textWriter writes one text.
+// textWriter writes an envelope as one text.
 type textWriter struct{}
 
 func (textWriter) chars(g messageGroup) int { return utf8.RuneCountInString(g.text()) }

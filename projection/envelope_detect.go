@@ -8,8 +8,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Hosts send an envelope back in a run's input or in a snapshot. It must be recognised there. Otherwise the
-// conversation would be recorded again as a user's message.
+// An envelope is a thread's earlier conversation, which runlog gives to the host of a new run. Hosts send it back in a run's input
+// or in a MESSAGES_SNAPSHOT. This file recognises it there, so that the transcript does not record the conversation a second time.
+// An envelope is either a list of messages with a mark in their metadata, or a text between two marker lines.
+//
+// The text of a message is not decoded here. For contentText, it is the body of a JSON string: the bytes between the quotes. For
+// contentJSON, it is JSON, usually a list of content parts.
 
 // envelopeMark is a metadata field of every message in an envelope.
 const envelopeMark = "runlog.envelope"
@@ -60,8 +64,8 @@ func trimLeadingSpace(body []byte) []byte {
 	}
 }
 
-// envelopeEnd returns the end of the envelope that begins at from. This is after its last line. If that line was cut
-// off, it is the end of the string.
+// envelopeEnd returns the index in m.text after the envelope that begins at the index from. If the envelope's end marker was cut
+// off, the envelope reaches to the end of its JSON string.
 func (m *message) envelopeEnd(from int) int {
 	end := len(m.text)
 	if m.kind == contentJSON {

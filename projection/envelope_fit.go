@@ -2,14 +2,18 @@ package projection
 
 import "slices"
 
-// This file decides which message groups an envelope or a prompt keeps within its limit. It keeps the instructions at the start,
-// the newest message of the user, and as many of the newest groups as fit. It can cut the texts of the oldest kept group.
+// A conversation can be too long for the size limit of an envelope or a prompt. This file decides which groups are kept. A
+// [messageGroup] is one message, followed by the results of its tool calls. "Room" is a number of characters.
+//
+// It keeps the instructions at the start (only for a provider's format), the newest user message, and as many of the newest groups
+// as fit. It can cut the texts of the oldest kept group.
 
-// maxNoteChars is the part of [explanationChars] that the notes for a provider need at most.
+// A part of the limit is reserved for text that runlog adds, such as the note that older messages are left out. Normally that part
+// is [explanationChars]. maxNoteChars is the smaller reserve that is enough for a provider's format.
 const maxNoteChars = 600
 
-// fit returns the groups to keep. If a host needs the newest group and that has no room, fit reserves less for the notes and
-// tries again. If that fails too, it keeps nothing.
+// fit returns the groups to keep. A prompt for a host must include the newest message: see [Packing.ForHost]. If that message does
+// not fit, fit tries again with the smaller reserve. If that fails too, it keeps nothing.
 func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
 	_, isProvider := w.(providerMeasure)
 	needsNewest := isProvider && p.ForHost && !p.OlderRun
@@ -42,11 +46,13 @@ func (p Packing) fitInto(w envelopeWriter, groups []messageGroup, room int) []me
 	}
 	rest := groups[n:]
 	currentTurn := sinceUserMessage(rest)
-	if pinned := total(currentTurn, func(g messageGroup) int { return g.pinnedChars }); pinned > 0 { // pinned content takes only the room of older groups
+	if pinned := total(currentTurn, func(g messageGroup) int { return g.pinnedChars }); pinned > 0 {
+		// Pinned content, such as the files of the newest user message, is always sent. It reduces the room for older groups, but
+		// not the room that the current turn needs.
 		room = min(room, max(room-pinned, total(currentTurn, w.chars)))
 	}
 	kept := newestThatFit(w, rest, room)
-	// If at most the current turn is kept, the user's message can be missing or cut. Then it gets its room first.
+	// If at most the current turn has fitted, its user message can be missing or cut. Then fit the turn again, that message first.
 	if len(currentTurn) > 1 && len(kept) <= len(currentTurn) && !p.OlderRun {
 		kept = withUserMessage(w, currentTurn, room)
 	}
@@ -76,8 +82,8 @@ func sinceUserMessage(groups []messageGroup) []messageGroup {
 	return nil
 }
 
-// withUserMessage keeps the first group, which is the user's message, and the newest groups that fit beside it. If possible, it
-// reserves room for a short form of the last group, because a model would repeat a call that it does not see.
+// withUserMessage fits one turn into room. It keeps the first group, which is the user message, and the newest groups that fit
+// beside it. If possible, it reserves room for a shortened last group, because a model would repeat a tool call that it does not see.
 func withUserMessage(w envelopeWriter, groups []messageGroup, room int) []messageGroup {
 	last := groups[len(groups)-1]
 	lastChars := w.chars(last)

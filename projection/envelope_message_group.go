@@ -11,9 +11,14 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// messageGroup is a message with the results of its calls. An envelope includes or omits it as a whole. Its messages are
-// copies. They do not contain data that only the original run can use, except for the metadata of reasoning, calls and
-// results, which they share with the transcript.
+// To shorten a conversation for a model, runlog omits older messages and cuts long texts. But providers reject a tool call
+// without its result, and a result without its call. So this file divides a transcript into groups, which are kept or omitted as
+// a whole. It also cuts the texts of a group, and writes a group as plain text.
+
+// messageGroup is one message, followed by exactly one result for each of its tool calls. Signed reasoning can precede a reply.
+//
+// The messages are copies, without the data that only the original run can use. The exception is the metadata of reasoning, tool
+// calls and results, which they share with the transcript.
 type messageGroup struct {
 	messages     []*message
 	messageCount int // how many of the transcript's messages it represents
@@ -61,7 +66,7 @@ func groupsOf(msgs []*message) []messageGroup {
 	return groupsWith(msgs, func(*message) []messageGroup { return nil })
 }
 
-// groupsWith is groupsOf with the groups that a function makes of activities.
+// groupsWith is groupsOf for a caller that keeps some activity messages. ofActivity returns the groups for one activity, or nil.
 func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (groups []messageGroup) {
 	results := make(map[string][]*message)
 	for _, m := range msgs {
@@ -108,10 +113,11 @@ func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (grou
 	return groups
 }
 
-// hasProviderData reports whether reasoning can have a signature. The AI SDK has that in the metadata.
+// hasProviderData reports whether a reasoning message can have a provider's signature. The AI SDK stores signatures in the metadata.
 func (m *message) hasProviderData() bool { return m.encrypted != "" || m.meta.set }
 
-// newGroup copies m, with one result for each call that no earlier message has made. results has the results by their calls.
+// newGroup returns the group of m: a copy of m, and one result for each of its tool calls. results has the transcript's tool results
+// by call id. seen has the ids of the earlier calls: newGroup skips these calls, and adds the new ids.
 func newGroup(m *message, results map[string][]*message, seen map[string]bool) messageGroup {
 	copied := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, name: m.name, encrypted: m.encrypted, isSummary: m.isSummary}
 	if m.role == roleOther { // providers know only the other roles
@@ -127,7 +133,7 @@ func newGroup(m *message, results map[string][]*message, seen map[string]bool) m
 		}
 		key := keyOf(c.id)
 		if seen[key] {
-			continue // a model could not know to which of them a result belongs
+			continue // with two calls of one id, a model could not match the results
 		}
 		seen[key] = true
 		copied.hasCalls = true

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// providerWriter writes an envelope as the messages of a model provider's API. These messages cannot have [envelopeMark].
+// providerWriter writes an envelope, which is a thread's shortened conversation, as the messages of a model provider's API. It also
+// measures how long a message is in that format. These messages have no metadata, so they cannot have [envelopeMark].
 type providerWriter EnvelopeFormat
 
 // ForProvider converts all messages of a transcript to the format of a provider. It differs from
@@ -25,8 +26,9 @@ func (w providerWriter) convert(groups []messageGroup, o export.Options) Rehydra
 	return Rehydration{System: p.System, Messages: p.Messages}
 }
 
-// chars returns the size of the group between other groups. It measures it after a user message, so that the conversion adds no
-// opening note, and before a reply, so that reasoning at its end is counted.
+// chars returns how many characters a group (a message with its tool results) adds to a conversation. It converts two dummy messages
+// with and without the group between them, and takes the difference. The user message before the group keeps the conversion from
+// adding an opening message. The reply after the group makes reasoning at the group's end count.
 func (w providerWriter) chars(g messageGroup) int {
 	if EnvelopeFormat(w) != EnvelopeAnthropic {
 		w = providerWriter(EnvelopeOpenAI) // the other formats count as it does
@@ -38,9 +40,11 @@ func (w providerWriter) chars(g messageGroup) int {
 	return w.measure(around[0], g, around[1]) - w.measure(around...) + providerSlack + g.noteChars
 }
 
-// providerSlack is room for the message around a group, if the group was joined with its neighbour when it was measured.
+// providerSlack is the size of an empty message. The conversion can merge a group into a dummy message, and the difference then
+// lacks the JSON of the group's own message.
 const providerSlack = len(`{"role":"assistant","content":[]},`)
 
+// measure converts the groups, and returns the number of characters in the result.
 func (w providerWriter) measure(groups ...messageGroup) int {
 	r := w.convert(groups, export.Options{})
 	n := utf8.RuneCountInString(quote(r.System))

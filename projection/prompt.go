@@ -9,11 +9,16 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// A prompt is the conversation that a host sends to a model. This file selects its messages from a transcript: it shortens the
+// conversation to a size limit, and adds a note if messages are left out. It keeps or omits whole groups. A [messageGroup] is one
+// message, followed by the results of its tool calls.
+
 // ForPrompt selects the messages of a transcript as [Envelope] does for the format of a provider, but leaves their conversion
 // to [export.Convert]. It also keeps the activities that can be part of a model's reply. The result shares no memory with
 // the transcripts.
 //
-// later is nil, or the same conversation at a later time. The calls get its results, and maxChars does not count those.
+// later is nil, or the same transcript at a later time. Tool calls then get the results that they have in later. These newer
+// results do not count for maxChars.
 func ForPrompt(transcript, later Fold, maxChars int, format EnvelopeFormat) Rehydration {
 	return Packing{MaxChars: maxChars, Format: format}.ForPrompt(transcript, later)
 }
@@ -23,8 +28,8 @@ func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
 	return p.ForPromptWith(transcript, later, nil)
 }
 
-// ForPromptWith is ForPrompt for a prompt with [export.Options.Answers]. With [Packing.Weighed], the reasoning that the transcript
-// shows of these replies counts for the limit.
+// ForPromptWith is ForPrompt for a prompt that also gets the model's stored replies: see [export.Options.Answers]. With
+// [Packing.Weighed], the reasoning of these replies counts for the limit, as far as the transcript has it.
 func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) Rehydration {
 	msgs := transcript.(*transcriptFold).history()
 	groups := groupsWith(msgs, activityGroup)
@@ -50,8 +55,8 @@ func (p Packing) PromptOptions() export.Options {
 	return export.Options{Alternate: !p.OlderRun, ChatFilesOnly: p.OlderRun}
 }
 
-// activityGroup returns a group for an activity that stands for a file or an unknown item of a reply, because a reply can consist
-// of nothing else. Only the group of a picture has content.
+// activityGroup returns a group for an activity that stands for a file or an unknown item in a model's reply, and nil for other
+// activities. Such an activity must be kept, because a reply can consist of nothing else. The group has content only for a picture.
 func activityGroup(m *message) []messageGroup {
 	kind := decoded(m.activityType)
 	if kind != "file" && kind != "custom" || m.isFromEnvelope() || m.untrusted() {
@@ -64,7 +69,7 @@ func activityGroup(m *message) []messageGroup {
 	return []messageGroup{{messages: []*message{copied}}}
 }
 
-// resultsOf returns the results of groups by their calls.
+// resultsOf returns the tool results in groups, by the id of their tool call.
 func resultsOf(groups []messageGroup) map[string]*message {
 	results := make(map[string]*message)
 	for _, g := range groups {
@@ -77,8 +82,9 @@ func resultsOf(groups []messageGroup) map[string]*message {
 	return results
 }
 
-// withLaterResults replaces the results that have changed. If the chat has gone on since their calls, it adds a note, because
-// providers reject a prompt that ends with a reply.
+// withLaterResults replaces each tool result that differs between before and later. Both maps come from [resultsOf]. If a result
+// has changed and the conversation ends with a reply, it appends a user message that says so, because providers reject a prompt
+// that ends with a reply.
 func withLaterResults(groups []messageGroup, before, later map[string]*message) []messageGroup {
 	changed, endsWithReply := false, false
 	for _, g := range groups {
@@ -101,6 +107,7 @@ func withLaterResults(groups []messageGroup, before, later map[string]*message) 
 	return groups
 }
 
+// messagesOf returns the messages of all groups as JSON.
 func messagesOf(groups []messageGroup) (messages []json.RawMessage) {
 	for _, g := range groups {
 		for _, m := range g.messages {

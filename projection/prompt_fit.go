@@ -6,8 +6,12 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// With [Packing.Weighed], the limit of a prompt also counts reasoning and files. Some content is pinned, which means that it is
-// sent even above the limit: the files of the user's newest message, and the reasoning of the newest group.
+// This file shortens a prompt to its size limit, for runs in which reasoning and files count too ([Packing.Weighed]). It keeps or
+// omits whole groups. A [messageGroup] is one message, followed by the results of its tool calls.
+//
+// Some content is pinned, which means that it is sent even above the limit: the files of the newest user message, and the
+// reasoning of the newest group. Pinned content is taken out of its group before the texts are cut, and the files are put back
+// afterwards. Files also have a separate budget in bytes.
 
 // fitPrompt returns the groups that a prompt keeps.
 func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []messageGroup {
@@ -29,8 +33,9 @@ func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []mes
 	return p.withinFileBudget(s, kept, groups)
 }
 
-// withSentReasoning returns the groups with only the reasoning that restored replies add to the prompt. The last group of a reply
-// gets all of its reasoning, because keeping that group can restore the whole reply.
+// withSentReasoning returns a copy of the groups in which the field reasoning has only what the prompt sends in addition to the
+// groups' messages. That is the reasoning of restored replies, which are sent as the model has written them: see [export.Answer].
+// One reply can span several groups. Its last group gets all its reasoning, because keeping that group can restore the whole reply.
 func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answer) []messageGroup {
 	out, lastGroups := slices.Clone(groups), make(map[string]*messageGroup, len(replies))
 	for _, a := range replies {
@@ -76,7 +81,8 @@ func (g *messageGroup) pinReasoning() {
 	g.reasoning = nil
 }
 
-// pinFiles takes the files out of the group of a user's message, so that no cut reaches them.
+// pinFiles takes the files out of a user message's group, so that shortening the group cannot remove them. It saves the complete
+// message in g.userMessage.
 func (s promptSizer) pinFiles(g *messageGroup) {
 	parts := g.messages[0].contentParts()
 	if !slices.ContainsFunc(parts, isAttachment) {
@@ -104,9 +110,10 @@ func (g messageGroup) withFiles() messageGroup {
 	return g
 }
 
-// withinFileBudget replaces the oldest files by notes, until the rest fits into [maxFileBytes]. It never replaces those of the
-// user's newest message, nor those that fit by the count of an envelope. Some providers accept more than the budget, and their
-// chats must not lose these files.
+// withinFileBudget replaces the oldest files by short texts that name them, until the other files fit into [maxFileBytes].
+//
+// It never replaces the files of the newest user message. Nor does it replace the files that an envelope with the same limit
+// would keep: some providers accept more than the budget, and their chats must not lose these files.
 func (p Packing) withinFileBudget(s promptSizer, kept, all []messageGroup) []messageGroup {
 	excess := total(kept, s.fileBytes) - maxFileBytes
 	if excess <= 0 {

@@ -7,11 +7,22 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// A note is a short text that a prompt adds to the conversation, for example to say that older messages are left out.
+// A prompt is a conversation in the form that is sent to a model. A note is a short text that runlog adds to a prompt, and that
+// neither the user nor the model has written. This file deals with two kinds:
+//
+//   - A placeholder reply. Many models require that user and assistant alternate, so [export.Convert] later inserts a
+//     placeholder where a reply is missing. This file only reserves room for it, so that the prompt stays within its size limit.
+//   - An omission note, which tells the model that older messages were left out to meet that limit.
+//
+// The functions work on groups. A [messageGroup] is one message, followed by the results of its tool calls.
 
-// reserveAlternationNotes reserves room for the notes that [export.Options.Alternate] adds for missing replies. It also gives a
-// blank message of the user a text. Otherwise that message would be dropped, and the prompt could end with a reply.
+// reserveAlternationNotes reserves room for each placeholder that [export.Options.Alternate] may insert. It adds the size of one
+// placeholder, [export.SilenceChars], to the group that the placeholder would follow.
+//
+// It also gives each blank user message a text. Otherwise the conversion would drop that message, and the prompt could end with a
+// reply, which providers reject.
 func reserveAlternationNotes(groups []messageGroup) {
+	// The latest group that ends with a user message or a tool result, as long as no reply has followed it.
 	var awaitsReply *messageGroup
 	for i := range groups {
 		g := &groups[i]
@@ -20,18 +31,24 @@ func reserveAlternationNotes(groups []messageGroup) {
 			m.setText("[An empty message.]")
 		}
 		switch {
-		case m.role == roleUser, m.role == roleActivity && m.kind != contentNone: // a picture becomes a message of the user
+		case m.role == roleUser, m.role == roleActivity && m.kind != contentNone:
+			// This is a user message, or an activity with a picture, which is sent as a user message. If the previous group still
+			// has no reply, a placeholder goes between the two.
 			if awaitsReply != nil {
 				awaitsReply.noteChars += export.SilenceChars
 			}
 			awaitsReply = g
 		case m.role == roleTool:
-			if slices.ContainsFunc(g.messages, func(m *message) bool { return m.kind == contentJSON }) { // so does an attachment of a result
+			// A result of the kind contentJSON is a list of content parts, which can include attachments. Most formats move those
+			// into an extra user message after the results, and a placeholder goes before that message.
+			if slices.ContainsFunc(g.messages, func(m *message) bool { return m.kind == contentJSON }) {
 				g.noteChars += export.SilenceChars
 			}
 			awaitsReply = g
 		case m.role == roleAssistant && !m.isBlank():
-			if m.name != "" { // it is not joined with the next reply
+			// Consecutive replies are usually joined into one. A reply with an author's name would lose the name that way, so a
+			// placeholder user message can follow it instead.
+			if m.name != "" {
 				g.noteChars += export.SilenceChars
 			}
 			awaitsReply = nil
@@ -39,24 +56,29 @@ func reserveAlternationNotes(groups []messageGroup) {
 	}
 }
 
-// withOmissionNote adds a note that messages are missing. The note is not a system message, because programs add their own, and
-// many models accept only one.
+// withOmissionNote inserts the omission note where the messages are missing: after the instructions and the summary, and before
+// the other groups. The note is not a system message, because programs add their own, and many models accept only one. Its role
+// depends on its neighbours, so that user and assistant still alternate.
 func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
 	at := slices.IndexFunc(groups, func(g messageGroup) bool { return !g.staysFirst() })
-	if at < 0 { // see [Packing.ForHost]
+	if at < 0 { // no message of the conversation has fitted: see [Packing.ForHost]
 		return withSystemOmissionNote(groups, omitted)
 	}
 	note := "[" + omissionText(omitted) + "]"
 	switch {
 	case slices.ContainsFunc(groups[:at], messageGroup.isSummary):
+		// The summary is a user message, so the note takes the assistant's turn.
 		return slices.Insert(groups, at, noteGroup(roleAssistant, note))
 	case groups[at].messages[0].role == roleUser:
+		// The user must begin, and the next message is the user's too. So a short reply separates it from the note.
 		return slices.Insert(groups, at, noteGroup(roleUser, note), noteGroup(roleAssistant, "Understood."))
 	}
+	// The kept messages begin with a reply, so the note takes the user's turn before it.
 	return slices.Insert(groups, at, noteGroup(roleUser, note))
 }
 
-// withSystemOmissionNote adds that note as a system message at the start. It is for envelopes, and for [Packing.OlderRun].
+// withSystemOmissionNote puts the omission note first, as a system message. Envelopes use this form. So do the prompts of runs
+// that keep the older rules: see [Packing.OlderRun].
 func withSystemOmissionNote(groups []messageGroup, omitted int) []messageGroup {
 	return append([]messageGroup{noteGroup(roleSystem, omissionText(omitted))}, groups...)
 }
@@ -65,6 +87,7 @@ func omissionText(omitted int) string {
 	return fmt.Sprintf("%d older messages of this conversation are left out.", omitted)
 }
 
+// noteGroup returns a group with one text message in the given role.
 func noteGroup(from role, text string) messageGroup {
 	note := &message{role: from}
 	note.setText(text)

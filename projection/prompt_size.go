@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// This file measures how much of a prompt's size limit a message uses. A model does not read a binary file as base64 text, so
+// such a file counts as an estimate. The unit is a [messageGroup]: one message, followed by the results of its tool calls.
+
 // maxFileBytes is the budget for the files of a prompt, in base64. Providers limit the size of a request.
 const maxFileBytes = 20_000_000
 
@@ -19,15 +22,18 @@ type promptSizer struct {
 	anyFormat bool
 }
 
+// chars returns the size of a group.
 func (s promptSizer) chars(g messageGroup) int {
 	return s.charsWith(g, s.providerWriter.chars, export.File.Chars)
 }
 
+// mostChars returns an upper bound of [promptSizer.chars] that is cheaper to compute.
 func (s promptSizer) mostChars(g messageGroup) int {
 	return s.charsWith(g, s.providerWriter.mostChars, export.File.MostChars)
 }
 
-// charsWith measures a group with two functions. textChars gets the group with notes instead of its binary files.
+// charsWith adds up the sizes of a group's files, reasoning and texts. fileChars measures each binary file that is sent. textChars
+// measures the group after its binary files were replaced by short texts.
 func (s promptSizer) charsWith(g messageGroup, textChars func(messageGroup) int, fileChars func(export.File) int) (n int) {
 	g = g.withFileNotes(func(_ *message, f export.File) bool {
 		if s.sends(f) {
@@ -60,13 +66,14 @@ func (s promptSizer) fileBytes(g messageGroup) (n int) {
 	return n
 }
 
-// sends reports whether the prompt has the file itself, and not a note.
+// sends reports whether the prompt includes the file itself. If its format cannot carry the file, it has only the file's name.
 func (s promptSizer) sends(f export.File) bool {
 	return s.anyFormat || f.IsSentIn(export.Format(s.providerWriter))
 }
 
-// withFileNotes returns the group with a note instead of each binary file for which leavesOut is true. leavesOut gets the oldest
-// file first. All parts keep their indexes, by which hosts name rejected files.
+// withFileNotes returns a copy of the group in which a note, a short text that names the file, replaces each binary file for which
+// leavesOut is true. leavesOut gets the oldest file first. All content parts keep their indexes, because hosts use these to name
+// the files that a model has rejected.
 func (g messageGroup) withFileNotes(leavesOut func(*message, export.File) bool) messageGroup {
 	g.messages = slices.Clone(g.messages)
 	for i, m := range g.messages {

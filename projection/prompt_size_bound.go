@@ -2,12 +2,16 @@ package projection
 
 import "slices"
 
-// The exact size of a prompt is known only after its conversion to the provider's format. This file has a cheap upper bound.
+// A prompt must fit into a size limit, but its exact size is known only after its conversion to the provider's format, which is
+// expensive. This file computes a cheap upper bound, so that most conversations need no exact measurement. The unit is a
+// [messageGroup]: one message, followed by the results of its tool calls.
 
-// framingChars is the most that a provider's format adds to a message or a call, with the note for an empty result.
+// framingChars is the most that a provider's format adds around one message or tool call. It includes the placeholder text for an
+// empty tool result.
 const framingChars = 400
 
-// providerMeasure measures groups for a provider. It is a [providerWriter] or a [promptSizer].
+// providerMeasure measures groups for a provider: chars is the exact size, and mostChars an upper bound. It is a [providerWriter]
+// or a [promptSizer].
 type providerMeasure interface {
 	chars(g messageGroup) int
 	mostChars(g messageGroup) int
@@ -27,10 +31,10 @@ func surelyFit(w providerMeasure, groups []messageGroup, room int) bool {
 // mostChars returns an upper limit of [providerWriter.chars].
 func (w providerWriter) mostChars(g messageGroup) (n int) {
 	for _, m := range g.messages {
-		if m.kind > contentText { // the size of an attachment says little about that of its conversion
+		if m.kind > contentText { // not plain text: attachments have no cheap bound, so measure exactly
 			return w.chars(g)
 		}
-		n += 3*m.size() + framingChars*(1+len(m.calls)) // the most that a text grows: \b can become \u0008
+		n += 3*m.size() + framingChars*(1+len(m.calls)) // a text can triple: \b can become \u0008
 	}
 	return n + g.noteChars
 }

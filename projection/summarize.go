@@ -8,8 +8,12 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// In a long chat, a model writes a summary of the older messages, and the run stores it as an activity. The summary names the
-// first message that it does not cover: that position is the cut. This file builds the conversation that later prompts get.
+// In a long chat, a model writes a summary of the older messages, and the run stores it as an activity message. The summary names
+// the first message that it does not cover: that position is the cut. This file builds the conversation that later prompts get,
+// in which the summary replaces the messages before the cut.
+//
+// Some messages before the cut survive: the instructions (system and developer messages), and the "uncovered" tool calls. A call
+// is uncovered if the summary cannot know its outcome, for example because the result came later.
 
 // ShortConversation is a conversation in which the newest summary replaces the messages that it covers. It is valid until its
 // transcript changes.
@@ -93,8 +97,8 @@ func lastReplyID(msgs []*message) (id string) {
 // keepsReasoningMark in the metadata of the summary tells an adapter that the replies after it have lost only signed thinking.
 const keepsReasoningMark = "runlog.keepsReasoning"
 
-// leavesOut decides about a message that precedes the summary's event, and that the summary does not cover. Older summaries are
-// left out, and so is reasoning that a provider could reject.
+// leavesOut reports whether to drop a message that is older than the summary, but that the summary does not replace. It drops
+// previous summaries, and reasoning that a provider could reject.
 func (s ShortConversation) leavesOut(m *message) bool {
 	if m.role != roleReasoning {
 		return m.isSummaryActivity()
@@ -117,8 +121,9 @@ func firstAfterCut(t *transcriptFold) *message {
 	return nil
 }
 
-// abandonedCalls returns the calls that precede the previous summary, and have neither a result nor an interrupt. Some tools of a
-// frontend never get a result, so such calls would fill the context. msgs are those before the summary's event.
+// abandonedCalls returns the ids of the uncovered tool calls that need not survive. They are older than the previous summary, and
+// have neither a result nor an interrupt. Some frontend tools never get a result, so their calls would otherwise pile up in the
+// prompt. msgs are the messages before the summary's event.
 func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) {
 	var open []string
 	for _, m := range msgs {
@@ -190,7 +195,7 @@ func withWholeReplies(covered, survivors []*message) (kept []*message) {
 	return kept
 }
 
-// modelStep returns what the adapter of the AI SDK stores in all messages of one reply, or "".
+// modelStep returns a value that identifies the model reply to which m belongs, or "". Only the AI SDK adapter stores it.
 func (m *message) modelStep() string {
 	meta := &m.meta
 	if len(m.calls) > 0 {
@@ -199,8 +204,9 @@ func (m *message) modelStep() string {
 	return string(scan.Member(meta.get("ai-sdk"), "step"))
 }
 
-// asMessages returns the summary as a message of the user, so that no text of the conversation becomes an instruction. If rest
-// begins with the user, too, it adds a reply, because some models need the roles to alternate.
+// asMessages returns the summary as a user message. As a system message, it could turn text from the conversation into an
+// instruction. If the following messages, rest, also begin with a user message, it adds a short reply, because some models need
+// the roles to alternate.
 func (s *newestSummary) asMessages(rest []*message) []*message {
 	summary := &message{id: s.id, role: roleUser, isSummary: true}
 	summary.appendText([]byte(`[Summary of the earlier conversation]\n`))

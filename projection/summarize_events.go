@@ -5,6 +5,11 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// In a long chat, a model writes a summary that replaces the older messages in later prompts. A run stores it as an
+// ACTIVITY_SNAPSHOT with the content {"text": the summary, "before": the id of the first message that it does not cover}.
+// This file tracks the newest summary while a transcript is folded. It also tracks the "uncovered" tool calls, whose outcome the
+// summary cannot know, and which therefore must stay in the prompt.
+
 // summaryType is the activityType of a summary, and the field of the metadata that marks it in a [ShortConversation].
 const summaryType = "runlog.summary"
 
@@ -33,7 +38,7 @@ func (f *eventFields) isSummary() bool {
 	return f.typ == event.TypeActivitySnapshot && string(f.key(fActivityType)) == summaryType && hasText("text") && hasText("before")
 }
 
-// apply processes an event whose ids are unique.
+// apply updates s with the next event. The ids in the event have been made unique: see [uniqueIDs].
 func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 	switch {
 	case f.isSummary():
@@ -71,6 +76,7 @@ func (c *conversation) openCalls() (open map[string]bool) {
 	return open
 }
 
+// summary writes s into a checkpoint of the fold.
 func (e *encoder) summary(s *newestSummary) {
 	for _, text := range []string{s.id, s.text, s.before} {
 		e.Text(text)
@@ -86,6 +92,7 @@ func (e *encoder) summary(s *newestSummary) {
 	}
 }
 
+// summary reads what [encoder.summary] has written.
 func (d *decoder) summary(s *newestSummary) {
 	s.id, s.text, s.before = d.jsonString(), d.jsonString(), d.jsonString()
 	for range d.count() {

@@ -11,8 +11,11 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// summaryInput has the messages that a summary covers, for the model that writes it. They can be too long for that model, so
-// this file shortens their texts in stages.
+// In a long chat, a model writes a summary of the older messages. These messages can themselves be too long for that model. So
+// this file shortens their texts in stages, until they fit: first tool results, then tool arguments, then all other texts. A text
+// is shortened by removing its middle.
+
+// summaryInput has the messages that a summary covers, prepared for shortening.
 type summaryInput []inputMessage
 
 // inputMessage is a message with its decoded texts, which can be shortened many times.
@@ -57,9 +60,11 @@ func (l textLimits) raised(kind textKind, bytes int) textLimits {
 
 var noTextLimits = textLimits{math.MaxInt, math.MaxInt, math.MaxInt}
 
-// maxStructuredChars is a size that any model accepts. Up to it, calls keep their structure: see [withListedCalls].
+// maxStructuredChars is a size that any model accepts. If the shortest form is still larger, tool calls become lines of text: see
+// [withListedCalls].
 const maxStructuredChars = 100_000
 
+// summaryInputOf decodes the texts of the messages. A short text that names the file replaces each binary file.
 func summaryInputOf(msgs []*message) (in summaryInput) {
 	for _, m := range msgs {
 		if !m.isConversational() {
@@ -88,8 +93,9 @@ func summaryInputOf(msgs []*message) (in summaryInput) {
 	return in
 }
 
-// within returns the messages. If those after the previous summary exceed room, it shortens their longest texts, results first.
-// The stage that makes them fit searches for the highest limit at which they still do.
+// within returns the messages, shortened to about room characters. Nothing is shortened if they fit without counting the previous
+// summary. Otherwise it applies one of [cutStages] after the other. In the first stage that makes the messages fit, a binary search
+// finds the highest limit at which they still fit.
 func (in summaryInput) within(room int) []*message {
 	limits := noTextLimits
 	whole := in.cut(limits)
@@ -97,6 +103,7 @@ func (in summaryInput) within(room int) []*message {
 	if jsonChars(whole)-summary <= room {
 		return whole
 	}
+	// The previous summary is never cut. However long it is, the other messages get at least half of the room.
 	room = max(room, summary+room/2)
 	fits := func(limits textLimits) bool { return jsonChars(in.cut(limits)) <= room }
 	for _, stage := range cutStages {
@@ -127,7 +134,7 @@ func (in summaryInput) cut(limits textLimits) []*message {
 	return out
 }
 
-// cut returns a copy. The texts that fit keep their bytes.
+// cut returns a copy of the message with its texts shortened to the limits. The texts that fit keep their bytes.
 func (m inputMessage) cut(limits textLimits) *message {
 	short, limit := *m.whole, limits[otherTexts]
 	if short.role == roleTool {
@@ -197,6 +204,7 @@ func withListedCalls(msgs []*message) (out []*message) {
 	return out
 }
 
+// outcomeText describes a tool result for a line of [withListedCalls]. result is nil if the call has none.
 func outcomeText(result *message) string {
 	if result == nil {
 		return "[no result]"

@@ -2,10 +2,12 @@ package projection
 
 import "slices"
 
-// Runs of one thread can overlap. So an older run can still be open or queued while a newer one writes a summary. The summary
-// must end before that run's messages, because it would hide what the run still adds.
+// In a long chat, a summary replaces the older messages in later prompts. But runs of one thread can overlap: an older run can still
+// be open or queued while a newer one writes the summary. The summary must end before the older run's messages, because it would
+// hide what that run still adds. This file finds that limit.
 
-// countStableParts counts the first parts that no earlier open run can change.
+// countStableParts returns how many of the oldest parts a summary may cover, because no older open run can change them. A part is
+// about one turn of the chat: see [ShortConversation.splitIntoTurns].
 func (s ShortConversation) countStableParts(parts [][]*message) int {
 	open, later := s.firstOpen()
 	if len(later) == 0 {
@@ -30,7 +32,7 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 			case sinceOpen[run]:
 				return i
 			case slices.ContainsFunc(m.calls, lacksResult), m.isUnsuccessful() && hasInterrupt[keyOf(m.toolCallID)]:
-				return i // the open run can be the approval of this call
+				return i // the open run may approve this tool call, and give it a result
 			}
 		}
 	}

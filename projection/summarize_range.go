@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// This file decides whether a conversation needs a new summary, and which messages it covers. It divides the conversation into
-// parts, which are about one turn each. A summary covers whole parts.
+// In a long chat, a model writes a summary that replaces the older messages in later prompts. This file decides whether a new summary
+// is due, and which messages it covers. It divides the conversation into parts, which are about one turn each. A summary covers the
+// oldest parts, and never the newest one.
 
 // SummaryLimits says when a conversation needs a summary.
 type SummaryLimits struct {
@@ -41,7 +42,8 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 // keptFileBytes is the room for the files of the turns that a summary does not cover.
 const keptFileBytes = maxFileBytes / 2
 
-// cover returns how many parts the next summary covers, and their messages for the model that writes it.
+// cover returns how many parts the next summary covers, and their messages for the model that writes it. covered is 0 if no summary
+// is due. One is due if the conversation has too many characters, or too many bytes in files.
 func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
 	for _, part := range parts {
 		for i, m := range part {
@@ -68,7 +70,8 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 	return covered, summaryInputOf(slices.Concat(parts[:covered]...)).within(limits.AboveChars)
 }
 
-// coverAsEnvelope is [ShortConversation.cover] with the rules of [Summarized].
+// coverAsEnvelope is [ShortConversation.cover] for older runs, which keep the rules of [Summarized]. It counts characters as an
+// envelope does, has no budget for files, and does not shorten texts.
 func coverAsEnvelope(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
 	w := providerWriter(EnvelopeOpenAI)
 	if covered = fittingChars(w, parts, limits.AboveChars); covered == len(parts) {
@@ -132,7 +135,8 @@ func countFitting(parts iter.Seq2[int, []*message], room int, size func(part []*
 	return n
 }
 
-// fittingChars is fitting for the characters of the oldest parts. It converts no text if all parts surely fit.
+// fittingChars counts how many of the oldest parts fit into room characters. It first tries a cheap upper bound, and measures
+// exactly only if that bound is too large.
 func fittingChars(w providerMeasure, parts [][]*message, room int) int {
 	if countFitting(slices.All(parts), room, sumOfGroups(w.mostChars)) == len(parts) {
 		return len(parts)
@@ -145,8 +149,8 @@ func sumOfGroups(size func(messageGroup) int) func(part []*message) int {
 	return func(part []*message) int { return total(groupsWith(part, activityGroup), size) }
 }
 
-// onlyText returns a copy with notes instead of attachments. It lacks what the limits do not count: signatures, and all
-// metadata except marks such as "failed".
+// onlyText returns a copy of a message for the model that writes a summary. Short texts replace its attachments. The copy lacks
+// what the limits do not count: signatures, and all metadata except flags that are true, such as "failed".
 func (m *message) onlyText() *message {
 	copied := *m
 	copied.encrypted, copied.meta, copied.calls = "", metadata{}, nil

@@ -8,10 +8,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A tool can return files, such as a screenshot. A summary must count them as files, and not as long texts of base64.
+// Whether a chat needs a summary depends on its size. A tool can return files, such as a screenshot, and these must count as files
+// and not as long texts of base64. But the adapters for OpenAI Agents and TanStack AI store such a result as a string that contains
+// JSON, and mark it in the metadata. This file parses that string into AG-UI content parts.
 
-// withResultParts returns a tool's result as its adapter gives it to the model. The adapters for OpenAI Agents and TanStack AI
-// store content parts as a JSON text, and mark that text. Other text stays text, whatever it looks like.
+// withResultParts returns a marked tool result with content parts instead of its string, as its adapter gives it to the model. It
+// returns every other message unchanged, even if its text looks like content parts.
 func withResultParts(m *message) *message {
 	if m.role != roleTool || m.kind != contentText || !hasPartsMark(&m.meta) {
 		return m
@@ -44,7 +46,7 @@ func hasPartsMark(meta *metadata) bool {
 	return meta.isTrue("runlog.parts") || scan.Member(agents, "parts") != nil || scan.Member(agents, "json") != nil
 }
 
-// resultPart converts a part of one of these frameworks to that of AG-UI. It returns nil for another value.
+// resultPart converts one content part of OpenAI Agents or TanStack AI to an AG-UI content part. It returns nil for any other value.
 func resultPart(part []byte) json.RawMessage {
 	field := func(name string) string {
 		if value := scan.Member(part, name); scan.IsString(value) {

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// This file compares two tool calls, so that [CallWatch] can tell whether a call has changed. Arguments are compared as JSON values:
+// white space, the order of fields and the spelling of numbers (1.0 or 1) do not count.
+
 // sameCall reports whether two calls have the same name and the same arguments. It compares the arguments by value, because
 // frameworks encode them again. Empty arguments are an empty object.
 func sameCall(a, b Call) bool {
@@ -44,15 +47,16 @@ func sameValue(a, b any) bool {
 	return a == b
 }
 
-// decimal is a number in the one form whose digits neither begin nor end with 0.
+// decimal is the normal form of a number: 0.digits times 10 to the power of exponent. digits neither begins nor ends with 0. For
+// example, 120 and 1.2e2 both have the digits "12" and the exponent 3.
 type decimal struct {
 	negative bool
 	digits   string
 	exponent int64
 }
 
-// decimalOf returns the normal form of a number. It computes no power, so 1e999999999 is cheap. A number with an even longer
-// exponent equals only its own text.
+// decimalOf returns the normal form of a number. It computes no power, so 1e999999999 is cheap. A number whose exponent does not
+// fit into 32 bits equals only its own text.
 func decimalOf(n json.Number) decimal {
 	text, negative := strings.CutPrefix(strings.ToLower(string(n)), "-")
 	mantissa, power, _ := strings.Cut(text, "e")

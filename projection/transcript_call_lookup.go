@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file looks up a tool call in a transcript. A call has two ids: models use ids again, so the transcript gives each call a
+// unique id, which can differ from the original id in the events. See [uniqueIDs].
+
 // Call describes a tool call of a transcript.
 type Call struct {
 	ID         string // unique in the transcript
@@ -13,17 +16,17 @@ type Call struct {
 	Name       string // of the tool
 	Arguments  string
 	Known      bool // the transcript has the call. Otherwise only the ids are set
-	Answered   bool // the call has a result in the transcript, and the newest one is no denial
+	Answered   bool // the call has a result in the transcript, and the newest result does not say that a person denied the call
 	Reused     bool // a later call has the same OriginalID
 }
 
-// CallOfEvent returns the call to which the next event would refer with this id. transcript must come from [New] with
-// KindTranscript.
+// CallOfEvent looks up a call by an id as events have it. If several calls have used that id, it returns the call that a new event
+// with this id would mean. transcript must come from [New] with KindTranscript.
 func CallOfEvent(transcript Fold, id string) Call {
 	return CallWithID(transcript, transcript.(*transcriptFold).ids.call(id))
 }
 
-// CallWithID returns the call that has this id in the transcript. transcript must come from [New] with KindTranscript.
+// CallWithID looks up a call by its unique id. transcript must come from [New] with KindTranscript.
 func CallWithID(transcript Fold, id string) Call {
 	t := transcript.(*transcriptFold)
 	c := Call{ID: id, OriginalID: id}

@@ -2,13 +2,16 @@ package projection
 
 import "github.com/runlog/runlog/event/scan"
 
-// CallWatch detects that a call was replaced while it waits for an approval. Later events can give its id to a call with
-// another name or other arguments, and the approval must not count for that one.
+// CallWatch detects that a tool call was replaced while it waits for a person's approval. Later events can give its id to a call with
+// another name or other arguments, and the approval must not count for that other call.
+//
+// A replacement can take three forms: the call itself changes, a newer call reuses its original id (the id in the events), or a
+// list of messages brings a second call with its unique id (the id in the transcript).
 type CallWatch struct {
 	transcript Fold
 	watched    Call // the call when the watch began
 	current    Call // the same call at the last check
-	newest     Call // the newest call with its producer's id at the last check
+	newest     Call // the newest call with the same original id at the last check
 	duplicates int  // the result of countDuplicates at the last check
 }
 
@@ -32,8 +35,9 @@ func (w *CallWatch) Replaced() bool {
 	return replaced
 }
 
-// countDuplicates counts the different calls that have the watched call's id in the transcript. Only a list of messages can add one.
-// A host that searches the messages for the id can find any of them.
+// countDuplicates counts the calls in the transcript that have the watched call's unique id, but another name or other arguments.
+// Only a list of messages, such as a snapshot, can add such a call. A host that searches the messages for the id could find it
+// instead of the approved call.
 func (w *CallWatch) countDuplicates() (duplicates int) {
 	for e := w.transcript.(*transcriptFold).conv.head; e != nil; e = e.next {
 		for _, c := range e.msg.calls {

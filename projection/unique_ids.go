@@ -8,7 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// uniqueIDs gives every message and every call of a conversation a unique id.
+// uniqueIDs gives every message and every tool call of a conversation a unique id. In this file, a producer is the program that
+// wrote the events, a "use" is one message or call that has a given id, and a snapshot is a MESSAGES_SNAPSHOT event.
 //
 // Producers use ids again. Some model providers restart their call ids with every turn, and some hosts give every
 // message the same id. uniqueIDs processes each event before the fold does. If an id is used again for something new,
@@ -26,7 +27,7 @@ import (
 //   - Everything that starts in a later run is new, except a call without a result.
 //   - A result belongs to the call with that id that waits for one. An earlier run can have made this call.
 //   - The messages of a snapshot or of an input are those of the conversation, in the same order.
-//   - A call in an earlier turn of a snapshot is none that the current run has streamed; see [turnIDs].
+//   - A call in an earlier turn of a snapshot is never a call that the current run has streamed; see [turnIDs].
 //
 // An id that uniqueIDs created can come back in an event, because hosts and clients read it from transcripts. It then
 // refers to the same message or call as in the transcript.
@@ -120,8 +121,8 @@ func hashID(space idSpace, id string) uint64 {
 	return h
 }
 
-// hashOfInput is a second key in [uniqueIDs.used] for a message of a run's input. Under its first key, the message counts for the
-// run before. Under this one, it counts for the run with the input.
+// hashOfInput returns a second key in [uniqueIDs.used] for a message that came in a run's input. Under its normal key, such a message
+// is recorded as older than the run. This key records which run's input has brought it, for [uniqueIDs.runOf].
 func hashOfInput(id string) uint64 { return hashID(messageIDs, id) + 1 }
 
 // runOf returns the number of the run that has brought the message with a unique id.
@@ -154,7 +155,7 @@ func (n *uniqueIDs) allocate(space idSpace, id string, count int) (string, int) 
 	}
 }
 
-// The additions to an id contain only characters that model providers allow in ids.
+// These marks begin the suffixes that make an id unique. They contain only characters that model providers allow in ids.
 const (
 	countMark   = "--"
 	runMark     = "--r"
@@ -308,8 +309,9 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 	n.recordAsOlder(callIDs, uniqueID)
 }
 
-// owner returns the message of a new call. This is the parent that the call names, if it can have calls. Otherwise it
-// is a new message, which has the same id as the call, as in the client.
+// owner returns the unique id of the message that holds a new tool call. id is the producer's id of the call, and call is its unique
+// id. The message is the parent that the event names, if that can have calls. Otherwise it is a new message with the call's id, as
+// in AG-UI's client.
 func (n *uniqueIDs) owner(parent, id, call string) string {
 	if parent != "" {
 		if m := n.text(parent, true); m.assistant {
@@ -326,7 +328,8 @@ func (n *uniqueIDs) owner(parent, id, call string) string {
 // maxResultSearch limits the search for a result to correct, if many results have the same id.
 const maxResultSearch = 16
 
-// result returns the unique id of a result's message. The same message for the same call is a correction.
+// result returns the unique id for the message of a tool result. id is the producer's message id, and call is the unique id of the
+// call. If the call already has a result with this message id, the new result corrects it, and gets the same unique id.
 func (n *uniqueIDs) result(id, call string) string {
 	callHash := hashID(callIDs, call)
 	uses := n.reused[idKey{messageIDs, id}]

@@ -6,6 +6,10 @@ import (
 	"slices"
 )
 
+// A checkpoint stores the state of a fold, so that a reader need not process all events again. This file encodes and decodes the
+// part for [uniqueIDs], which renames ids that were used more than once. Each map is written as its length and then its entries,
+// sorted by key, so that equal states have equal bytes. The decoder must read the fields in the encoder's order.
+
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
 // uniqueIDs writes the state of the unique ids into a checkpoint: the run, the ids in use, the ids with several uses, what ids
@@ -80,6 +84,7 @@ func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	}
 }
 
+// uniqueIDs reads what [encoder.uniqueIDs] has written. It rebuilds the fields withResult and aliases, which are not stored.
 func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	n.reset()
 	n.run, n.ended = d.Uvarint(), d.Flag()

@@ -8,6 +8,10 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// Models use the ids of messages and tool calls again, so a transcript renames repeated ids: see [uniqueIDs]. A client that joins
+// a thread gets that transcript as a snapshot of messages, and then the raw events that follow. This file applies the same renaming
+// to those events, and to interrupts.
+
 // Names replaces ids in the events after a snapshot, so that they match the ids in the snapshot. Otherwise a client
 // that joins a thread could confuse a call of the open run with an earlier call that had the same id.
 type Names struct{ ids uniqueIDs }
@@ -21,7 +25,9 @@ func (n *Names) Event(raw []byte) []byte {
 	if !f.parse(raw) {
 		return raw
 	}
-	start, length := cap(raw)-cap(f.raw), len(f.raw) // the event can be inside a record
+	// raw can be a record around the event. f.raw is a slice of raw, so the difference of their capacities is where it starts.
+	start, length := cap(raw)-cap(f.raw), len(f.raw)
+	// Older THINKING events are converted to REASONING events. f.raw is then a new event, and no longer a slice of raw.
 	translated := n.ids.thinking.convert(&f)
 	edits := n.ids.edits(&f)
 	if translated {

@@ -8,10 +8,10 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file finds the ids in each type of event, and replaces them by those of [uniqueIDs]. It edits the bytes of the event, so
-// all other bytes stay as they were sent.
+// Models use the ids of messages and tool calls again, so [uniqueIDs] gives each of them a unique id. This file knows where each type
+// of event has ids, and replaces them by the unique ones. It edits the bytes of the event, so all other bytes stay as they were sent.
 
-// edit replaces a part of an event.
+// edit replaces the bytes [from:to] of an event by text.
 type edit struct {
 	from, to int
 	text     string
@@ -32,7 +32,7 @@ func (n *uniqueIDs) apply(f *eventFields) {
 	}
 }
 
-// edits records an event and returns the changes to it.
+// edits updates n with an event, and returns the edits that make the event's ids unique.
 func (n *uniqueIDs) edits(f *eventFields) []edit {
 	r := idRewriter{uniqueIDs: n, raw: f.raw}
 	switch f.typ {
@@ -99,10 +99,10 @@ func splice(raw []byte, edits []edit) []byte {
 	return append(out, raw[at:]...)
 }
 
-// position returns where a value starts in its event. value must be a slice of r.raw.
+// position returns where a value starts in its event. value must be a slice of r.raw, so their capacities differ by that index.
 func (r *idRewriter) position(value []byte) int { return cap(r.raw) - cap(value) }
 
-// set changes the id in a string field.
+// set adds an edit that replaces value, a JSON string in the event, by id. It does nothing if they are equal.
 func (r *idRewriter) set(value []byte, id string) {
 	if string(keyBytes(value)) != id {
 		at := r.position(value)
@@ -110,13 +110,14 @@ func (r *idRewriter) set(value []byte, id string) {
 	}
 }
 
-// message and call replace references. If no id has been replaced yet, there is nothing to do.
+// message replaces the id in field n, which refers to an existing message. If no id has been reused yet, there is nothing to do.
 func (r *idRewriter) message(f *eventFields, n field) {
 	if len(r.reused) > 0 && f.has(n) {
 		r.set(f.get(n), r.uniqueIDs.message(string(f.key(n))))
 	}
 }
 
+// call is [idRewriter.message] for a field that refers to a tool call.
 func (r *idRewriter) call(f *eventFields, n field) {
 	if len(r.reused) > 0 && f.has(n) {
 		r.set(f.get(n), r.uniqueIDs.call(string(f.key(n))))
@@ -158,7 +159,8 @@ func (r *idRewriter) callStart(f *eventFields) {
 		put(&r.turn.continued, id, 1)
 	}
 	if r.restoreCall(c.uniqueID) {
-		// The call gets a new message, unless its own one was removed with it and can be created again.
+		// The call had been withdrawn, and starts again. It gets a new parent message, unless it had a message of its own, which was
+		// removed with it and can be created again.
 		if m := r.messages[id]; parent != "" || m == nil || !m.ofCall || m.uniqueID != c.owner {
 			c.owner = ""
 		}
@@ -171,7 +173,7 @@ func (r *idRewriter) callStart(f *eventFields) {
 	case parent != "" || f.has(fParentMessageID) && c.owner != c.uniqueID:
 		r.set(f.get(fParentMessageID), c.owner)
 	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID): // the client would give the call to a message of its own
-		at := bytes.LastIndexByte(f.raw, '}') // after a null, because the last field with a name counts
+		at := bytes.LastIndexByte(f.raw, '}') // at the end, so that it overrides a "parentMessageId":null
 		r.edits = append(r.edits, edit{at, at, `,"parentMessageId":` + quote(c.owner)})
 	}
 }

@@ -7,9 +7,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A snapshot or the input of a run has a list of messages, which usually repeats a part of the conversation. If the producer has
-// used an id several times, the list can have it several times, too. This file matches these occurrences to the uses in the
-// conversation, in their order.
+// Models use the ids of messages and tool calls again, so [uniqueIDs] gives each use of an id a unique id. This file does that for a
+// list of messages: a MESSAGES_SNAPSHOT event ("snapshot"), or the input of a run.
+//
+// Such a list usually repeats a part of the conversation, with the original ids. So its occurrences of an id are matched to the known
+// uses, in order. For example, the conversation has the calls "a" and "a--2". In a list with "a" three times, the first two are
+// these calls, and the third is new. In a list with "a" only once, it is "a--2", because lists usually lack the oldest messages.
 
 // occurrences matches the occurrences of one id in a list to its uses in the conversation.
 type occurrences struct {
@@ -23,6 +26,7 @@ type occurrences struct {
 // listIDs has the occurrences of each id in one list.
 type listIDs map[idKey]*occurrences
 
+// count records one more occurrence of an id in the list.
 func (l listIDs) count(space idSpace, id string) {
 	key := idKey{space, id}
 	if l[key] == nil {
@@ -69,8 +73,8 @@ type listedMessage struct {
 
 	// [idRewriter.listMessages] sets these.
 	uniqueID string
-	found    bool // the conversation has had the message
-	older    bool // it has had it before the current run's events
+	found    bool // the message was in the conversation before this list
+	older    bool // it was there even before the current run's events
 	streamed bool // the current run has written the only message with this id
 }
 

@@ -9,8 +9,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A snapshot repeats earlier turns, and their calls can have the id of a call that the current run has streamed. The conversation
-// may lack those turns, so counting the uses of an id is not enough. The result of an earlier turn must not go to the new call.
+// Models use the ids of tool calls again, and [uniqueIDs] gives each use a unique id. In a MESSAGES_SNAPSHOT ("snapshot"), it matches
+// the calls with one id to the known uses in order. That fails if the snapshot has earlier turns that runlog has never seen.
+//
+// For example, the current run streams the call "a". Then a snapshot has an unknown earlier turn with a call "a" and its result,
+// followed by the new call. Matching in order would give the old result to the new call. So this file finds where the current turn
+// begins in a snapshot, and gives the calls before it their own unique ids. A turn begins with a user message.
 
 // turnIDs is what [uniqueIDs] knows about the turn of the current run.
 type turnIDs struct {
@@ -71,7 +75,8 @@ func (t *turnIDs) find(list []listedMessage) (beginning int) {
 	return beginning
 }
 
-// countTurnCalls counts by id the calls of a turn, except those in messages that are older than the run. Each id of the snapshot is a key.
+// countTurnCalls counts the tool calls in the current turn of a snapshot, by id. The turn starts at the index beginning. Messages
+// that are older than the run do not count. An id that occurs only outside the turn is in the result too, with the count 0.
 func countTurnCalls(list []listedMessage, beginning int) map[string]int {
 	counts := make(map[string]int)
 	for i, m := range list {
@@ -115,7 +120,9 @@ func (n *uniqueIDs) separateTurns(list []listedMessage, l listIDs) int {
 		unknown := at.inList - inTurn[id] - (uses - streamed) // calls before the run's own that the conversation lacks
 		if n.waiting(id) != nil {
 			at.missingAtEnd = streamed + n.turn.listed[id] - inTurn[id]
-		} else { // no result can be misread, so a call keeps its id if a user's message only follows it
+		} else {
+			// No call with this id waits for a result, so none can get a wrong one. Add only as many uses as the list has in excess.
+			// A streamed call then keeps its id, even if it stands before the turn's user message.
 			unknown = min(unknown, at.inList-uses)
 		}
 		if wasNew && unknown > 0 { // the new call keeps the unique id, so the older one needs another
@@ -157,8 +164,8 @@ func (n *uniqueIDs) callOfEarlierTurn(id string) string {
 	return uses[max(0, len(uses)-streamed-1)]
 }
 
-// closesCompleted reports whether an event with unique ids says that a call was interrupted, although a snapshot has its result.
-// The cluster writes such an event when it ends the run, because its rules read no snapshots.
+// closesCompleted reports whether an event marks a tool call as interrupted, although a snapshot already has the call's real result.
+// The cluster writes such an event when it ends a run, because its rules read no snapshots. The ids in f must be unique already.
 func (n *uniqueIDs) closesCompleted(f *eventFields) bool {
 	return f.typ == event.TypeToolCallResult && len(n.turn.completed) > 0 && n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))] &&
 		string(scan.Member(f.get(fMetadata), "interrupted")) == "true"

@@ -2,7 +2,12 @@ package earlier
 
 import "slices"
 
-// This file records which steps a failed run has cancelled, so that a retry can tell whether a failure has caused the cancel.
+// When one of several parallel steps fails, a program often cancels the others. A retry of the failed run must run those steps again,
+// but not a step that was cancelled for another reason. This file records when each step was cancelled, so that the retry can tell
+// whether a failure can have caused the cancel.
+//
+// A scope is the agent's function, or the function of one step. A [stepCall] is one step that a scope has called, and its outcome is
+// its result or failure. A position is an index among the step records.
 //
 // A program cancels a step in two ways:
 //
@@ -11,7 +16,7 @@ import "slices"
 //
 // All of this needs [event.RetryNote.ByCancel]. Without it, each cancel counts as a failure at the position of its record.
 
-// applyWithCancels is [stepCall.apply] with the knowledge of cancels.
+// applyWithCancels updates the step with its next record, as [stepCall.apply] does, and also tracks cancels.
 func (c *stepCall) applyWithCancels(m *retryRecord, position int) {
 	switch {
 	case m.kind == cancel:
@@ -58,7 +63,8 @@ func (s *scope) outcomeBefore(m moment) *stepCall {
 // isCancelled reports whether the step was cancelled in either way.
 func (c *stepCall) isCancelled() bool { return c.cancel != nil }
 
-// hasCancel reports whether the step has the record of a cancel, which a host waits for.
+// hasCancel reports whether the step was cancelled in the first way, with a record of the cancel. A host that replays this record waits
+// until the program cancels the step again.
 func (c *stepCall) hasCancel() bool { return c.cancel != nil && c.cancel.kind == cancel }
 
 // mayBeCancelledBy reports whether a failure can have caused the cancel of the step. first is the first failure in the step's own

@@ -9,10 +9,10 @@
 // again. The effect belongs to the tool call and not to that run, so the next run must not repeat it. [Find] tells the host of
 // the next run what has begun, what has finished, and what may run again. Begin with find.go.
 //
-//	interrupts.go     decides which runs count
-//	record_parsing.go        reads the records of one run
-//	tool_calls.go     finds the calls to which they belong
-//	step.go           merges the records of several runs
+//	interrupts.go      decides which runs count
+//	record_parsing.go  reads the records of one run
+//	tool_calls.go      finds the tool calls to which they belong
+//	step.go            merges the records of several runs
 //	record_loading.go  reads their content, and builds the result
 //
 // # Retries
@@ -22,7 +22,7 @@
 // with retry.go.
 //
 //	failed_runs.go       reads the records
-//	scope_tree.go             arranges them in a tree
+//	scope_tree.go        arranges them in a tree
 //	failure_cause.go     finds the failures that have ended the agent
 //	handled_failures.go  finds the steps without which the agent has gone on, together with cancelled_steps.go
 //	retry_undo.go        decides what runs again

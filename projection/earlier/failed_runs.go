@@ -9,6 +9,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A retry continues a failed run with its step records, so that finished steps do not run again. A retry can fail too, so there is a
+// "chain": the first failed run and its failed retries. This file reads the events of a chain, and collects what the next retry gets.
+//
+// The "note" of a retry is its options, stored in its first event. To "undo" a record means to leave it out, so that its step runs
+// again. A retry from a chosen step drops what came after that step's start, which is the "cut".
+
 // chainHistory is what a chain of failed runs has left for its retry. [readChain] reads the runs in order. After each run, it
 // removes the records that the retry of that run did not get.
 type chainHistory struct {
@@ -41,7 +47,7 @@ func readChainOfRetry(log Log, chain []*Run, retry *Run) (*chainHistory, error) 
 	return readChain(log, chain, note)
 }
 
-// readChain returns what the chain has left for a retry whose note is last.
+// readChain returns what the chain has left for its next retry. last has the options of that retry.
 func readChain(log Log, chain []*Run, last event.RetryNote) (_ *chainHistory, err error) {
 	t := &chainHistory{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}, timeline: newTimeline()}
 	for i, r := range chain {
@@ -94,7 +100,7 @@ func (t *chainHistory) read(log Log, r *Run, isFirst bool) error {
 	})
 }
 
-// undo removes the records that the retry of r does not get. stalled says that r was a retry that has stored no step.
+// undo removes the records of the steps that the retry of r runs again. stalled says that r was itself a retry, and has stored no step.
 func (t *chainHistory) undo(r *Run, stalled bool) {
 	agent := agentScope(t.records, t.note)
 	var causes []*stepCall
@@ -138,8 +144,8 @@ func (t *chainHistory) excerpt(log Log) (*excerpt, error) {
 // lackedHost reports whether the run has ended only because it had no host.
 func (r *Run) lackedHost() bool { return r.Status == event.StatusLost || r.HostsDied && !r.TimedOut }
 
-// hostEnd returns the offset after the last event of a run's hosts. If the cluster has ended the run, it has closed what was
-// open, and has written all these events at one time.
+// hostEnd returns the offset after the last event that a host has written to the run. If the cluster has ended the run, it has appended
+// events that close the open messages and tool calls. These are recognised by their time, which is the run's end time.
 func hostEnd(log Log, r *Run) (end event.Offset, err error) {
 	if !r.lackedHost() && !r.TimedOut {
 		return r.Tail, nil

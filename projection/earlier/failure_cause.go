@@ -7,14 +7,16 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A retry must run the step again whose failure has ended the agent. The exception of the agent usually names that step. If it
-// does not, this file guesses the step from the text of the exception, or from the order of the failures.
+// A retry must run the step again whose failure has ended the agent. That step is the "cause". The agent's exception usually names it.
+// If it does not, this file guesses the step from the text of the exception, or from the order of the failures.
+//
+// Steps can be nested. A scope is the agent's function or the function of one step, and a [stepCall] is one step that a scope has called.
 
 // exception is what the function of a scope has thrown.
 type exception struct {
 	text string
-	by   []string // the steps whose errors it has. Older hosts do not say that
-	// deliberate says that the agent has thrown it on purpose. It is no error of the language, and none of runlog.
+	by   []string // the names of the steps whose errors it wraps. Older hosts do not store them
+	// deliberate says that the agent has thrown the exception on purpose: it is neither one of [codeFaults] nor an error of runlog.
 	deliberate bool
 }
 
@@ -61,8 +63,9 @@ func (s *scope) causes(e exception) (causes []*stepCall) {
 	return s.lastFailed(func(c *stepCall) bool { return c.thrown().text != "" && strings.Contains(e.text, c.thrown().text) })
 }
 
-// hiddenCause returns the step whose failure the agent has probably turned into an exception of its own, or nothing. The failure
-// of a tool does not count, because a model has got it as a result. With anyFailure, each failure counts that the agent has seen.
+// hiddenCause guesses the cause if the exception neither names nor quotes a step: the agent has probably caught the last failure, and
+// thrown its own exception. A failed tool does not count, because the model got that failure as a result. With anyFailure, every
+// failure counts that the agent has seen. The result has at most one step.
 func (s *scope) hiddenCause(e exception, anyFailure bool) []*stepCall {
 	return s.lastFailed(func(c *stepCall) bool {
 		_, isTool := callOf(c.name)
@@ -130,8 +133,8 @@ func (s *scope) openSteps() (names []string) {
 	return names
 }
 
-// isPackageStep reports whether one of runlog's packages has made the step for its own records. Such a step has no effect. Its
-// name begins with a "%" that is not the escape of "%", "/" or "#".
+// isPackageStep reports whether one of runlog's client packages has made the step for its own bookkeeping. Such a step has no effect.
+// Its name begins with "%". A user's name can also begin so, but only with %25, %2F or %23, the escapes of "%", "/" and "#".
 func isPackageStep(name string) bool {
 	rest, escaped := strings.CutPrefix(lastPart(name), "%")
 	return escaped && !strings.HasPrefix(rest, "25") && !strings.HasPrefix(rest, "2F") && !strings.HasPrefix(rest, "23")

@@ -7,15 +7,18 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// An earlier run counts if it has resumed an interrupt and did not finish, and if the present run resumes that interrupt or has
-// it pending on its branch. The result has each tool that was begun after the interrupt, for a call of an older run. A step
-// execute:CALL counts as that tool, but its value never becomes a result.
+// A run can resume an interrupt, start the approved tool, and then fail. The interrupt opens again, and another run resumes it: the
+// "present" run. That run must not repeat the tool's effect. This file finds the steps of the earlier runs, so that it can continue them.
+//
+// An earlier run counts if it has resumed an interrupt and did not finish, and if the present run resumes that interrupt or has it
+// pending on its branch. The result has each tool step that began after the interrupt, for a tool call of an older run. A step named
+// execute:CALL_ID counts as a tool step too, but its value never becomes the call's result. The two runs' decisions are then compared:
 //
 //   - With the same decision (status and payload), a failure is left out if no step of its scope began after it. So the tool
-//     runs again with its old key.
-//   - With another decision, or none, a tool without an outcome gets an interrupted record. So it never runs after a "no".
-//   - The decisions on the interrupts that name the call are compared, or else all decisions. Steps outside tools need equal
-//     decisions on all interrupts.
+//     runs again with its old idempotency key.
+//   - With another decision, or none, a tool without an outcome is recorded as interrupted. So it never runs after a "no".
+//   - If interrupts name the tool call, only the decisions on these are compared. Otherwise all decisions are. Steps outside tools
+//     need equal decisions on all interrupts.
 
 // MaxBytes limits the JSON of the records and events in a result.
 const MaxBytes = 64 << 20
@@ -73,8 +76,8 @@ func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
 	return render(log, append(steps, findOtherSteps(history, journals)...))
 }
 
-// findOtherSteps returns the steps outside tools. They have no call that identifies them. So only runs with the same
-// decisions count, because only there a name means the same step.
+// findOtherSteps returns the steps outside tools. No tool call identifies them, only their name. So it takes them only from runs with
+// the same decisions as the present run, because only there the same name means the same step.
 func findOtherSteps(history *interruptHistory, journals []*journal) (steps []*step) {
 	byName := map[string]*step{}
 	for _, j := range journals {

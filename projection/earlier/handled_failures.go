@@ -6,8 +6,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A retry must not repeat a failed step that the program has handled, because the program could then take another path. This
-// file finds those steps. The function of a scope has gone on without a step in three cases:
+// A retry runs failed steps again. But it must not repeat a failed step that the program has handled, because the program could then
+// take another path than its stored steps. This file classifies the steps of one scope, which is the agent's function or the function
+// of a step. Here a "call" is the call of a step, a "wait" is a step that waits until a time, and a "branch" is one of several parallel
+// tasks. A [moment] is a point in the scope's history.
+//
+// The function has continued without a step in three cases:
 //
 //   - A later step has built on the failure. That step was called after the failure, and it or a step inside it has finished.
 //   - The program has said that the step has lost a race. Python's run.race stores this. A cancel says it, too, if it came after
@@ -108,7 +112,7 @@ func (h *handling) classify(c *stepCall) stepClass {
 	return runAgain
 }
 
-// classifyBuiltOn classifies a failed step after which another one has been called, and has finished.
+// classifyBuiltOn classifies a failed step after which the function has called another step that has finished.
 func (h *handling) classifyBuiltOn(c *stepCall) stepClass {
 	_, isTool := callOf(c.name) // a model has got its failure as a result
 	switch {
@@ -139,7 +143,8 @@ func (h *handling) hasReactedTo(c *stepCall) bool {
 	return h.note.ByCancel && (h.followed[c] || h.stopped[c])
 }
 
-// isOutrun reports whether a step looks as if it has lost a race against a deadline.
+// isOutrun reports whether a step seems to have lost a race against a timeout: a wait began together with it, ended first, and the
+// function then called another step.
 func (h *handling) isOutrun(c *stepCall) bool {
 	deadline, ok := h.deadlines[c.called.results]
 	return ok && c.ordered && !c.timer && h.last.after(deadline) && (c.open() || c.ended.position > deadline.position)

@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file has two checks that come before the retry of a failed run. [IsIdle] checks whether a later run of the thread has done
+// nothing, so that a forced retry can ignore it. [StepsThatNeedChildren] finds the steps whose child runs the retry still needs.
+
 // IsIdle reports whether the events of a run have no step, no tool call and no reply.
 func IsIdle(log Log, r *Run) (idle bool, err error) {
 	idle = true
@@ -22,6 +25,7 @@ func showsWork(r *Run, e event.Record) bool {
 	if event.IsStepRecord(e.Raw) {
 		content := scan.Member(e.Raw, "event")
 		m := parseRetryRecord(r, content, e.Offset)
+		// A record with "takes" says that the run has taken a message from its inbox.
 		return m != nil && !isPreparation(m.name) || scan.Member(content, "takes") != nil
 	}
 	switch textOf(e.Raw, "type") {
@@ -42,8 +46,9 @@ func isPreparation(name string) bool {
 	return strings.HasPrefix(name, "%summary#") || strings.HasPrefix(name, "%changed:")
 }
 
-// StepsThatNeedChildren returns the steps whose children a retry of the chain needs. The records do not say which steps have a
-// child. unfinished has the steps that get no stored outcome. void has the steps that have returned null, as each defer does.
+// StepsThatNeedChildren returns the steps whose child runs a retry needs. chain has the failed runs that it continues. The records do
+// not say which steps have a child, so these are candidates. unfinished has the steps for which the retry gets no stored outcome. void
+// has the steps that have returned null, as each step does that creates a deferred child.
 func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinished, void []string, err error) {
 	t, err := readChain(log, chain, note)
 	if err != nil {

@@ -7,9 +7,15 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// withRenewedExpiry returns the content of a step record for a retry that began at retriedAt. The step can have raised an interrupt
-// that has expired since writtenAt. That interrupt gets the same time again, counted from the retry. Otherwise nobody could resume
-// it, because the step does not run again.
+// A step can raise an interrupt with an expiry time, which is stored in the step's record:
+//
+//	{"step": …, "notes": [{"interrupt": {"expiresAt": …}}]}
+//
+// A retry replays that record instead of running the step again. If the time has passed meanwhile, the retry would raise an interrupt
+// that nobody can resume. So this file renews the expiry.
+
+// withRenewedExpiry returns the content of a step record for a retry. Each interrupt that has expired between writtenAt, the record's
+// time, and retriedAt gets its original duration again, counted from retriedAt.
 func withRenewedExpiry(content []byte, writtenAt, retriedAt event.Time) []byte {
 	renew := func(name string, interrupt []byte) []byte {
 		expiresAt := event.TermsOf(interrupt).ExpiresAt

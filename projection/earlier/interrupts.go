@@ -9,14 +9,15 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file reconstructs the interrupts of a thread, and the decisions on them, as they were when the present run started. From
-// these follows which earlier runs can have acted on an interrupt of the present run.
+// If a run resumes an interrupt and then fails, the interrupt opens again. The next run that resumes it, the "present" run, must know
+// what the failed run has already done. This file finds the earlier runs that can have acted on the present run's interrupts. To do so,
+// it reconstructs the thread's interrupts, and the decisions on them, as they were when the present run started.
 
 // interrupt is an interrupt as one run has raised it. Several runs can use the same id.
 type interrupt struct {
 	raisedBy *Run
 	callID   string // as in the events of raisedBy; empty if it names no call
-	// repeats is the interrupt that had this id and was still open. A decision on this interrupt also closes that one.
+	// repeats is the older interrupt with the same id that was still open, or nil. A decision on this interrupt closes both.
 	repeats *interrupt
 	closed  bool // its decision stays, or another interrupt has replaced it
 }
@@ -96,7 +97,8 @@ func (in *interrupt) close() {
 	}
 }
 
-// readInterrupts adds the interrupts of a waiting run to byID.
+// readInterrupts adds to byID the interrupts with which r has ended. recent has the runs that raised interrupts since the last completed
+// run. A new interrupt repeats an open one with its id from such a run, and replaces any other one with its id.
 func readInterrupts(log Log, r *Run, byID map[string]*interrupt, recent map[*Run]bool) error {
 	return log.Read(r, r.Tail-1, func(last event.Record) bool {
 		interrupts := scan.Elements(scan.Member(scan.Member(last.Raw, "outcome"), "interrupts"))

@@ -11,12 +11,15 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Step records can be large, so the package first decides which ones a run needs. This file then reads only those, within
-// [MaxBytes], and builds the result of [Find].
+// A run that resumes an interrupt can continue steps of earlier runs, and [Find] returns their records to its host. Step records can be
+// large, so the package first decides which ones are needed, without their content. This file then reads the content of only those,
+// within [MaxBytes], and builds the result.
+//
+// A record can refer to the events directly before it, which its step has emitted. These events are read with it.
 
 var errTooLarge = &event.TooLarge{What: "bytes in the steps of earlier runs", Limit: MaxBytes}
 
-// maxReferredEvents is more events than fit into MaxBytes. It ends the work before they are read.
+// maxReferredEvents is more events than can fit into MaxBytes. Records that refer to more are rejected before anything is read.
 const maxReferredEvents = MaxBytes / event.Offset(len(`{"type":"X"}`))
 
 // render reads the content of the steps' records, and returns the steps as hosts get them.
@@ -62,6 +65,7 @@ type eventRef struct {
 	offset event.Offset
 }
 
+// want selects the event of r at an offset for the next read.
 func (x *excerpt) want(r *Run, at event.Offset) {
 	if x.uses == nil {
 		x.uses, x.events = map[*Run]map[event.Offset]int{}, map[eventRef][]byte{}
@@ -128,6 +132,7 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 	return out
 }
 
+// content returns the content of a step record that was read.
 func (x *excerpt) content(e entry) []byte {
 	return scan.Member(x.events[eventRef{e.part.run, e.offset}], "event")
 }

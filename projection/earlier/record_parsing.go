@@ -10,8 +10,17 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file parses the step records of one run, and the names of steps. A name is a path, such as "plan#1/tool:CALL#1". Each
-// part has a label and a number, and the parts before the last one are the steps around it.
+// This file parses the step records of one earlier run, so that a later run can continue its steps. The main forms of a record are:
+//
+//	{"begin": NAME}                      the step has begun
+//	{"step": NAME, "value": …}           it has succeeded
+//	{"step": NAME, "error": "…"}         it has failed
+//	{"step": NAME, "interrupted": true}  it was cut off
+//	{"cancelled": NAME}                  the program has cancelled it
+//	{"retry": NAME}                      its function begins another attempt
+//
+// The three forms with "step" are outcomes. A name is a path, such as "plan#1/tool:CALL_ID#1". Each part has a label and a number. The
+// parts before the last one are the steps around it, and name its scope. A "tool" is a step that executes a model's tool call.
 
 // recordKind is what a step record says.
 type recordKind uint8
@@ -45,9 +54,10 @@ type record struct {
 	refers event.Offset // the number of events directly before it that belong to it
 	// result is the offset of the TOOL_CALL_RESULT that belongs to the outcome of a tool, or 0.
 	result event.Offset
-	// callInRun says that the run had made a call with the id of this tool before.
+	// callInRun says that the step is a tool, and that this run had itself made the tool call.
 	callInRun bool
-	// undone says that the record disappears if the present run has the same decision; see [journal.markUndone].
+	// undone says that the record is left out, so that its step runs again, if the later run has the same decision on the interrupt. See
+	// [journal.markUndone].
 	undone bool
 	// final says that the failure came after the step's own function had returned; see [event.CodeResultNotStored].
 	final bool
@@ -133,9 +143,9 @@ func parseRecord(content []byte, at event.Offset) *record {
 	return nil
 }
 
-// markUndone finds the failures on which nobody has acted: no step of their scope began later, and the steps around
-// them have no outcome that stays. It also finds the cancels that such a failure or a cancelled tool has caused. They
-// must disappear too, because a cancelled step never returns.
+// markUndone marks the records that a later run leaves out, so that their steps run again. These are the failures on which the program
+// has not acted: no step of their scope began later, and no step around them has an outcome that stays. It also marks the cancels that
+// such a failure or a cancelled tool has caused, because a step whose cancel is replayed never returns.
 func (j *journal) markUndone() {
 	wentOn := map[string]bool{}       // the scopes in which a later step has begun
 	keepsOutcome := map[string]bool{} // the steps with an outcome that stays

@@ -11,9 +11,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file has the entry points for retries. A retry gets the records of the failed runs by the following rules. Names such as
-// by, seen and late are fields of step records: by names the steps whose errors an exception has, seen counts the results that
-// the caller had got, and late marks a step that began after its caller had thrown.
+// A retry is a new run that continues failed runs, its "chain". Its host replays their step records, so finished steps do not run
+// again. A record that is left out makes its step run again. This file has the entry points, which plan a retry and return its records.
+//
+// The rules below say which records are left out. A scope is the agent's function, or the function of one step. A wait is a step that
+// waits until a time. These are fields of step records: "by" names the steps whose errors an exception wraps, "seen" counts the results
+// that the caller had got, and "late" marks a step that began after its caller had thrown.
 //
 // A failure with the code result_not_stored stays, unless it has by or runId. The node leaves out each other failure,
 // cancel and interruption, unless a step of the same scope was called after it and has finished, or has a finished step
@@ -144,7 +147,8 @@ func sortedIDs(set map[string]bool) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return id == "" || !set[id] })
 }
 
-// withoutUsage removes the tokens from the content of a record. They count for the run that has used them.
+// withoutUsage removes the token usage from the content of a record. The failed run has counted these tokens, so the retry must not
+// count them again.
 func withoutUsage(content []byte) json.RawMessage {
 	return rewritten(content, func(name string, value []byte) []byte {
 		switch name {

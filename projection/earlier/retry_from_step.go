@@ -8,15 +8,17 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A retry from a step gets what a takeover at the first begin of that step would have got. That position is the cut.
+// A user can retry a failed run from a chosen step, so that this step and all later ones run again. The "cut" is the position of that
+// step's first begin record. This file drops what came after the cut, so the retry gets what a new host would have got at that point.
+// It also refuses a cut if something after it cannot be undone. The "chain" is the failed run with the failed runs before it.
 //
 // After several retries, the step can be in any of the failed runs. Activities, state, progress and tokens after the cut
 // stay. Sleeps after it start again, and the agent need not call the steps that began after it. An approved tool has its
 // call in an earlier run, so it never runs again.
 //
-// The retry needs force if another step has succeeded after the cut, or if a tool or a step that must not repeat has begun
-// there. Packages up to level 12 do not store that a step must not repeat, so such a step that has only begun needs no
-// force.
+// The user must force the retry if it could repeat an effect: another step has succeeded after the cut, or a tool or a step that must not
+// repeat has begun there. Client packages up to level 12 do not store that a step must not repeat, so such a step that has only begun
+// needs no force.
 
 // Cut describes what lies after the cut.
 type Cut struct {
@@ -31,8 +33,8 @@ type Cut struct {
 // graphPrefix begins the names of LangGraph's checkpoints. Its adapter reads them from the failed runs, so no cut removes them.
 const graphPrefix = "%graph"
 
-// PlanCut is [PlanRetry] for a note with From. It leaves two checks to its caller: no step of the cut may have a child, and a
-// later step needs force.
+// PlanCut is [PlanRetry] for a retry from the step note.From. Its caller must check two things: none of [Cut.Steps] may have a child run,
+// and the retry must be forced if [Cut.LaterStep] is set.
 func PlanCut(log Log, chain []*Run, id event.RunID, note event.RetryNote) (event.RetryPlan, Cut, error) {
 	t, err := readChainToPlan(log, chain, note)
 	if err != nil {
@@ -109,7 +111,7 @@ func describeCut(from string, after []*retryRecord) (cut Cut) {
 	return cut
 }
 
-// withdrawMessages returns the messages that were not complete at the cut.
+// withdrawMessages returns the ids of the messages that were not complete at the cut. The retry removes them from the transcript.
 func (t *chainHistory) withdrawMessages(at int) []string {
 	for id, last := range t.timeline.messages {
 		if last > at {

@@ -7,8 +7,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A host that replays steps waits for a recorded call or cancel as long as the earlier host has needed. It reads that time from
-// the log, but the records of a retry come without times. So a record gets the field "ms" if another step may have to wait for it.
+// A host that replays steps hands out their results in the recorded order. So it sometimes waits until the program calls or cancels a
+// step, for as long as the earlier host needed to get there. After a takeover, it reads that duration from the times in the log. But a
+// retry gets the failed run's records without their times. So this file adds the duration to a record as the field "ms", if another step
+// may have to wait for that record.
+//
+// A scope is the agent's function, or the function of one step. An epoch identifies one host of the run.
 
 // minElapsedMs is the shortest time that is worth the field. The packages use the same.
 const minElapsedMs = 1000
@@ -26,7 +30,8 @@ type scopeTime struct {
 	open    map[string]bool // the steps that have begun, and have no later record
 }
 
-// setElapsedMs sets the ms of a record: the time since its host has entered its scope.
+// setElapsedMs sets m.ms to the time since the host's first record in m's scope. It does so only for a record that other steps may wait
+// for: a cancel, or the begin of a step that overlaps with others.
 func (p hostTimes) setElapsedMs(m *retryRecord, e event.Record) {
 	key := hostScope{e.Epoch, scopeOf(m.name)}
 	if p[key] == nil {
@@ -42,7 +47,7 @@ func (p hostTimes) setElapsedMs(m *retryRecord, e event.Record) {
 	}
 }
 
-// withElapsedMs returns the content of a record with at least that many ms.
+// withElapsedMs sets the field "ms" in the content of a record, unless ms is very short or the record already has a higher value.
 func withElapsedMs(content []byte, ms int64) []byte {
 	stored, _ := strconv.ParseInt(string(scan.Member(content, "ms")), 10, 64) // otherwise there are none
 	if ms < minElapsedMs || ms <= stored {

@@ -7,11 +7,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file decides which steps a retry runs again. These are the steps whose failures have ended the agent. Any other failed step
-// runs again, too, unless the agent has gone on without it: see handled_failures.go. Cancels and interruptions count as failures.
-// A step whose function has returned never runs again.
+// A retry replays the step records of the failed runs. To "undo" a record means to leave it out, so that its step runs again. This file
+// decides which records are undone, one scope at a time. A scope is the agent's function, or the function of one step.
+//
+// The steps whose failures have ended the agent run again. Any other failed step runs again too, unless the agent has continued without
+// it: see handled_failures.go. Cancels and interruptions count as failures. A step whose function has returned never runs again.
+//
+// Steps that were called after an undone failure become "optional": the retry need not call them, because it may take another path.
 
-// never is after all records.
+// never is a moment after all records. As the moment of a failure, it means that there is none.
 var never = moment{math.MaxInt, math.MaxInt}
 
 // undoPlan sets undone and optional in the records of failed runs.
@@ -25,8 +29,9 @@ type undoPlan struct {
 	continued []string          // the steps that run again, or go on
 }
 
-// undo decides about the steps of a scope whose function runs again. causes are those whose failures have ended it. If the
-// step around it was cancelled, since is the position of the failure that may have caused this.
+// undo marks the records of a scope whose function runs again, and recurses into the steps that run again. causes are the steps whose
+// failures have ended the function. If the step around the scope was cancelled, since is the position of the failure that may have
+// caused that cancel. Otherwise it is never.position.
 func (u *undoPlan) undo(s *scope, causes []*stepCall, since int) {
 	h := s.handling(causes, u.note)
 	again, first := u.choose(s, h, causes, since)
@@ -102,7 +107,7 @@ func (u *undoPlan) choose(s *scope, h *handling, causes []*stepCall, since int) 
 	return again, first
 }
 
-// report adds a step to the result.
+// report adds a step to the plan's lists outrun, doubts and continued, as far as they apply. again says that [undoPlan.choose] chose it.
 func (u *undoPlan) report(c *stepCall, class stepClass, again bool) {
 	hasOutcome := c.failed() && !c.hasCancel()
 	mayBeCancelledAgain := class == lostRace && again && c.hasCancel() // only the replay shows that

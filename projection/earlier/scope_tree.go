@@ -7,8 +7,11 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file arranges the records of failed runs in a tree. The agent is the top scope, and the function of each step is a scope
-// inside it. Each step gets the moments of its call and its end, which show what it can have depended on.
+// To decide which steps a retry runs again, runlog must know how the steps of the failed runs were nested, and in which order they were
+// called and ended. This file builds that tree from the flat list of step records. The agent's function is the top scope, and the
+// function of each step is a scope inside it. Each step gets the moments of its call and its end, which show what it can have depended on.
+//
+// An outcome is a step's result or failure. A "cut" is the position to which a retry from a chosen step goes back.
 
 // retryRecord is a step record of a failed run.
 type retryRecord struct {
@@ -22,7 +25,7 @@ type retryRecord struct {
 	// These are positions in the [timeline], or 0. A cut before them reverts the change.
 	undoneAt, optionalAt int
 
-	// These are of a begin. A cancel has seen, too.
+	// These are set for a begin record. seen is also set for the record of a cancel.
 	seen       int // how many results its caller had got, or -1 if it does not say
 	loss       raceLoss
 	afterThrow bool // the function of its scope had thrown already
@@ -30,12 +33,12 @@ type retryRecord struct {
 	once       bool // the step must not run again. Older hosts do not say that
 	behindCut  bool // it lies after a cut, so it only counts as an attempt
 
-	// These are of an outcome.
+	// These are set for the record of an outcome.
 	null   bool      // its value is null
 	empty  bool      // its value is null or [], as that of a wait whose time is over
 	thrown exception // of a failure
 
-	// These are of a function that has failed after the cancel of its context.
+	// These are set for a step that has failed after its Go context was cancelled.
 	cancelled      bool
 	cancelledAfter string // the last outcome that its scope had got at the cancel, or ""
 }
@@ -81,7 +84,8 @@ type moment struct {
 	results  int // how many outcomes the scope's function had got
 }
 
-// after reports whether a call at m can depend on an outcome. A record can be stored before the function has got it.
+// after reports whether a step that was called at m can depend on an outcome. The order of the records is not enough, because an outcome
+// can be stored before the function has got it. So the number of results is compared too.
 func (m moment) after(outcome moment) bool {
 	return m.position > outcome.position && m.results >= outcome.results
 }
@@ -201,8 +205,8 @@ func (c *stepCall) apply(m *retryRecord, position int) {
 	}
 }
 
-// resetForAttempt prepares a scope for the next attempt of its function. The packages decide what stays of the earlier attempt. But a
-// failed tool does not run again there, so its failure can also end the next attempt.
+// resetForAttempt clears a scope for the next attempt of its function. It keeps only the failed tools, and the steps around them. A failed
+// tool does not run again in the next attempt, so its failure can end that attempt too.
 func (s *scope) resetForAttempt() {
 	calls := s.calls
 	*s = scope{byName: map[string]*stepCall{}}

@@ -6,7 +6,10 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Several runs can have worked on one step, if each has resumed the same interrupt. This file merges their records.
+// If a run resumes an interrupt and fails, the interrupt opens again, and another run can resume it. So several runs can have worked on
+// one step, such as an approved tool. This file merges their step records into one list for the newest run, the "present" run.
+//
+// An outcome is the record with which a step ends. A failure is "undone" if it is left out so that the step runs again.
 
 // part is what one run has stored about a step.
 type part struct {
@@ -32,8 +35,8 @@ type step struct {
 	parts []part           // the oldest first
 }
 
-// add adds the part of a tool. If an agent has tried a failed call again within one run, the second tool has its own key
-// and its own records. It replaces all that was before.
+// add adds what one run has stored about a tool. One run can have two tool steps for the same call, if its agent has tried a failed call
+// again. The second step has its own idempotency key and records, so it replaces all earlier parts.
 func (s *step) add(p part) {
 	if len(s.parts) == 0 || s.parts[len(s.parts)-1].run != p.run {
 		s.parts = append(s.parts, p)
@@ -48,11 +51,11 @@ type entry struct {
 	part *part
 }
 
-// inner returns the record's name without that of the step. It is empty for the step's own records.
+// inner returns the record's name relative to the step, such as "/charge#1" for a step inside it. It is "" for the step's own records.
 func (e entry) inner() string { return e.name[len(e.part.name):] }
 
-// merge returns the records that count. Each name has at most one outcome: its first success, or else the last failure
-// that stays. outcome is that of the step itself, or nil.
+// merge returns the records that the present run gets. The step and each step inside it keep at most one outcome: the first success, or
+// else the last failure that is not undone. outcome is the outcome of the step itself, or nil.
 func (s *step) merge() (entries []entry, outcome *entry) {
 	outcomes := map[string]entry{} // by [entry.inner], so "" is the step itself
 	for i := range s.parts {

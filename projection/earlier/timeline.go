@@ -7,8 +7,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// timeline says when things have happened in a chain of failed runs, so that a retry from a step can go back. A position in it is
-// the number of step records until then.
+// A user can retry a failed run from a chosen step. The retry then goes back to the start of that step, which is the "cut". The cut can
+// even lie in an earlier run of the "chain", which is the first failed run with its failed retries. So this file records when each thing
+// happened, including what earlier retries did to the step records: they left some out ("undone"), and marked others as steps that the
+// agent need not call ("optional").
+
+// timeline is the history of a chain. A position in it is the number of step records until then.
 type timeline struct {
 	records  []*retryRecord        // also those that a retry has undone
 	messages map[string]int        // the position of each message's last event
@@ -47,6 +51,7 @@ func (l *timeline) addEvent(typ, message, call string, raw []byte) {
 	}
 }
 
+// addResult records the position of a tool call's result. An unknown call was made in a run before the chain.
 func (l *timeline) addResult(call string) {
 	if l.lastUse(call) == nil {
 		l.calls[call] = []*callUse{{}}
@@ -83,8 +88,8 @@ func (l *timeline) withdraw(call string) {
 	l.calls[call] = l.calls[call][:max(0, len(l.calls[call])-1)]
 }
 
-// rewind makes the records what they were at a position, and returns those that a host gets. Later begins stay as optional ones. So
-// they count as attempts, and a step that must not run again ends as interrupted.
+// rewind restores the records as they were at a position, and returns the records that the retry's host gets. The begin records after the
+// position stay, as optional ones. So they count as attempts, and a step that must not run again ends as interrupted.
 func (l *timeline) rewind(at int) []*retryRecord {
 	for _, m := range l.records[:at] {
 		if m.undoneAt > at {

@@ -7,8 +7,13 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// toolFinder decides to which tool call each tool step of an earlier run belongs. An id alone does not say it, because models use
-// ids again.
+// If a run resumes an interrupt, starts a tool and fails, the interrupt opens again. The next run, the "present" run, must continue that
+// tool's step instead of repeating it. This file matches the tool steps of the earlier runs to the present run's tool calls. A step's name
+// has the id of its call, but that is not enough, because models use ids again. So the calls are looked up in transcripts.
+//
+// A [journal] has the step records of one run, and a [part] has those of one step in one run.
+
+// toolFinder does the matching, and caches the transcripts that it reads.
 type toolFinder struct {
 	*interruptHistory
 	log         Log
@@ -77,8 +82,9 @@ func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 	})
 }
 
-// hasFinishedEdit reports whether a tool has finished an approved call that its run had only started again, as it does for an
-// approver's edit. first is the first record of the tool. Once a call has a result, its id starts a new call.
+// hasFinishedEdit recognises a tool call that only looks as if the run had made it. If an approver edits the arguments, the run writes the
+// older call again. hasFinishedEdit reports whether this has happened and the tool has succeeded. first is the tool's first record. If the
+// older call already had a result, the same id starts a new call, so the result is false.
 func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
 	isSuccess := func(r *record) bool { return r.name == first.name && r.kind == success }
 	if first.result != 0 || !f.wasReopened(j.run) || !slices.ContainsFunc(j.records, isSuccess) {
@@ -116,8 +122,8 @@ func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
 	return calls
 }
 
-// sameCall reports whether a call has not changed. A transcript continues a call without a result if its id starts
-// again, also with other arguments. But for a tool, that is another call.
+// sameCall reports whether two calls have the same name and arguments. Equal ids are not enough: if a call without a result starts again
+// with other arguments, the transcript keeps its id, but the tool must treat it as another call.
 func sameCall(a, b projection.Call) bool {
 	return a.Name == b.Name && equalJSON([]byte(a.Arguments), []byte(b.Arguments))
 }

@@ -8,8 +8,11 @@ import (
 	"unicode"
 )
 
-// This file writes a prompt for Anthropic's Messages API. Its rules are strict: the roles alternate, the results of calls are
-// in a message of the user, and thinking needs its signature.
+// This file converts a conversation to a prompt for Anthropic's Messages API. Its rules are strict: the roles alternate, tool results are
+// in a user message, and a thinking block needs its signature.
+//
+// The input is a list of groups, each a message with its tool calls and their results. A "restored" reply is sent as the model has written
+// it, and not rebuilt from the transcript: see [Answer].
 
 // anthropicMaxID is the limit for the id of a call on Amazon Bedrock.
 const anthropicMaxID = 64
@@ -88,8 +91,9 @@ type anthropicConversation struct {
 	isSigned bool    // whether a message has signed thinking
 }
 
-// lacksReply reports whether a note must follow the last results. Anthropic needs none, but servers with a chat template do. A
-// conversation with signed thinking gets none, because the signatures of later replies can cover it without the note.
+// lacksReply reports whether a placeholder reply must go between the last tool results and the next user message. Anthropic needs none,
+// but other servers with this API and a chat template do. A conversation with signed thinking gets none, because the signatures of later
+// replies can cover the conversation without the placeholder.
 func (c *anthropicConversation) lacksReply() bool {
 	return !c.isSigned && len(c.thinking) == 0 && len(c.messages) > 0 && c.messages[len(c.messages)-1].Content[0].Type == "tool_result"
 }
@@ -146,6 +150,7 @@ func (c *anthropicConversation) addCalls(g messageGroup) {
 	c.add("user", results)
 }
 
+// encode returns the messages as JSON, after it has corrected the endings that Anthropic rejects.
 func (c *anthropicConversation) encode() []json.RawMessage {
 	out := make([]json.RawMessage, len(c.messages))
 	for i, m := range c.messages {

@@ -9,13 +9,15 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file restores a reply of Anthropic from its step record: see [Answer].
+// A transcript lacks parts of a model's reply, such as signatures and citations. So a later prompt for the same model gets the original
+// reply from its step record instead. This is called restoring the reply: see [Answer]. This file does it for Anthropic, where the
+// "pieces" of a reply are content blocks. A record has the response's "body", or the "frames" of a streamed response.
 
 // anthropicPieces returns the content blocks of a stored reply, without blank texts. A streamed reply is stored as frames.
 func anthropicPieces(value []byte) []json.RawMessage {
 	all := objects(value, "body", "content")
 	for _, frame := range objects(value, "frames") {
-		all = append(all, objects(frame, "message", "content")...) // there is some if code at the provider calls a tool
+		all = append(all, objects(frame, "message", "content")...) // not empty if code at the provider calls a tool
 		if start := field(frame, "content_block"); scan.IsObject(start) {
 			all = append(all, withDeltas(start, objects(frame, "deltas")))
 		}
@@ -25,13 +27,13 @@ func anthropicPieces(value []byte) []json.RawMessage {
 	})
 }
 
-// continuedFields has the deltas that continue a text, each with the field that has it.
+// continuedFields maps each type of delta that appends to a text to the delta's field with that text.
 var continuedFields = map[string]string{"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
 
 // maxDeltaFields is how many fields of one block its deltas can set. Each of them costs a copy of the block.
 const maxDeltaFields = 32
 
-// withDeltas returns a block of a stream as a reply without a stream has it.
+// withDeltas applies the deltas of a stream to the start of a block. It returns the block as a response without streaming would have it.
 func withDeltas(b json.RawMessage, deltas []json.RawMessage) json.RawMessage {
 	continued, set, citations := map[string][]byte{}, map[string][]byte{}, objects(b, "citations")
 	for _, d := range deltas {
@@ -64,7 +66,7 @@ func withDeltas(b json.RawMessage, deltas []json.RawMessage) json.RawMessage {
 	return b
 }
 
-// anthropicVisible is [formatSpec.visible] for a block.
+// anthropicVisible returns the text or the tool call of a block, which is what the transcript shows of it: see [formatSpec.visible].
 func anthropicVisible(b json.RawMessage) ([]byte, []json.RawMessage) {
 	if text(b, "type") == "tool_use" {
 		return nil, []json.RawMessage{b}
@@ -72,8 +74,8 @@ func anthropicVisible(b json.RawMessage) ([]byte, []json.RawMessage) {
 	return stringBody(b, "text"), nil
 }
 
-// completeAnthropic removes what refers to something that the prompt lacks. A run can end before the reply with the result
-// of a provider's tool, and a citation can be of a document that only one request had.
+// completeAnthropic removes dangling references from the restored replies. A tool that the provider runs can have a call without a result,
+// because the run ended before the reply with the result. A citation can refer to a document that only one request had.
 func completeAnthropic(groups []messageGroup) {
 	called, hasResult, resultURLs := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, reply := range originals(groups) {

@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file decodes the content parts of AG-UI messages: texts and attachments. All formats write their content from these.
+// The content of an AG-UI message is a string, or a list of parts: texts and attachments. This file decodes both into [part] values, from
+// which the writers of all formats work. It also turns an attachment into text, for a model that cannot read it.
 
 // part is a text or an attachment in the content of a message. An attachment has at most one of data, url and fileID.
 type part struct {
@@ -99,8 +100,7 @@ func imageType(declared string, data []byte) string {
 	return declared
 }
 
-// isImage reports whether the part is an image in a format that both providers read. The format behind a URL can be
-// unknown.
+// isImage reports whether the part is an image in a format that both OpenAI and Anthropic read. An image URL without a type counts too.
 func (p part) isImage() bool {
 	known := slices.Contains([]string{"image/png", "image/jpeg", "image/gif", "image/webp"}, p.mime)
 	return p.kind == "image" && (p.data != nil && known || p.url != "" && (known || p.mime == ""))

@@ -2,11 +2,14 @@ package export
 
 import "slices"
 
+// Chat Completions, Responses and Gemini share two rules: each tool result is an item of its own, and only user messages can have
+// attachments. This file applies these rules once for all three. It flattens a group, which is a message with its tool calls and their
+// results, into entries. The writer of each format then only adds its syntax.
+
 // maxCalls is the most calls that OpenAI accepts in one message.
 const maxCalls = 128
 
-// entry is a message for Chat Completions, Responses or Gemini, before it has their syntax. In these formats, each result stands
-// alone, and only the user has attachments.
+// entry is one message or tool result, before it has the syntax of a format.
 type entry struct {
 	role, name string
 	text       string
@@ -15,7 +18,7 @@ type entry struct {
 	resultOf   *exchange  // the call, if the entry is a result
 }
 
-// entries returns the message of a group, its calls and their results. Reasoning has none.
+// entries returns the entries for a group: its message, its tool calls and their results. It returns none for a reasoning message.
 func (g messageGroup) entries() (out []entry) {
 	if g.role == "reasoning" {
 		return nil
@@ -50,7 +53,7 @@ func (g messageGroup) withNotes(parts []part) []part {
 	return parts
 }
 
-// results returns one entry for each call. The attachments of the results follow in an entry of the user.
+// results returns one entry for the result of each tool call. A result cannot have attachments, so these follow in an extra user message.
 func (g messageGroup) results(calls []exchange) (out []entry) {
 	var attachments []part
 	for n, e := range calls {

@@ -6,6 +6,9 @@ import (
 	"unicode/utf8"
 )
 
+// A prompt has a size limit in characters, but a model does not read an image or a PDF as base64 text. This file estimates how many
+// characters of text would use as much of the model's context as such a file.
+
 // The estimates of [File.Chars] assume four characters for a token. Providers count about 1,500 tokens for a page, 32 for a
 // second of audio, and 300 for a second of video.
 const (
@@ -21,9 +24,9 @@ const fileFramingChars = 200
 
 // File is an attachment that a model does not read as text. Its methods estimate how much of a prompt it takes.
 type File struct {
-	head    part   // with only the first bytes of the data
-	encoded string // all data in base64. It is empty for a reference
-	address string // of a reference
+	head    part   // the decoded content part, with only the first bytes of the data
+	encoded string // all data in base64. It is empty if the part only refers to a file
+	address string // the URL or id to which the part refers
 }
 
 // FileOf reads a content part. It reports false for a text, and for a text file that comes with its text.

@@ -6,7 +6,9 @@ import (
 	"strings"
 )
 
-// This file writes a prompt for Gemini's generateContent API, which calls a message a content.
+// This file converts a conversation to a prompt for Gemini's generateContent API, which calls a message a "content". The input is a list of
+// groups, each a message with its tool calls and their results. A group with an original is a reply that is sent as the model has written
+// it: see [Answer]. Other groups are first flattened into [entry] values.
 
 // geminiContent is one content. It joins neighbouring messages with the same role, because all results for a reply must be in one
 // content.
@@ -21,7 +23,7 @@ type geminiContents []geminiContent
 // rejects a reply whose first call has neither a signature nor this.
 const noSignature = "c2tpcF90aG91Z2h0X3NpZ25hdHVyZV92YWxpZGF0b3I="
 
-// writeGemini returns the system instruction and the contents for Gemini.
+// writeGemini returns the system instruction and the contents for Gemini. For alternate, see [Options.Alternate].
 func writeGemini(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {
 	var (
 		instructions []string

@@ -8,7 +8,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file restores a reply of Gemini from its step record: see [Answer].
+// A transcript lacks parts of a model's reply, such as thought signatures. So a later prompt for the same model gets the original reply
+// from its step record instead. This is called restoring the reply: see [Answer]. This file does it for Gemini, where the "pieces" of a
+// reply are its parts. A record has the response's "body", or the "frames" of a streamed response.
 
 // geminiFields are the fields that a part may have in a prompt, each with its own fields. Google's SDK for Python accepts
 // others in a reply, but not in a prompt.
@@ -46,7 +48,7 @@ func geminiField(name string, value []byte) []byte {
 	return value
 }
 
-// hasContent reports whether a part is worth sending. An empty text is only if it has a signature.
+// hasContent reports whether a part is worth sending. An empty text is worth sending only if it has a signature.
 func hasContent(p json.RawMessage) bool {
 	if call := field(p, "functionCall"); call != nil {
 		return text(call, "name") != ""
@@ -55,7 +57,7 @@ func hasContent(p json.RawMessage) bool {
 	return rest != `{}` && (rest != `{"text":""}` || len(stringBody(p, "thoughtSignature")) > 0)
 }
 
-// geminiVisible is [formatSpec.visible] for a part.
+// geminiVisible returns the text or the tool call of a part, which is what the transcript shows of it: see [formatSpec.visible].
 func geminiVisible(p json.RawMessage) (content []byte, calls []json.RawMessage) {
 	if call := field(p, "functionCall"); call != nil {
 		calls = append(calls, call)
@@ -66,7 +68,7 @@ func geminiVisible(p json.RawMessage) (content []byte, calls []json.RawMessage) 
 	return content, calls
 }
 
-// completeGemini drops the activities, because the parts have the pictures.
+// completeGemini drops the activity messages of restored replies. They stand for generated pictures, which the parts already have.
 func completeGemini(groups []messageGroup) {
 	for _, reply := range originals(groups) {
 		reply.activities = nil
@@ -94,10 +96,11 @@ func (c *geminiContents) addReply(g messageGroup) {
 	}
 }
 
-// longInteger finds a number that JavaScript can round.
+// longInteger finds a number with 16 or more digits in compact JSON. JavaScript can round such a number.
 var longInteger = regexp.MustCompile(`[:,\[]-?\d{16}`)
 
-// toolValue returns the value that a tool has returned. The log has it as compact JSON, unless it was a text.
+// toolValue returns a tool's result as a JSON value. The log has every result as a string, with compact JSON inside unless the tool has
+// returned a text. So a compact object, array or null is unwrapped, unless it has a [longInteger]. All else stays a string.
 func toolValue(result string) json.RawMessage {
 	var compact bytes.Buffer
 	value := []byte(result)

@@ -12,6 +12,10 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file reads a model's original reply from the record of the step that has called the model. To save space, a record need not repeat
+// the texts that the step has also emitted as events. Its value is then under "runlog.shared", and has a reference instead of each such
+// text: {"runlog.textAt": PATH}, where PATH leads into the list of these events. [Answer.WithTexts] resolves the references.
+
 // Answer is a model's reply as the model has sent it, from the record of its step. Unlike the transcript, it has what only that
 // model understands: signatures, reasoning, phases, compaction and unusual ids. A later prompt for the same model gets it
 // instead of the transcript's messages. This is called restoring the reply.
@@ -22,15 +26,15 @@ type Answer struct {
 	Emitted int
 
 	format Format
-	value  []byte            // of the record, while it lacks these texts
-	pieces []json.RawMessage // once it has them; see [formatSpec]. Many prompts can share them, so they are never changed
+	value  []byte            // the record's value, as long as it has unresolved references
+	pieces []json.RawMessage // the reply's blocks, items or parts. Prompts share them, so they are never changed
 }
 
 // modelStep matches the name of a step that calls a model.
 var modelStep = regexp.MustCompile(`(^|/)model:[^/]*$`)
 
-// ReadAnswer reads the event of a step record, which must be valid JSON. It reports whether that has a reply of the model,
-// in the format. While it lacks texts, the reply refers to the bytes of the event.
+// ReadAnswer reads the event of a step record, which must be valid JSON. ok reports whether the record has a reply of this model in this
+// format. If the reply has Emitted > 0, it shares memory with raw until [Answer.WithTexts] is called.
 func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
 	record, f := field(raw, "event"), formatSpecs[format]
 	if !modelStep.MatchString(text(record, "step")) {
@@ -170,7 +174,8 @@ func (m *message) replyIDs() []string {
 	return AnswerIDsOf(m.id)
 }
 
-// AnswerIDsOf is [AnswerIDs] for the id of one message of the assistant. In older records, the first message has no number.
+// AnswerIDsOf is [AnswerIDs] for the id of one assistant message. That id is usually the reply's id with a hyphen and a number. In older
+// records, the first message has no number. So both readings are returned.
 func AnswerIDsOf(id string) []string {
 	rest, _ := cutNumber(id)
 	return []string{id, rest}

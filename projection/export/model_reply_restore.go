@@ -8,8 +8,11 @@ import (
 	"unicode"
 )
 
-// A transcript shows a model's reply as several messages, and lacks what only that model understands. This file replaces those
-// messages by the stored [Answer], unless they were changed since.
+// A transcript shows a model's reply as several messages, and lacks what only that model understands, such as signatures. This file
+// replaces those messages by the original reply from the step record, an [Answer], unless they were edited since. That is "restoring".
+//
+// A group is a message with its tool calls, and an exchange is one call with its result. The "pieces" of a reply are its objects in the
+// provider's format, such as content blocks. A built-in tool is one that the provider defines, such as a web search.
 
 // originalReply is a reply that replaces its messages. The exchanges of its group are its function calls, in their order.
 //
@@ -57,7 +60,8 @@ func (f formatSpec) restore(groups []messageGroup, replies []Answer) []messageGr
 	return out
 }
 
-// replacements returns for each group the one that has its whole reply, or nil.
+// replacements returns, for each group, the merged group of the restored reply to which it belongs, or nil. All groups of one reply get
+// the same pointer.
 func (f formatSpec) replacements(groups []messageGroup, replies []Answer) []*messageGroup {
 	pieces, indexes := make(map[string][]json.RawMessage, len(replies)), make(map[string][]int, len(replies))
 	for _, a := range replies {
@@ -85,8 +89,8 @@ func (f formatSpec) replacements(groups []messageGroup, replies []Answer) []*mes
 	return all
 }
 
-// merge joins the groups of one reply. It returns nil if a snapshot or a limit has changed their text, or has removed a call.
-// The original would bring back what was removed. pieces are those of the original.
+// merge joins the groups of one reply into one group with the original's pieces. It returns nil if a snapshot or a size limit has changed
+// their text or removed a tool call, because the original would bring back what was removed.
 func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *messageGroup {
 	reply := &originalReply{pieces: pieces}
 	whole := &messageGroup{message: message{role: "assistant"}, original: reply}
@@ -160,8 +164,8 @@ func (f formatSpec) restoreIDs(groups []messageGroup) {
 	}
 }
 
-// repair gives one of OpenAI's calls the name and the arguments of the exchange. A model can write some that its provider
-// rejects in a prompt.
+// repair overwrites the name and the arguments in one of OpenAI's function calls with the cleaned ones of the exchange. A model can write
+// names and arguments that its own provider rejects in a prompt.
 func (e exchange) repair(function []byte) json.RawMessage {
 	arguments := strings.TrimSpace(text(function, "arguments"))
 	isBlank := arguments == "" && stringBody(function, "arguments") != nil && string(e.input) == "{}"

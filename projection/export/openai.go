@@ -5,8 +5,9 @@ import (
 	"encoding/json"
 )
 
-// This file writes a prompt for OpenAI's Chat Completions API, which many other providers serve, too. Names that begin with
-// "chat" refer to that API.
+// This file converts a conversation to a prompt for OpenAI's Chat Completions API, which many other providers serve too. Names that begin
+// with "chat" refer to that API. The input is a list of groups, each a message with its tool calls and their results. A group with an
+// original is a reply that is sent as the model has written it: see [Answer]. Other groups are first flattened into [entry] values.
 
 // openAIMaxID is the limit for the id of a call.
 const openAIMaxID = 40
@@ -43,6 +44,7 @@ func OpenAI(messages []json.RawMessage) []json.RawMessage {
 	return Convert(messages, FormatOpenAI, Options{}).Messages
 }
 
+// writeOpenAI returns the messages. System messages are among them, so the first result is empty. For alternate, see [Options.Alternate].
 func writeOpenAI(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {
 	out = []json.RawMessage{}
 	for _, g := range groups {

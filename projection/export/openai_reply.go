@@ -9,7 +9,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file restores a reply of Chat Completions from its step record: see [Answer].
+// A transcript lacks parts of a model's reply, such as the provider's own reasoning fields. So a later prompt for the same model gets the
+// original reply from its step record instead. This is called restoring the reply: see [Answer]. This file does it for Chat Completions,
+// where a reply has only one "piece": the assistant message. A record has the response's "body", or the "frames" of a streamed response.
 
 // chatFields are the fields that an assistant's message may have in a prompt. Servers add others to their replies, and reject
 // them when they come back.
@@ -38,12 +40,13 @@ func chatPieces(value []byte) []json.RawMessage {
 	return []json.RawMessage{withText(onlyFields(m, chatFields...), "role", "assistant")}
 }
 
-// chatVisible is [formatSpec.visible] for a message.
+// chatVisible returns the text and the tool calls of a message, which is what the transcript shows of it: see [formatSpec.visible].
 func chatVisible(m json.RawMessage) ([]byte, []json.RawMessage) {
 	return textBody(field(m, "content")), objects(m, "tool_calls")
 }
 
-// chatReply returns the message of a restored group.
+// chatReply returns the assistant message of a restored reply. Its tool calls get the ids, names and arguments of the group's exchanges,
+// which were cleaned so that the provider accepts them.
 func chatReply(g messageGroup) json.RawMessage {
 	if len(g.exchanges) == 0 {
 		return g.original.pieces[0]
@@ -60,8 +63,8 @@ func chatReply(g messageGroup) json.RawMessage {
 	return withField(g.original.pieces[0], "tool_calls", array(calls...))
 }
 
-// addEmptyReasoning gives the first message of the assistant the field reasoning_content, if a reply of the model has it.
-// DeepSeek can require it in all such messages.
+// addEmptyReasoning adds an empty reasoning_content to the first assistant message, if any stored reply has that field. After a summary,
+// that message can be runlog's own, and DeepSeek can require the field in all assistant messages.
 func addEmptyReasoning(messages []json.RawMessage, replies []Answer) {
 	hasField := func(m json.RawMessage) bool { return stringBody(m, "reasoning_content") != nil }
 	at := slices.IndexFunc(messages, func(m json.RawMessage) bool { return roleOf(m) == "assistant" })

@@ -7,6 +7,10 @@ import (
 	"slices"
 )
 
+// This file has [Convert], which turns AG-UI messages into a prompt for one provider's API, and the table of what differs between the
+// providers. Convert pairs each tool call with its result, puts the model's stored original replies in place of the messages that show
+// them ("restoring", see [Answer]), and then calls the format's writer.
+
 // Format names the API of a provider.
 type Format string
 
@@ -66,14 +70,14 @@ type Prompt struct {
 type Options struct {
 	// Answers are stored replies. They replace the messages that show them, and must have the format of the prompt.
 	Answers []Answer
-	// LeftOut has the attachments that a note replaces. A key is the first 4 bytes of the SHA-256 of a message's id in hex,
-	// a dot, and the index of the part.
+	// LeftOut has the attachments that a model has rejected, and that a short text replaces. A key is the first 4 bytes of the SHA-256 of a
+	// message's id in hex, a dot, and the index of the content part.
 	LeftOut map[string]bool
-	// Alternate makes the user begin, and the roles alternate. A note stands for each missing reply.
+	// Alternate makes the user begin, and the roles alternate. It inserts a placeholder for each missing reply.
 	Alternate bool
 	// ChatFilesOnly gives Responses and Gemini only the attachments that Chat Completions takes.
 	ChatFilesOnly bool
-	// AfterSummary says that the first message of the assistant can be the note that follows a summary.
+	// AfterSummary says that the first assistant message can be the short reply that runlog adds after a summary.
 	AfterSummary bool
 }
 

@@ -2,7 +2,9 @@ package export
 
 import "encoding/json"
 
-// This file writes a prompt for OpenAI's Responses API. Its input is a list of items: messages, calls and their outputs.
+// This file converts a conversation to a prompt for OpenAI's Responses API, which takes a list of items: messages, tool calls and their
+// outputs. The conversation is a list of groups, each a message with its tool calls and their results. A group with an original is a reply
+// that is sent as the model has written it: see [Answer]. Other groups are first flattened into [entry] values.
 
 // writeResponses returns the input for the Responses API.
 func writeResponses(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {

@@ -7,8 +7,12 @@ import (
 	"strings"
 )
 
-// This file restores a reply of the Responses API from its step record: see [Answer]. OpenAI rejects a prompt in which the call of
-// a built-in tool lacks its result, so most of the code pairs these.
+// A transcript lacks parts of a model's reply, such as encrypted reasoning. So a later prompt for the same model gets the original reply
+// from its step record instead. This is called restoring the reply: see [Answer]. This file does it for the Responses API, where the
+// "pieces" of a reply are its output items.
+//
+// A built-in tool is one that OpenAI defines, such as a shell. OpenAI rejects a prompt in which the call of such a tool lacks its
+// result, so most of the code pairs these calls with results.
 
 // itemFields has the types of items that may have fewer fields in a prompt than in a reply.
 var itemFields = map[string][]string{"image_generation_call": {"type", "id", "status", "result"}}
@@ -55,7 +59,7 @@ func pairField(item json.RawMessage) string {
 	return "call_id"
 }
 
-// responsesVisible is [formatSpec.visible] for an item.
+// responsesVisible returns the text or the function call of an item, which is what the transcript shows of it: see [formatSpec.visible].
 func responsesVisible(item json.RawMessage) ([]byte, []json.RawMessage) {
 	switch {
 	case isFunctionCall(item):
@@ -72,7 +76,7 @@ type builtInCalls struct {
 	inPrompt  map[string]bool // the calls that the prompt has so far
 }
 
-// completeResponses is [formatSpec.complete] for Responses.
+// completeResponses gives each call of a built-in tool in the restored replies a result, or removes the call.
 func completeResponses(groups []messageGroup) {
 	calls := builtInCalls{hasResult: map[string]bool{"": true}, inPrompt: map[string]bool{"": true}} // the empty id stands for items that refer to no call
 	for _, reply := range originals(groups) {

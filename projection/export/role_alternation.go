@@ -8,8 +8,8 @@ import (
 )
 
 // Gemini and the chat templates of many open models require that the user begins, and that the assistant has replied before the
-// next user message. A conversation breaks these rules after a failed or stopped reply, for example. This file repairs it with
-// short notes.
+// next user message. A conversation breaks these rules after a failed or stopped reply, for example. This file repairs it by
+// inserting "notes": short placeholder messages.
 //
 // The formats of Anthropic and Gemini join two user messages instead of adding a note. Anthropic gets no note after signed
 // thinking.
@@ -21,7 +21,7 @@ const (
 	noReplyNote = "[The assistant said nothing here.]"
 )
 
-// SilenceChars is the most that [Options.Alternate] adds for one missing reply.
+// SilenceChars is the most characters that [Options.Alternate] adds for one missing reply: the placeholder with the JSON around it.
 const SilenceChars = len(`{"role":"assistant","content":[{"type":"text","text":""}]},{"role":"user","content":[]},`) + len(noReplyNote)
 
 // withMissingTurns adds the opening and the missing replies. note writes a message in the format of the others.
@@ -42,7 +42,8 @@ func withMissingTurns(messages []json.RawMessage, note func(role, text string) j
 	return out
 }
 
-// roleOf returns the role of a message, a content or an item. It reads no further than it must, because texts can be long.
+// roleOf returns the role of a message in any provider's format. An item of the Responses API can lack a role: a tool's output counts as
+// "tool", and all else as "assistant". roleOf reads no further than it must, because texts can be long.
 func roleOf(m json.RawMessage) string {
 	fields := scan.Members(m)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
@@ -73,6 +74,7 @@ func withJoinedReplies(messages []json.RawMessage) []json.RawMessage {
 	return out
 }
 
+// isOnlyText reports whether a message has nothing but a role and a string as its content. Fields that are null do not count.
 func isOnlyText(m json.RawMessage) bool {
 	fields := scan.Members(m)
 	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {

@@ -10,8 +10,9 @@ import (
 
 // This file recognises Anthropic's signed thinking, which a shortened conversation must leave out.
 //
-// Anthropic signs thinking together with all messages before it, and rejects it after a summary. Other providers need their
-// reasoning back. Gateways pass Anthropic's thinking on in other formats, so a signature of unknown origin counts as Anthropic's.
+// Anthropic's signature on a thinking block also covers all messages before it. So Anthropic rejects the block once a summary has replaced
+// those messages. Other providers need their reasoning back, so it must stay. But gateways pass Anthropic's thinking on in other formats,
+// so a signature of unknown origin counts as Anthropic's.
 
 // openAIEncrypted is how OpenAI's encrypted reasoning begins.
 const openAIEncrypted = "gAAAAA"

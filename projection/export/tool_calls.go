@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file pairs each tool call with its result, and makes its id, its name and its arguments acceptable to providers.
+// Providers restrict the ids, names and arguments of tool calls in a prompt, and a transcript can break these rules. This file pairs each
+// tool call with its result, and replaces the values that a provider would reject.
 
 // exchange is a call in the form that providers require, with its result.
 type exchange struct {

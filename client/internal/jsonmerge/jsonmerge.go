@@ -10,8 +10,13 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// Marshal returns raw with the changes that a program has made to fields since they were decoded from received. All other
-// JSON fields keep their bytes. raw differs from received if the program has changed that, too. If raw is nil, only the fields count.
+// Marshal encodes a struct by a three-way merge, so that the JSON fields that the struct does not declare are kept.
+//
+//   - received is the base: the JSON from which the struct was decoded.
+//   - fields is the struct now, with the program's edits.
+//   - raw is the JSON to which these edits are applied. It equals received, unless the program has edited the JSON, too.
+//
+// If both have changed the same value, the struct wins. If raw is nil, Marshal encodes only the struct.
 func Marshal[T any](fields T, raw json.RawMessage, received string) ([]byte, error) {
 	after, err := rawjson.Marshal(fields)
 	if err != nil || raw == nil {
@@ -28,7 +33,8 @@ func Marshal[T any](fields T, raw json.RawMessage, received string) ([]byte, err
 	return []byte(merge(gjson.ParseBytes(raw), gjson.ParseBytes(before), gjson.ParseBytes(after))), nil
 }
 
-// merge applies the difference between before and after to raw. The result is empty for a value that was removed.
+// merge is the three-way merge of one JSON value. before and after are the value in the encoded struct, without and with the
+// program's edits. merge applies their difference to raw, and returns JSON, or "" if the value was removed.
 func merge(raw, before, after gjson.Result) string {
 	switch {
 	case before.Raw == after.Raw:
@@ -41,6 +47,7 @@ func merge(raw, before, after gjson.Result) string {
 	return after.Raw
 }
 
+// mergeFields merges an object field by field. The fields of raw keep their order, and new fields follow them.
 func mergeFields(raw gjson.Result, before map[string]gjson.Result, after gjson.Result) string {
 	var fields []string
 	had, has := raw.Map(), after.Map()
@@ -60,7 +67,8 @@ func mergeFields(raw gjson.Result, before map[string]gjson.Result, after gjson.R
 	return "{" + strings.Join(fields, ",") + "}"
 }
 
-// mergeElements finds the earlier form of each element by its id, because the program can have removed or moved elements.
+// mergeElements merges an array, in the order of after. It matches elements by their field "id" and not by their index, because
+// the program can have removed or moved elements. An element without an id is taken from after as it is.
 func mergeElements(raw, before map[string]gjson.Result, after gjson.Result) string {
 	var elements []string
 	for _, element := range after.Array() {
@@ -72,6 +80,7 @@ func mergeElements(raw, before map[string]gjson.Result, after gjson.Result) stri
 	return "[" + strings.Join(elements, ",") + "]"
 }
 
+// byID returns the elements of an array by their field "id". It skips the elements without an id.
 func byID(array gjson.Result) map[string]gjson.Result {
 	elements := map[string]gjson.Result{}
 	for _, element := range array.Array() {

@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for the settings of agents, such as pauses.
+// The rules for the settings of agents. For example, a pause keeps hosts from getting an agent's runs, and keepWaiting lets a run
+// wait for a host without ending as lost.
 //
 // The leader follows these settings when it assigns runs and counts takeover windows. But its commands can be under way while
 // a setting changes, and a host can acquire a run without a claim. So Apply checks pauses and keepWaiting, too.
@@ -44,7 +45,7 @@ func pauseAgents(tx *transaction, c *event.PauseAgents) (event.Result, error) {
 	return event.Result{}, announceResumed(tx, was)
 }
 
-// storeAgents stores new settings, and tells the lessor.
+// storeAgents stores new settings, and passes them to the lessor, which is the leader's manager of leases and claims.
 func storeAgents(tx *transaction, a *event.Agents) {
 	tx.state.Agents.Store(a)
 	encoded := stored.EncodeAgents(a)
@@ -59,7 +60,8 @@ func notifyLessorOfAgents(tx *transaction) {
 	}
 }
 
-// announceResumed tells the readers of changes about the oldest runs that were paused before, and are ready now.
+// announceResumed is called after a pause has ended. It reports the oldest runs that are ready again in the change feed. was has
+// the previous settings.
 func announceResumed(tx *transaction, was *event.Agents) error {
 	for _, o := range tx.state.OpenRuns.Resumed(was, tx.state.Agents.Load(), event.MaxAnnouncedAtResume) {
 		r, err := tx.state.RunOf(o.SID)
@@ -83,13 +85,14 @@ func checkPause(tx *transaction, r *stored.Run, holder event.HolderID) event.Ref
 
 func paused(tx *transaction, r *stored.Run) bool { return tx.state.Agents.Load().Of(r.Agent()).Paused }
 
-// keepsWaiting reports whether a run must not end as lost now.
+// keepsWaiting reports whether a pause or keepWaiting protects a run without a host from ending as lost.
 func keepsWaiting(tx *transaction, r *stored.Run) bool {
 	s := tx.state.Agents.Load().Of(r.Agent())
 	return s.Paused || r.Offered() && (s.KeepWaiting || r.Dispatch.OrZero().KeepWaiting)
 }
 
-// inheritJob gives a new child the job of its caller. That includes the setting keepWaiting, if the child has another agent.
+// inheritJob gives a new child run the [event.Job] options of its caller. If the child has another agent, the keepWaiting setting of
+// the caller's agent would not apply to it, so that setting is copied into the child's job.
 func inheritJob(tx *transaction, child, caller *stored.Run) {
 	from := caller.Dispatch.OrZero().Job
 	if child.Agent() != caller.Agent() && tx.state.Agents.Load().Of(caller.Agent()).KeepWaiting {

@@ -8,12 +8,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for calls, with which a run creates a child run and waits for it.
+// The rules for calls. In a call, one run (the caller) creates a child run and waits for its result. It is not a tool call. A call can
+// span several runs: if the child ends with an interrupt, the run that resumes it continues the call.
 //
 // Each call has its own thread, whose id follows from the caller's thread and from the key of a step. So a run that continues
 // a step of an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
 
-// checkCall returns the run that creates a child, or nil if the new run is no child.
+// checkCall checks that the caller may create another child. It returns the caller, or nil if the new run is not a child.
 func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
 	if c.Caller == "" {
 		return nil, nil, nil
@@ -44,9 +45,9 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 	return err
 }
 
-// continueCall gives a resuming run the caller and the work of the interrupted run. [planRun] has already given the caller
-// to a run that waits for a host. But a host can also write the decision in a run of its own. r must be the active
-// overlay's copy.
+// continueCall links a run r that resumes an interrupt to the caller of the interrupted run. r also joins that run's work, which is
+// a run together with the runs that resume or retry it. If r waited for a host, [planRun] has already set the caller. But a host can
+// also write the decision in a run that it has created itself. r must be the active overlay's copy: see [writableRun].
 func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID) error {
 	interrupted, err := tx.state.RunOf(interruptedSID)
 	if err != nil {
@@ -94,7 +95,7 @@ func endAbandoned(tx *transaction, call event.ThreadID) error {
 	return stopRun(tx, r, event.StopCaller, event.DefaultCancelWithinMs)
 }
 
-// joinCall lets a run continue the call of another one, if that is a child.
+// joinCall copies the caller and the other fields of a call from another run's dispatch, where d has none yet.
 func joinCall(d *event.Dispatch, from event.Dispatch) {
 	d.Caller, d.CallTimeout = cmp.Or(d.Caller, from.Caller), cmp.Or(d.CallTimeout, from.CallTimeout)
 	d.DeferOn, d.CallerStatus = cmp.Or(d.DeferOn, from.DeferOn), cmp.Or(d.CallerStatus, from.CallerStatus)
@@ -137,7 +138,8 @@ func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	return nil
 }
 
-// wakeCallers is called after a run has ended or was deleted. If that ends a call, it wakes the runs that wait for calls.
+// wakeCallers is called after the run r has ended or was deleted. If that ends a call, it wakes the runs in the caller's thread that
+// wait for calls.
 func wakeCallers(tx *transaction, r *stored.Run) error {
 	// Another run in a child's thread can replace the child's interrupt. That can end the call without a run.
 	other := r.Caller() == ""

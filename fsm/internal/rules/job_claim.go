@@ -7,8 +7,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for claims, with which hosts get ready runs. The leader picks the runs. Apply checks again that each run is
-// ready and has a concurrency slot, and then gives its lease to the host.
+// The rules for claims, with which hosts get ready runs. The leader picks the runs, and proposes a command. The state can change
+// before that command is applied. So Apply checks again that each run is ready and has a concurrency slot, and then gives its lease
+// to the host. This file also announces in the change feed when a run becomes ready.
+//
+// A run's dispatch is what the cluster stores to decide which host gets the run, and when. In stored names, "Place" means a
+// concurrency slot. "The active overlay's copy" of a run is the writable copy from [writableRun].
 
 // claimRuns gives the runs that the leader has picked to a holder.
 func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
@@ -51,6 +55,7 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
+	// again: the same claim has got this run before, and is being retried.
 	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
 	changed := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
 	if !again && (changed || paused(tx, r) || checkReady(tx, r, c.Agent) != nil || checkConcurrency(tx, r) != nil) {
@@ -63,6 +68,7 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 		return r, nil
 	}
 	if r.Lease == event.LeaseStateLapsed {
+		// The lease has expired, so the previous host counts as dead. A run fails once it is blamed for too many deaths of hosts.
 		d := r.Dispatch.OrZero()
 		d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
 		if tx.level >= event.LevelEndings {
@@ -104,7 +110,8 @@ func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
 	return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: r.Agent()}
 }
 
-// hasFreeSlot reports whether the limit of a run allows it a new host. That host begins with a slot.
+// hasFreeSlot reports whether the concurrency limit of a run allows it to get a new host. A run always needs a slot for that, even
+// if it had yielded its slot under the previous host.
 func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	switch d, open := r.Dispatch, &tx.state.OpenRuns; {
 	case !d.PlacedWith(r.Lease):
@@ -147,7 +154,8 @@ func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 	return event.Result{}, nil
 }
 
-// advanceDispatch stores that one reason of a run to wait is gone. r must be the active overlay's copy.
+// advanceDispatch stores the dispatch d, in which the run has one reason less to wait. If the run is ready now, it announces that.
+// r must be the active overlay's copy.
 func advanceDispatch(tx *transaction, r *stored.Run, d event.Dispatch) {
 	r.SetDispatch(d)
 	r.UpdatedAt = tx.now
@@ -166,8 +174,8 @@ func announceReady(tx *transaction, r *stored.Run) {
 	}
 }
 
-// passSlotOn is called after a run has ended, was released, or has yielded its slot. If it had a limit, one more run can
-// fit. All runs that wait for this limit are ready now, but only that one is announced, because there can be very many.
+// passSlotOn is called after a run has ended, was released, or has yielded its slot. If the run had a concurrency limit, a slot is
+// free now. Any run that waits for this limit could take it. Only one of them is announced as ready, because there can be very many.
 func passSlotOn(tx *transaction, r *stored.Run) error {
 	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
 		return nil
@@ -199,6 +207,7 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 	}
 }
 
+// afterEvents returns the dispatch of a run that was taken over, after its new host has written events.
 func afterEvents(tx *transaction, d *event.Dispatch, events []event.Event) event.Dispatch {
 	if tx.level < event.LevelEndings {
 		return d.AfterEvents(events)

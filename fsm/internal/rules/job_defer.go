@@ -8,10 +8,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A deferred child is an open run that waits for the end of its caller, for example to clean up. The command that ends the
-// caller also makes the child ready, or skips it. So the child needs no code of the caller, and no kind of end can miss it.
+// A deferred child is a run that another run, its caller, creates to start after the caller's own end, for example to clean up.
+// DeferOn lists the end statuses for which the child runs. The command that ends the caller also makes the child ready, or skips it.
+// So the child depends on no code in the caller's host, and runs even if that host has died.
+//
+// A retry of a failed caller gets copies of its deferred children.
 
-// checkDefer refuses a deferred child that a retry of its caller could not copy.
+// checkDefer limits the number and the size of a run's deferred children, because a retry of the run must copy them all.
 func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
 	if c.DeferOn == 0 || c.Started == nil {
 		return nil
@@ -25,7 +28,8 @@ func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
 	return nil
 }
 
-// startDeferred is called after a run has ended. r must be the active overlay's copy.
+// startDeferred is called after the run r has ended. It makes each deferred child of r ready or skips it, depending on r's status.
+// r must be the active overlay's copy: see [writableRun].
 func startDeferred(tx *transaction, r *stored.Run) error {
 	started := 0
 	for _, o := range tx.state.OpenRuns.Called(r.ID) {
@@ -62,7 +66,8 @@ func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
 	return err
 }
 
-// checkCopies refuses a retry if its caller's cleanup has begun, or if the id of a deferred child is used.
+// checkCopies refuses a retry if the cleanup of the failed run has begun, unless the retry is forced. It also refuses if the id for a
+// copy of a deferred child is in use.
 func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
 	if retried != nil && !c.Force && state.CleanedUp(tx.state, retried) {
 		return &event.NotRetryable{Reason: event.RetryCleanedUp}, nil
@@ -75,7 +80,8 @@ func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (even
 	return nil, nil
 }
 
-// deferAgain gives a new retry its deferred children. Those of the failed run must not begin beside the retry, so it skips them.
+// deferAgain creates the copies of the deferred children for a new retry. It first skips the failed run's deferred children that
+// have not started, because they must not clean up while the retry runs.
 func deferAgain(tx *transaction, retry, failed *stored.Run, copies []event.DeferredChild) error {
 	for _, o := range tx.state.OpenRuns.UnstartedCleanups(failed.ID) {
 		child, err := tx.state.RunOf(o.SID)

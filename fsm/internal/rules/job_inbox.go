@@ -7,11 +7,14 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The inbox of an open run consists of the runs that are queued behind it. The run takes the messages of a queued run with an
-// ordinary append. That append has the messages, and an [event.TakeRecord]. The same command ends the queued run. So a
+// A user can send messages while an agent is still working. Each becomes a run that is queued in the thread. The queued runs behind
+// an open run are its inbox, and the open run can take their messages instead of leaving them for later turns.
+//
+// It takes them with an ordinary append, which has the messages and an [event.TakeRecord]. The same command ends the queued run. So a
 // message is either taken or becomes the next turn, and never both.
 
-// takeInbox ends the queued runs that events take. It must be the last check of an append, because it changes the state.
+// takeInbox ends the queued runs whose messages r takes with these events. It must be the last check of an append, because it changes
+// the state.
 func takeInbox(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	taken, refusal, err := checkTakes(tx, r, events)
 	if refusal != nil || err != nil {
@@ -20,7 +23,8 @@ func takeInbox(tx *transaction, r *stored.Run, events []event.Event) (event.Refu
 	return nil, endTaken(tx, r, taken)
 }
 
-// checkTakes returns the queued runs that events take. It refuses the events unless these are the first ones of the inbox.
+// checkTakes returns the queued runs whose messages the events take. It refuses the events unless they take the oldest runs of the
+// inbox, in order.
 func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*stored.Run, refusal event.Refusal, err error) {
 	for i := range events {
 		n, ok := event.Takes(&events[i])
@@ -57,8 +61,8 @@ func queueChanged(tx *transaction, thread event.ThreadID) error {
 	return wakeInThread(tx, thread, func(o *stored.OpenRun) event.Await { return afterInbox(tx, o.SID, o.Await()) })
 }
 
-// afterInbox returns what is left of a run's wait with its present inbox. No command tells a queued run that its start time
-// has come. So the wait for its message ends at that time.
+// afterInbox returns what a run still waits for, given its current inbox. If a message is there, the wait is over. A queued run with
+// a start time enters the inbox at that time, but no command marks that moment. So the wait gets that time as its deadline.
 func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.Await {
 	if !await.Message {
 		return await

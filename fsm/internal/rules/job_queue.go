@@ -9,8 +9,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The queue of a thread consists of its open runs with [event.TurnQueued]. The oldest open run is never queued: the command
-// that ends the run before it also gives it its turn.
+// The rules for the queue of a thread. A new run can wait until the older runs of its thread have ended. It is then queued
+// ([event.TurnQueued]), and "gets its turn" when it is the oldest open run. The command that ends the run before it also gives it its
+// turn, so the oldest open run is never queued.
+//
+// In stored names, an "answer" is a decision on an interrupt, and the "asker" (AskedBy) is the run that raised the interrupt. The
+// option Interrupt of a new run is unrelated: it cancels the older runs of the thread.
 
 // checkQueue refuses a run for which the queue of its thread has no room.
 func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
@@ -36,6 +40,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 			return err
 		}
 		d.Turn = event.TurnQueued
+		// Record the newest run with an interrupt that is already pending. [dismissInterrupts] later cancels the newer interrupts.
 		for _, i := range pending {
 			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !resumes(&events[0], i.ID) {
 				d.NewestAsker = i.AskedBy
@@ -70,7 +75,7 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 	return err
 }
 
-// inheritFrom adds what the run has not chosen itself.
+// inheritFrom copies the agent, the limit, the job options and the caller from another run's dispatch, where d has none of its own.
 func inheritFrom(d *event.Dispatch, from event.Dispatch) {
 	d.Agent, d.Limit = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit)
 	d.Job = d.Inheriting(from.Job)
@@ -132,9 +137,9 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	return nil
 }
 
-// dismissInterrupts cancels the interrupts that were raised, or have opened again, since a queued run was created. The user
-// has sent a message instead of a decision. No event has these cancellations, so they stay if the run fails. If a child has
-// raised the interrupt, its call goes on in this run: d gets the caller.
+// dismissInterrupts is called when the queued run r gets its turn. It cancels the interrupts that were raised, or have opened again,
+// since r was created: the user has sent a message instead of a decision. No event records these cancellations, so they are not undone
+// if r fails. If a child run has raised the interrupt, r continues that child's call, so r's dispatch d gets the caller.
 func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error {
 	pending, err := pendingInterrupts(tx, r.Thread)
 	if err != nil || len(pending) == 0 {

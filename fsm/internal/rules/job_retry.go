@@ -8,13 +8,16 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A retry takes the turn of the failed run. Messages that were queued behind that run, and that no host has seen, are older than
-// the retry but come after it: see [event.Await.Retry] and inTurnOrder in package project.
+// The rules for retries. A retry is a new run that continues a failed run in the same thread.
+//
+// It takes the failed run's position in the thread's queue. Messages that were queued behind the failed run, and that no host has
+// seen, are older than the retry but run after it: see [event.Await.Retry] and inTurnOrder in package project. A forced retry can also
+// "pass" later runs that were idle, which means that they have no step, no tool call and no reply. These runs are ignored from then on.
 //
 // A queued run that resumes an interrupt blocks the retry, because the cluster has already accepted its decision.
 
-// retryRun creates the run that continues the failed run c.Parent. If that retry is the newest run of the thread already, the
-// result is that run. So a failed run has at most one.
+// retryRun creates the run that continues the failed run c.Parent. If the newest run of the thread is already such a retry, it returns
+// that run instead. So a failed run has at most one retry.
 func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
 	failed, refusal, err := existingRun(tx, c.Parent)
 	switch {
@@ -56,7 +59,8 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	return result, markPassed(tx, after.Passed)
 }
 
-// idleRuns returns a test for the runs that the node of a forced retry has found idle, or nil.
+// idleRuns returns a function that reports whether a forced retry may pass a run. The node that proposed the retry has listed the idle
+// runs in its first event. The result is nil if the retry may pass no runs.
 func idleRuns(tx *transaction, c *event.CreateRun) func(event.RunID) bool {
 	if tx.level < event.LevelIdleRuns || !c.Force || c.Started == nil {
 		return nil
@@ -84,9 +88,9 @@ func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
 	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }
 
-// overridesDismissal is for an interrupt that a queued message has cancelled when it got its turn. It reports whether a
-// retry may still repeat its decision on that interrupt. The retry may as long as no host has seen the message, or if it
-// passes the message. started is the retry's first event.
+// overridesDismissal reports whether the retry r may repeat the failed run's decision on interrupt i, although a queued message has
+// cancelled i in the meantime: see [dismissInterrupts]. That is allowed if no host has seen the message, or if the retry passes the
+// message's run. started is the retry's first event.
 func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	by, gone, err := existingRun(tx, i.Answerer)
 	switch {

@@ -9,8 +9,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for cron schedules. Apply never reads a cron expression or a time zone, because nodes can have different zone
-// data. The leader computes each next time, also the first one: see read.ScheduleReader.DueSchedules.
+// The rules for cron schedules, which create a run at each of their times. Apply never reads a cron expression or a time zone, because
+// nodes can have different zone data, and must still reach the same state. So the leader computes each next time, also the first one,
+// and proposes it: see read.ScheduleReader.DueSchedules.
+//
+// A schedule is stored under two keys: its settings, and its progress, such as the next time and the last run. Its owner is the access
+// key that has created or last replaced it.
 
 // putSchedule creates or replaces a schedule.
 func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
@@ -43,9 +47,10 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 	return event.Result{Created: old == nil}
 }
 
+// replaces reports whether content overwrites other content, which must then be erased from the disk.
 func replaces(content, old []byte) bool { return len(old) > 0 && !bytes.Equal(content, old) }
 
-// deleteSchedule removes a schedule. Its input is content, like that of a run, so it must leave the files.
+// deleteSchedule removes a schedule. Its input is user data, like that of a run, so it must also be erased from the files on disk.
 func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
 	if tx.state.Schedules.Find(id) != nil {
 		tx.state.Schedules.Remove(id)
@@ -67,7 +72,7 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 	s := *old
 	s.Next, s.Since = c.Next, now
 	if c.Run != nil && !skipsTime(tx, old, now) {
-		// The id can be in use, for example after the clocks were wrong. Then the time has had its run.
+		// The run's id can be in use, for example after the clocks were wrong. Then this scheduled time has already had its run.
 		created, err := createRun(tx, position, c.Run)
 		if err != nil {
 			return event.Result{}, err
@@ -83,8 +88,8 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 	return event.Result{}, nil
 }
 
-// skipsTime reports whether the schedule's key has expired, or its last run is open. A run that retries or resumes the
-// last run counts, too.
+// skipsTime reports whether the schedule must create no run now, because its owner's access key has expired or its last run is still
+// open. A run that retries or resumes the last run counts, too.
 func skipsTime(tx *transaction, s *stored.Schedule, now event.Time) bool {
 	end := state.ScheduleExpiry(tx.state.AccessKeys, s)
 	return end != 0 && end <= now || len(tx.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
@@ -123,6 +128,7 @@ func storeProgress(tx *transaction, s stored.Schedule) {
 	setPair(tx, key, s.EncodeProgress())
 }
 
+// setPair stores a key with its value, and adds both to the state hash.
 func setPair(tx *transaction, key, value []byte) {
 	tx.changes.SetPair(key, value)
 	tx.effects.Write(key)

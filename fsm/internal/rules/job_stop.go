@@ -9,10 +9,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How a cancel or a timeout reaches the descendants of a run.
+// How a stop, which is a cancel or a timeout, reaches the descendants of a run.
 //
-// From [event.LevelEndings] on, it reaches all of them, except deferred children and their descendants. [stopCalls] goes down
-// the tree to the live children, which are open or have a pending interrupt. A child can also become live later: a run
+// A run can "call" a child run. Each call has its own thread, so a thread id identifies the call. A "work" is a run together with the
+// runs that resume or retry it. In stored names, a run that "asks" has a pending interrupt.
+//
+// From [event.LevelEndings] on, a stop reaches all descendants, except deferred children and their descendants. [stopCalls] goes down
+// the tree to the live children, which are open or have a pending interrupt. A child can also become live after the stop: a run
 // resumes it, or its interrupt opens again. Then [reconcileCalls] goes up the tree, and checks whether an ancestor was stopped.
 
 // stopRun stops an open run, or closes the interrupts of an ended child. In both cases it stops what is below the run, unless
@@ -38,8 +41,8 @@ func stopCalls(tx *transaction, thread event.ThreadID, work event.RunID, why eve
 	})
 }
 
-// eachCall calls f with the live calls from a thread that are not deferred, and with their [liveRuns]. Unless work is empty, it
-// takes only the calls of that [stored.Head.Work].
+// eachCall calls f for each live call that runs of the thread have made, except deferred calls. f also gets the call's [liveRuns].
+// If work is not empty, only the calls of that work count: see [stored.Head.Work].
 func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(call event.ThreadID, live []stored.StreamID) error) error {
 	for _, call := range tx.state.OpenRuns.Calls.Below(thread) {
 		live := liveRuns(tx, call)
@@ -74,7 +77,7 @@ func liveRuns(tx *transaction, call event.ThreadID) []stored.StreamID {
 	return live
 }
 
-// eachLive calls f with those of the runs that are still live when their turn comes.
+// eachLive calls f for each of the runs. It skips a run that is no longer live, because f can also stop the later runs.
 func eachLive(tx *transaction, live []stored.StreamID, f func(*stored.Run) error) error {
 	for _, sid := range live {
 		r, err := tx.state.RunOf(sid)
@@ -88,7 +91,7 @@ func eachLive(tx *transaction, live []stored.StreamID, f func(*stored.Run) error
 	return nil
 }
 
-// newestChild returns a run that says to whom a call belongs, or nil if that run is deleted.
+// newestChild returns the newest child run of a call, whose dispatch names the caller. It returns nil if that run is deleted.
 func newestChild(tx *transaction, call event.ThreadID, live []stored.StreamID) (*stored.Run, error) {
 	if len(live) > 0 {
 		return tx.state.RunOf(live[0])
@@ -164,7 +167,7 @@ func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
 	tx.touchRun(r)
 }
 
-// callChanged records that a thread has a new child, or that its interrupts have changed.
+// callChanged is called when a call's thread has a new child, or its interrupts have changed. It queues the thread for [reconcileCalls].
 func callChanged(tx *transaction, thread event.ThreadID) {
 	if tx.level >= event.LevelEndings && event.IsCallThread(thread) && (len(tx.calls) == 0 || tx.calls[len(tx.calls)-1] != thread) {
 		tx.calls = append(tx.calls, thread)
@@ -261,8 +264,8 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 	return overdue(tx, r), nil
 }
 
-// stopOfResumingRun returns the stop that has reached the newest run after an interrupted child. No other run records that stop
-// if the caller is deleted before the interrupt opens again.
+// stopOfResumingRun returns the cancel or timeout that has reached the newest run after an interrupted child. It is the fallback if
+// the caller was deleted before the child's interrupt opened again, because then no other run records the stop.
 func stopOfResumingRun(tx *transaction, interrupted *stored.Run) (why event.Stop, err error) {
 	if tx.level < event.LevelJobs || !interrupted.Ended() {
 		return event.StopNone, nil

@@ -7,8 +7,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A run that times out is cancelled with [event.StopTimeout]. So hosts of every version stop it. Only its end differs: the
-// cluster always writes it, and the run fails.
+// The rules for timeouts. A run can have two: Timeout counts from when a host first gets the run, and CallTimeout limits how long a
+// caller waits for a child run.
+//
+// A run that times out is cancelled with the reason [event.StopTimeout], so that hosts of every version stop it. Only its end differs
+// from a cancel: the cluster always writes the terminal event, and the run fails.
 
 // planTimeouts gives a new run its timeouts. A retry gets those of the failed run, and their time begins again.
 func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retried *stored.Run) {
@@ -25,7 +28,8 @@ func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retrie
 	}
 }
 
-// beginTimeout is called when a host has got a run, or writes to it. r must be the active overlay's copy.
+// beginTimeout starts the clock of a run's timeout, unless it has started. It is called when a host has got the run, or writes to it.
+// r must be the active overlay's copy: see [writableRun].
 func beginTimeout(tx *transaction, r *stored.Run) {
 	if d := r.Dispatch; d != nil && d.Timeout.Ms > 0 && d.Timeout.At == 0 {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = d.Timeout.Begun(tx.now) })
@@ -54,8 +58,8 @@ func overdue(tx *transaction, r *stored.Run) event.Stop {
 	return event.StopNone
 }
 
-// checkLateEnd refuses events with which a host ends a run that has timed out. The host takes the timeout for a cancel, or
-// has not noticed it. The host has stopped working, so the cluster ends the run now.
+// checkLateEnd refuses a host's terminal event for a run that has timed out. Such a host has mistaken the timeout for a cancel, or has
+// not noticed it. Either way it has stopped working, so the cluster ends the run as failed now.
 func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refusal, error) {
 	if !r.Dispatch.TimedOut() || walk == nil || !walk.Ended() {
 		return nil, nil
@@ -64,8 +68,8 @@ func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refus
 	return &event.RunEnded{TerminalOffset: result.Appended.Tail - 1}, err
 }
 
-// takeOverCalls is called for a new retry. It ends the children that are still following a timeout, so that the retry can
-// continue them. The time of the other calls begins again.
+// takeOverCalls prepares the children of a failed run for its new retry. It ends the children that have timed out but are still open,
+// so that the retry can continue them. For the other children, it restarts the call's timeout.
 func takeOverCalls(tx *transaction, retry *stored.Run) error {
 	return eachCall(tx, retry.Thread, retry.Work(), func(_ event.ThreadID, live []stored.StreamID) error {
 		return eachLive(tx, live, func(r *stored.Run) (err error) {

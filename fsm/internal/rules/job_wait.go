@@ -6,8 +6,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for runs that wait for a time, a message or a child. Such a run gives up its host, or only its concurrency
-// slot.
+// The rules for runs that wait for a time, a message or the end of a child run (a "call"). Such a run need not occupy a host. Either its
+// host releases it, and it becomes ready again when the wait is over. Or the host keeps it, and yields only its concurrency slot, which
+// stored names call a "place".
 
 // releaseToWait lets a run wait without a host. The wait is the same state as that of a new run before its start time.
 func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error) {
@@ -86,7 +87,8 @@ func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
 	advanceDispatch(tx, writableRun(tx, r), d)
 }
 
-// wakeInThread shortens the waits in a thread to what left returns. It also tells the hosts that wait there and keep their runs.
+// wakeInThread updates the wait of each open run in a thread. left returns what a run still waits for. It also notifies the hosts that
+// wait in this thread without having released their runs.
 func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) event.Await) error {
 	open := tx.state.OpenRuns.InThread(thread)
 	if len(open) == 0 {

@@ -10,10 +10,15 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// An approval covers only the tool call that the approver saw. These rules keep other runs from changing that call.
+// A run can end with an interrupt that lets a person approve a tool call. A later run resumes the interrupt with the approval, and
+// executes the call. But the interrupt names the call only by its id, and another run of the thread could write a different call with
+// that id. These rules ensure that an approval covers only the call that the person saw.
 //
-// An [event.Review], which a node makes before it proposes a command, covers the runs that have ended, and listed calls. These
-// rules cover the open runs before the resuming run, because their events still become a part of its history.
+// There are two checks. Before a node proposes a decision, it compares the call with the runs that have ended, and with the calls in
+// lists of messages, such as snapshots. It adds an [event.Review] to the command, and Apply refuses the command if the thread has changed
+// since. The other check is for the open runs before the resuming run, because their events still become a part of its history.
+//
+// In stored names, an "answer" is a decision, and AskedBy is the run that raised an interrupt.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
@@ -36,14 +41,15 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 	return nil, nil
 }
 
-// writesCall reports whether an event can change a call. Below [event.LevelIdleRuns], no approval gets behind a run that has begun
-// its call, so only the start counts.
+// writesCall reports whether an event can change a tool call. Below [event.LevelIdleRuns], TOOL_CALL_ARGS does not count: there, an
+// approval is always refused if an older open run has started the call, so checking the start is enough.
 func writesCall(tx *transaction, e *event.Event) bool {
 	t := e.Header.Type
 	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= event.LevelIdleRuns
 }
 
-// countCallLists makes the reviews of decisions outdated if events list calls.
+// countCallLists counts the events that have a list of messages with tool calls. The count is part of a review, so such an event makes
+// the earlier reviews outdated.
 func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error {
 	if tx.level < event.LevelConversations {
 		return nil
@@ -117,7 +123,8 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 	return nil, nil
 }
 
-// checkApprovalsBehind refuses events that replace a call or an interrupt whose approval is behind an open run.
+// checkApprovalsBehind refuses events of r that would replace a tool call or an interrupt that another open run has approved. Only
+// approvals in a run behind the thread's oldest open run are checked.
 func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	open := tx.state.OpenRuns.InThread(r.Thread)
 	if len(open) < 2 {
@@ -192,9 +199,9 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 	return meansOlderCall(tx, r, i)
 }
 
-// meansOlderCall is for a run r that raises an interrupt with the same id and the same call id as i. It reports whether r
-// means another call, which the host of the approval would get. A run that is older than the interrupted run means the
-// same call only if both repeat the interrupt of a third run.
+// meansOlderCall is for a run r that raises an interrupt with the same id and the same call id as the approved interrupt i. It reports
+// whether r means a different call, which the approving run would then execute. If r is older than the run that raised i, the two
+// mean the same call only if both repeat the interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
 		return false, nil
@@ -245,8 +252,8 @@ func hasCall(tx *transaction, r *stored.Run, call string) (bool, error) {
 	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
 }
 
-// hasWrittenSince reports whether an open run with events has got one after another run began. The time in its head does not tell,
-// because a lease or a patch changes that, too.
+// hasWrittenSince reports whether the open run r has written an event since the other run began. r must have events. It reads r's last
+// event, because a lease or a patch also changes the run's UpdatedAt.
 func hasWrittenSince(tx *transaction, r *stored.Run, other stored.StreamID) (bool, error) {
 	if createdBefore(other, r.SID) {
 		return true, nil
@@ -261,7 +268,7 @@ func hasWrittenSince(tx *transaction, r *stored.Run, other stored.StreamID) (boo
 	return last.Time > began.StartedAt, err
 }
 
-// carryOver gives an interrupt what must outlast the one that it replaces.
+// carryOver copies to a new interrupt the approval and the history of the older interrupt with the same id.
 func carryOver(i, replaced *stored.Interrupt) {
 	i.ApprovedBy, i.Pinned, i.FormerAsker = replaced.ApprovedBy, replaced.Pinned, replaced.AskedBy
 	if createdBefore(replaced.AskedBy, replaced.FormerAsker) {

@@ -6,7 +6,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for retention: its setting, and the purge of runs whose time is over.
+// The rules for retention, which limits how long ended runs are kept. This file changes the setting, and purges (deletes) a run whose
+// time is over. A deletion can also cancel interrupts of the run's thread: see [dropEvidence].
 
 // setRetention changes how long ended runs are kept. It purges no runs itself. The leader proposes a command for each
 // run to purge.
@@ -50,9 +51,11 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	return dropEvidence(tx, r, true)
 }
 
-// dropEvidence is [dropRun] for a single run of a thread. The run can be the only evidence that the tool of a pending interrupt
-// has run. Such interrupts are cancelled, because another decision could repeat the effect. If an open run has already
-// resumed one of them, the deletion is refused.
+// dropEvidence deletes a single run of a thread with [dropRun], after it has made the thread safe without that run.
+//
+// The run may have executed an approved tool and then failed, so that the interrupt is pending again. Its records are then the only
+// evidence that the tool has run, and without them a second approval could repeat the effect. So such interrupts are cancelled. If an
+// open run has already resumed one of them, the deletion is refused.
 func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, error) {
 	if tx.level < event.LevelEndings {
 		return event.Result{}, dropRun(tx, r, purged)
@@ -72,7 +75,8 @@ func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, er
 	return event.Result{}, dropRun(tx, r, purged)
 }
 
-// cancelUnprovable cancels interrupts of a thread. No run has made these decisions, so no run's failure can reopen them.
+// cancelUnprovable cancels the interrupts whose evidence [dropEvidence] deletes. It records no deciding run for them, so no run's
+// failure can reopen them.
 func cancelUnprovable(tx *transaction, thread event.ThreadID, interrupts []*stored.Interrupt) error {
 	t, err := writableThread(tx, thread)
 	if err != nil {

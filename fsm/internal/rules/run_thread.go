@@ -8,7 +8,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The state of a thread changes only with its runs. It contains the list of runs and the status of the interrupts.
+// The rules for the state of a thread, which changes only with its runs. That state is the list of runs, and the interrupts.
+//
+// An interrupt is pending from the end of the run that raised it until a later run resumes it with a decision. If that later run fails,
+// the interrupt usually opens again. If it does not, the decision "stays".
+//
+// Stored names use older words: an "answer" is a decision, AskedBy is the run that raised an interrupt, Answerer and Answered identify
+// the run that resumed it, and a "place" is a position in the thread. The overlay holds the changes that are not on disk yet.
 
 // writableThread returns the active overlay's copy of a thread's head, which can be changed.
 func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, error) {
@@ -24,6 +30,7 @@ func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, e
 	if head.Live > 0 {
 		t.Was = head.Activity
 	}
+	// Estimate what this change adds to the next flush, in bytes and in keys.
 	o.Grow(6*len(id) + len(head.Metadata) + 384)
 	o.Keys += 6
 	o.Threads[id], o.Heads[stored.FingerprintOf(id)] = t, &t.ThreadHead
@@ -133,8 +140,8 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 	return nil, nil
 }
 
-// comesLate reports whether an interrupt has expired before its decision. A user may still dismiss it, unless its expiry has
-// failed a call: the child must not go on then.
+// comesLate reports whether a decision must be refused because its interrupt has expired. A user may still cancel an expired interrupt,
+// unless it belongs to a child run whose call has failed by the expiry: that child must not continue.
 func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event.Answer) (bool, error) {
 	if !i.Terms.Expired(tx.clock().TimeOfDay()) || r.RetryOf() != "" {
 		return false, nil
@@ -224,8 +231,8 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 }
 
 // reopenInterrupts makes the interrupts that a run resumed pending again, because the run did not succeed.
-// After a cleanup their decisions stay, because another decision would build on things that are gone. They also stay after
-// [cancelWithQuestions], and if the run [replacesInterruptedRun].
+// If the run's cleanup has begun, its decisions stay instead, because another decision would build on things that are gone. They also
+// stay after [cancelWithQuestions], and if [replacesInterruptedRun] is true for the run.
 func reopenInterrupts(tx *transaction, r *stored.Run) error {
 	if !state.ReopensInterrupts(r) {
 		return nil
