@@ -40,8 +40,8 @@ def find_call(messages: list[JsonObject], call_id: str) -> JsonObject | None:
     """Returns the newest call with an id of the thread's transcript. A branch can have another suffix, or none."""
     calls = [call for message in messages for call in message.get("toolCalls") or ()]
     alike = [call for call in reversed(calls) if without_suffix(call["id"]) == without_suffix(call_id)]
-    # The call with exactly this id wins, because False is less than True.
-    return min(alike, key=lambda call: call["id"] != call_id, default=None)
+    exact = [call for call in alike if call["id"] == call_id]
+    return next(iter(exact or alike), None)
 
 
 def open_call_ids(messages: list[JsonObject]) -> set[str]:

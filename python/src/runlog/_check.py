@@ -27,7 +27,7 @@ _MAX_PARALLEL_REPLAYS = 16
 # A replay that needs longer probably waits for a missing call. It frees its slot, so that such waits overlap.
 _SLOT_TIME = 0.1
 _AGENT_TIMEOUT = 30.0  # for code outside steps before the end of the records
-_GRAPH = "%graph#1"  # the first record of a graph
+_GRAPH = "%graph#1"  # the name of the first step record of a LangGraph graph
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,7 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
 
 
 def _has_prefix(run: JsonObject, prefix: str) -> bool:
-    """The list of an older node can only select by the id of the run, and `serve` selects by that of the thread."""
+    """Matches the id of the run or of its thread, as `serve` does. The list of an older node cannot filter so."""
     return any(run[id].startswith(prefix) for id in ("runId", "threadId"))
 
 
@@ -126,7 +126,7 @@ class _Replay(AppendBatcher):
         """Is done when the replay no longer counts for `_MAX_PARALLEL_REPLAYS`."""
 
     async def send(self, run_id: str, numbers: AppendNumbers, events: bytes, **options: object) -> AppendResult:
-        if self._is_complete():  # the agent must not get an outcome that the log does not have
+        if self._is_complete():  # the agent must not continue as if an append beyond the records were stored
             raise _check_over_error()
         return {}
 
@@ -184,9 +184,8 @@ class _Replay(AppendBatcher):
         entry, fatal_error = execution.scopes.agent.missing, execution.fatal.error
         if entry and entry.kind == "cancel" and not fatal_error and not error:  # a long timeout may still cancel it
             return None
-        if (
-            fatal_error and fatal_error.code == "context_lost" and self._is_held
-        ):  # the tool that seems cut off still runs
+        # A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
+        if fatal_error and fatal_error.code == "context_lost" and self._is_held:
             return None
         if not entry and not (execution.owes_graph and (fatal_error or error)):
             return None
@@ -205,5 +204,5 @@ def _has_steps(execution: Execution) -> bool:
 
 
 def _check_over_error() -> RunlogError:
-    """With this code, a host leaves a run without any request."""
+    """Returns the error that stops a replay. With the code `fenced`, a host leaves a run without any request."""
     return RunlogError("fenced", "the check is over")

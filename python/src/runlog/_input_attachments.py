@@ -1,24 +1,38 @@
-"""Makes the error for an input that is too large name the largest attachment."""
+"""Explains the error for an input that is too large because of its attachments.
+
+The messages of an input can have files in base64. An input is stored in one event, whose size is limited, and a proxy
+can have a lower limit. A plain "too large" does not help a user. So this module adds the name and the size of the
+largest file, such as: the attachment "scan.pdf" has 14.2 MB.
+"""
 
 import json
 import math
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._errors import RunlogError
 from ._events import dicts_in, object_in
 
-_LIMIT = 16 << 20  # of an event. An input is a part of the first event of its run
+_LIMIT = 16 << 20  # bytes of an event. That is about 12 MB of files, because base64 adds a third
 _DATA_URL = re.compile(r"data:[^,]*;base64,")
+
+
+class _File(NamedTuple):
+    base64_length: int
+    name: str
 
 
 @contextmanager
 def naming_attachments(input: Any) -> Iterator[None]:
-    """Rejects files that no node accepts, and names the largest one if a proxy or a node rejects the request."""
-    files = list(_files(input))
-    if sum(length for length, _ in files) > _LIMIT:
+    """Encloses the request that sends an input.
+
+    If the files exceed the limit of an event, it raises `too_large` before the request. If a proxy or a node rejects
+    the request as too large, it adds the largest file to that error.
+    """
+    files = list(_inline_files(input))
+    if _total_length(files) > _LIMIT:
         detail = f"{_describe_files(files)}, but the attachments of one request can have 12 MB together"
         detail += ". Store larger files elsewhere, and send their URLs"
         raise RunlogError("too_large", detail, {"status": 413, "code": "too_large", "detail": detail, "limit": _LIMIT})
@@ -30,10 +44,13 @@ def naming_attachments(input: Any) -> Iterator[None]:
         raise
 
 
-def _files(input: Any) -> Iterator[tuple[int, str]]:
-    """Yields the length in base64 and the name of each file whose bytes are in the messages of an input."""
-    for message in dicts_in(input.get("messages")) if isinstance(input, dict) else ():
+def _inline_files(input: Any) -> Iterator[_File]:
+    """Yields the files whose bytes are in the messages of an input. A link to a file does not count."""
+    if not isinstance(input, dict):
+        return
+    for message in dicts_in(input.get("messages")):
         for part in dicts_in(message.get("content")):
+            # A part has the bytes in `source` or in `data`, or as a data URL.
             source, metadata = object_in(part, "source"), object_in(part, "metadata")
             value = source.get("value") or part.get("data") or part.get("url")
             if not isinstance(value, str):
@@ -43,18 +60,22 @@ def _files(input: Any) -> Iterator[tuple[int, str]]:
                 name = metadata.get("filename") or part.get("filename")
                 kind = source.get("mimeType") or part.get("mimeType") or part.get("type")
                 base64_length = len(value) - (prefix.end() if prefix else 0)
-                yield base64_length, str(name or kind)
+                yield _File(base64_length, str(name or kind))
 
 
-def _describe_files(files: list[tuple[int, str]]) -> str:
-    length, name = max(files)
-    together = (
-        f", and all {len(files)} have {_format_size(sum(length for length, _ in files))}" if len(files) > 1 else ""
-    )
-    return f"the attachment {json.dumps(name, ensure_ascii=False)} has {_format_size(length)}{together}"
+def _total_length(files: list[_File]) -> int:
+    return sum(file.base64_length for file in files)
 
 
-def _format_size(length: int) -> str:
+def _describe_files(files: list[_File]) -> str:
+    """Returns a phrase with the name and the size of the largest file, and the total size if there are several."""
+    largest = max(files)
+    together = f", and all {len(files)} have {_format_size(_total_length(files))}" if len(files) > 1 else ""
+    name = json.dumps(largest.name, ensure_ascii=False)
+    return f"the attachment {name} has {_format_size(largest.base64_length)}{together}"
+
+
+def _format_size(base64_length: int) -> str:
     # Base64 has four characters for three bytes.
-    size = length * 3 / 4
+    size = base64_length * 3 / 4
     return f"{math.ceil(size / 1e3)} kB" if size < 1e6 else f"{size / 1e6:.1f} MB"

@@ -1,4 +1,9 @@
-"""The loop of `Client.serve`, which claims runs and executes them. The cluster decides which host gets which run."""
+"""The loop of `Client.serve`, which gets ready runs from the cluster and executes them.
+
+The host gets runs with claims. A claim is a long poll that returns ready runs with their leases. Each run occupies one
+of `concurrency` slots. While all slots are taken, the host only sends heartbeats, which are claims for zero runs. The
+loop ends when the client drains or closes, or when the host has had no run for `idle` seconds.
+"""
 
 import asyncio
 import contextlib
@@ -15,7 +20,7 @@ from ._lease._concurrency_slots import ConcurrencySlots
 from ._lease._leases import HeldRun, Leases
 from ._runtime._user_functions import uninterrupted
 
-_SHORTEST_WAIT = 0.25  # of a claim beside running runs
+_SHORTEST_WAIT = 0.25  # a claim may wait so long while runs are in progress, even if `idle` is shorter
 _LAST_CLAIM_GRACE_TIME = 10.0  # for so long after its idle time, a host still waits for the response to its last claim
 _LEAVE_TIME = 1.0  # for so long, a host tries to say that it leaves
 
@@ -56,6 +61,7 @@ class Serving:
         return self._count
 
     async def _claim_until_stop(self) -> None:
+        """Claims runs until the host is idle or the client stops. An idle host also ends if its last claim hangs."""
         claiming = asyncio.create_task(self._claim_until_idle())
         ends: list[asyncio.Future[Any]] = [claiming, self._leases.stopping]
         try:
@@ -74,6 +80,7 @@ class Serving:
             await uninterrupted(self._end_claim(claiming))
 
     async def _claim_until_idle(self) -> None:
+        """Claims and starts runs. Only a claim without runs ends the idle time: it shows that there is no work."""
         while not self._leases.stopping.done():
             await self._wait_for_free_slot()
             began, was_idle = time.monotonic(), not self._tasks
@@ -105,6 +112,7 @@ class Serving:
             await self._claims.send_heartbeat()
 
     def _idle_time_left(self) -> float:
+        """Returns the seconds until the host may end as idle. That time does not pass while runs are in progress."""
         return self._idle if self._tasks else self._last_end + self._idle - time.monotonic()
 
     def _start(self, held_run: HeldRun) -> None:
@@ -130,6 +138,7 @@ class Serving:
         self._last_end = time.monotonic()
 
     async def _execute(self, held_run: HeldRun) -> None:
+        """Executes a run, and logs its outcome."""
         try:
             outcome = await self._execute_run(held_run)
         except RunlogError as error:
@@ -162,6 +171,7 @@ class Serving:
             held_run.functions.abandon()
 
     async def _leave(self, has_claims: bool) -> None:
+        """Releases the remaining runs, and tells the cluster that this host is gone if it may have sent claims."""
         while self._tasks:
             self._release_runs()
             await asyncio.wait([*self._tasks])

@@ -1,7 +1,10 @@
 """Sends the appends of many runs in one batch request (POST /v1/append).
 
-The body of a batch has one line for each append, and the response has one line for each result. A client with few
-requests in progress needs no batches, and sends each append at once.
+A host appends to many runs at once, and a request for each append would be expensive. So while few requests are in
+progress, each append is a request of its own. Otherwise appends wait, and the next batch takes all of them. The body of
+a batch has one line for each append, and the response has one line for each result.
+
+Live text, the deltas of a model's reply, has its own queue. It can wait longer, because waiting deltas are merged.
 """
 
 import asyncio
@@ -24,10 +27,13 @@ _MAX_REQUESTS = 2  # while so many requests are in progress, further appends wai
 _SLOW_TIME = 0.025  # an older request no longer counts, so that it does not delay other runs
 LARGE_BYTES = 16_000
 """A larger append is never part of a batch."""
-_MAX_LINES, _MAX_BYTES = 500, 240_000  # of a batch. A node reads 256 KiB at once
-_PAUSE_AFTER_FAILURE, _PAUSE_AFTER_REJECTION = 1.0, 60.0  # for so many seconds, there are no batches
-# After a batch, further live text pauses for this time per text in the batch, so that its deltas join. This matters
-# only above 6,000 texts a second. Smaller events would then fill the event loop, and reach the readers later.
+# The limits of a batch. A node reads 256 KiB at once.
+_MAX_LINES, _MAX_BYTES = 500, 240_000
+# For so many seconds after a batch has failed or was rejected, each append is a request of its own.
+_PAUSE_AFTER_FAILURE, _PAUSE_AFTER_REJECTION = 1.0, 60.0
+# After a batch with live text, further text waits so many seconds for each text in that batch. Meanwhile its deltas are
+# merged. This matters only above 6,000 texts a second. Many small events would then fill the event loop, and reach the
+# readers later.
 _PAUSE_PER_TEXT, _MAX_TEXT_PAUSE = 0.00016, 0.1
 
 _HEADERS = {
@@ -75,7 +81,7 @@ class AppendBatcher:
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
-        # One for each request that counts as in progress.
+        # The handles of the requests that count as in progress. See `_track_request`.
         self._requests: set[asyncio.Future[None]] = set()
         self._waiting: list[BatchedAppend] = []
         self._waiting_texts: list[BatchedAppend] = []
@@ -104,11 +110,11 @@ class AppendBatcher:
         """
         path = run_path(run_id, "/events")
         headers = {_HEADERS[name]: value for name, value in numbers.items()}
-        counted = None
+        handle = None
         fits_batch = len(events) <= LARGE_BYTES and b"\n" not in events
         if fits_batch and not was_batched and time.monotonic() >= self._no_batches_until:
             if len(self._requests) < _MAX_REQUESTS:
-                counted = self._count_request()
+                handle = self._track_request()
             else:
                 waiting = _WaitingAppend(batch_line(run_id, numbers, events), asyncio.Future())
                 self._waiting.append(waiting)
@@ -127,11 +133,11 @@ class AppendBatcher:
                 raise RunlogError(error.code, detail, error.problem) from None
             raise
         finally:
-            if counted:
-                counted.cancel()
+            if handle:
+                handle.cancel()
 
-    def offer(self, text: BatchedAppend) -> bool:
-        """Lets live text wait for a batch. Returns False if the caller should `send` it at once."""
+    def queue_text_if_busy(self, text: BatchedAppend) -> bool:
+        """Queues live text for the next batch if the client is busy. If it returns False, the caller must `send` it."""
         now = time.monotonic()
         is_busy = len(self._requests) >= _MAX_REQUESTS or now < self._text_paused_until
         if now < self._no_batches_until or not is_busy:
@@ -142,28 +148,34 @@ class AppendBatcher:
     async def close(self) -> None:
         """Cancels the batches in progress, and starts no more."""
         self._no_batches_until = math.inf
-        self._send_all([*self._waiting, *self._waiting_texts])  # the cancel below gives each of them its result
+        # The batches are cancelled below. That tells each waiting append that it has no result.
+        self._send_all([*self._waiting, *self._waiting_texts])
         self._waiting, self._waiting_texts = [], []
         for sender in self._senders:
             sender.cancel()
         await asyncio.gather(*self._senders, return_exceptions=True)
 
-    def _count_request(self) -> asyncio.Future[None]:
-        """Counts a request as in progress until the caller cancels the returned future, or the request is slow."""
+    def _track_request(self) -> asyncio.Future[None]:
+        """Counts a request as in progress, and returns its handle: a future that is only ever cancelled.
+
+        The caller cancels the handle when the request ends, and a timer does so when the request is slow. The request
+        then no longer counts, and the waiting appends are sent.
+        """
         loop = asyncio.get_running_loop()
-        counted = loop.create_future()
-        timer = loop.call_later(_SLOW_TIME, counted.cancel)
+        handle = loop.create_future()
+        timer = loop.call_later(_SLOW_TIME, handle.cancel)
 
         def on_done(_: object) -> None:
             timer.cancel()
-            self._requests.remove(counted)
+            self._requests.remove(handle)
             self._send_waiting()
 
-        counted.add_done_callback(on_done)
-        self._requests.add(counted)
-        return counted
+        handle.add_done_callback(on_done)
+        self._requests.add(handle)
+        return handle
 
     def _send_waiting(self) -> None:
+        """Sends the waiting appends if there is room for a request. Live text also waits for the end of its pause."""
         if len(self._requests) >= _MAX_REQUESTS:
             return
         waiting, self._waiting = self._waiting, []
@@ -175,14 +187,14 @@ class AppendBatcher:
         self._send_all(waiting)
 
     def _end_text_pause(self, until: float) -> None:
+        """Ends the pause of live text that lasts `until` this time, unless a newer pause has replaced it."""
         if until == self._text_paused_until:
             self._text_paused_until = -math.inf  # a timer can fire early
             self._send_waiting()
 
     def _send_all(self, waiting: list[BatchedAppend]) -> None:
-        # By the id of their line.
         """Divides appends into batches, and starts their requests."""
-        batch: dict[int, BatchedAppend] = {}
+        batch: dict[int, BatchedAppend] = {}  # by the id of their line
         body = bytearray()
         for append in waiting:
             if (line := append.on_batch_send()) is None:
@@ -196,11 +208,15 @@ class AppendBatcher:
             self._start_batch(batch, bytes(body))
 
     def _start_batch(self, pending: dict[int, BatchedAppend], body: bytes) -> None:
-        counted = self._count_request()
+        """Sends a batch in a task.
+
+        When the task ends, the appends that are still `pending` get None as their result.
+        """
+        handle = self._track_request()
 
         def on_done(sender: asyncio.Task[None]) -> None:  # also if the task is cancelled before it begins
             self._senders.remove(sender)
-            counted.cancel()
+            handle.cancel()
             for append in pending.values():
                 append.on_batch_result(None)
 
@@ -226,7 +242,7 @@ class AppendBatcher:
             if pending:  # some results are missing, for example in a proxy response
                 self._pause_batching(_PAUSE_AFTER_FAILURE)
         except (RunlogError, ValueError, LookupError, TypeError, AttributeError):
-            # A line that is no result also ends the wait: a heartbeat after 15 s, a shutdown, or a proxy response.
+            # Any line other than a result also ends the batch: a heartbeat after 15 s, a shutdown, or a proxy response.
             self._pause_batching(_PAUSE_AFTER_FAILURE)
 
     def _pause_batching(self, seconds: float) -> None:

@@ -1,7 +1,8 @@
 """Reads the prompt of a run: its conversation, which a node converts for the API of a model provider.
 
 Two things keep the response small. The node leaves out the messages that the last prompt had, too. And it replaces each
-attachment with a mark and a digest, because the host has the attachments already in its conversation.
+attachment with a mark (a random text that the host has chosen) followed by the attachment's digest. The host has the
+attachments already in its conversation, and puts them back.
 """
 
 import hashlib
@@ -28,7 +29,8 @@ _ATTACHMENT_CHARS = 4096  # nodes replace no shorter text with a mark
 _BASE64 = re.compile("[A-Za-z0-9+/=]+")
 _DIGEST_CHARS = 32
 
-# For each client and thread: mark, `known` and messages of the last prompt.
+# For each client and thread, the last prompt as a marshalled tuple `(mark, known, messages)`. `known` is the node's
+# token for those messages. A request that passes it back gets `messagesKept`, the number of them that are unchanged.
 _last_prompts = weakref.WeakKeyDictionary[Nodes, BoundedCache]()
 
 

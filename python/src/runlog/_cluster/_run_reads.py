@@ -1,4 +1,8 @@
-"""Reads a run, its events and its step records, page by page. It also handles the responses of older nodes."""
+"""Reads a run, its events and its step records, page by page. It also handles the responses of older nodes.
+
+A step record is a hidden event in which a host stores the start or the outcome of a step. The tail of a run is the
+offset of its next event, so a read is complete when it has reached the tail.
+"""
 
 import asyncio
 import math
@@ -150,6 +154,7 @@ async def read_step_records(
     while True:
         page = await nodes.when_upgraded(read_page, f"run {run_id} waits until the nodes have a newer version")
         found.first_read_at = min(found.first_read_at, time.monotonic())
+        # A row is `[offset, epoch, time, content]`. Usually the node sends it so, and only other forms are converted.
         rows = [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
         found.rows += cast(list[StepRecordRow], rows)
         found.earlier += page.get("earlier") or ()

@@ -1,4 +1,8 @@
-"""Follows a thread across its runs, with server-sent events."""
+"""Follows the events of a thread across its runs, with server-sent events.
+
+The id of each event is a cursor, which is a position in the thread. If a connection fails, the next one begins after
+the last cursor, so that no event is lost or repeated.
+"""
 
 import asyncio
 import json
@@ -11,6 +15,8 @@ from ._http import Response
 from ._nodes import Nodes, ProxyResponseStreak, logger, thread_path
 
 _MIN_PAUSE, _MAX_PAUSE, _MAX_DOUBLINGS = 0.02, 2.0, 7  # of the backoff between two connections
+# With that backoff, the first warning comes after a few seconds, and then about one a minute.
+_FAILURES_BEFORE_WARNING, _FAILURES_BETWEEN_WARNINGS = 7, 30
 
 
 async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncIterator[tuple[str, JsonObject]]:
@@ -19,11 +25,13 @@ async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncItera
     while True:
         path = thread_path(thread_id, f"/events?{urlencode({'after': cursor})}")
         async with nodes.event_stream(path) as response:
+            # Responses from a proxy, instead of a node, are counted while they come in a row. `record(None)` ends a
+            # streak.
             if response is None:
                 proxy_responses.record(None)
             elif not response.has_events:
                 failure = nodes.error_of(response, await response.read(), proxy_responses)
-                if failures % 30 == 7:  # after a few seconds, and then about once a minute
+                if failures % _FAILURES_BETWEEN_WARNINGS == _FAILURES_BEFORE_WARNING:
                     logger.warning("a request keeps failing and will be repeated: %s", failure)
             else:
                 proxy_responses.record(None)

@@ -8,13 +8,13 @@ from collections.abc import Callable
 class ConcurrencySlots:
     """A run needs a slot to run its agent. It gives the slot up while it only waits for its children.
 
-    Such a run can need its slot again while a claim for that slot is open. `serve` then ends the claim. If the claim
-    has got another run by then, that run waits in the queue.
+    Such a run can need a slot again while `serve` has an open claim (a long poll for new runs) for the free slots.
+    `serve` then ends the claim. If the claim has got a new run by then, that run waits in the queue for a slot.
     """
 
     def __init__(self, count: int) -> None:
         self.watchers: set[asyncio.Event] = set()
-        """Each is set when the last slot is taken."""
+        """Events that callers add. All of them are set when the last free slot is taken."""
         self._count = count
         self._holders: set[object] = set()
         self._queue: OrderedDict[object, asyncio.Event] = OrderedDict()

@@ -1,4 +1,9 @@
-"""Lets a drain end on time, even if nodes do not respond. A drain is the graceful stop of a host."""
+"""Lets a drain end on time, even if a node hangs.
+
+A drain is the graceful stop of a host: it lets running steps finish, and releases its runs. Meanwhile the host probes
+its current node with cheap requests, and leaves a node that does not respond. It also limits how long it waits for its
+last requests, such as the releases.
+"""
 
 import asyncio
 import time
@@ -12,7 +17,11 @@ T = TypeVar("T")
 _LAST_REQUEST_TIME = 10.0
 _OVERDUE_TIME = 2.0  # after the time of a drain, the last requests end when no run has been released for so long
 _BETWEEN_PROBES = 0.25
-_FIRST_PROBE_TIME = 0.5  # it grows with each failure, so that a slow cluster still gets the requests
+# The timeout of the first probe. It grows after each timeout, or a slow cluster would never finish a request.
+_FIRST_PROBE_TIME = 0.5
+_TIMED_OUT_SHARE = 0.9  # a probe counts as timed out if it has taken this share of its timeout
+# The factors by which the timeout grows. A probe of a proxy has several requests, and some of them can get a response.
+_GROWTH_WITHOUT_RESPONSE, _GROWTH_WITH_RESPONSE = 2, 1.25
 
 
 async def avoid_silent_nodes(nodes: Nodes) -> None:
@@ -21,16 +30,15 @@ async def avoid_silent_nodes(nodes: Nodes) -> None:
     while True:
         await asyncio.sleep(_BETWEEN_PROBES)
         began = time.monotonic()
-        is_all_silent = await nodes.probe(probe_timeout)
-        # The probe has timed out, or nearly.
-        if time.monotonic() - began > 0.9 * probe_timeout:
-            probe_timeout *= 2 if is_all_silent else 1.25
+        has_no_response = await nodes.probe(probe_timeout)
+        if time.monotonic() - began > _TIMED_OUT_SHARE * probe_timeout:
+            probe_timeout *= _GROWTH_WITHOUT_RESPONSE if has_no_response else _GROWTH_WITH_RESPONSE
 
 
 class LastRequests:
     """Limits the time of the requests that follow the work on a run, such as its release.
 
-    If they fail, the leases expire.
+    If they fail, the runs are not released, and other hosts get them when their leases expire.
     """
 
     def __init__(self) -> None:
@@ -56,7 +64,10 @@ class LastRequests:
         return task.result()
 
     def abort_when_stalled(self, unreleased: Callable[[], int], earlier_count: int | None = None) -> None:
-        """Cancels all requests as soon as the number of unreleased runs has stopped going down."""
+        """Cancels all requests as soon as the number of unreleased runs has stopped going down.
+
+        It is called when the time of a drain is over, and then calls itself with a timer, and with the last count.
+        """
         if earlier_count is None or unreleased() < earlier_count:
             asyncio.get_running_loop().call_later(_OVERDUE_TIME, self.abort_when_stalled, unreleased, unreleased())
             return

@@ -31,7 +31,7 @@ from ._running_functions import RunningFunctions
 
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
-_RENEWER_END_TIME = 0.5
+_RENEWER_END_TIME = 0.5  # how long `close` waits for the thread that renews the leases
 EPOCHS_PER_CYCLE = 1_000_000_000
 _MAX_ACQUIRE_POLL_TIME = 10.0
 
@@ -41,6 +41,7 @@ class HeldRun:
 
     def __init__(self, run: LeasedRun, lease: float, requested_at: float, *, claimed: bool) -> None:
         """`run` is the cluster's response. `requested_at` is the monotonic time at which its request was sent."""
+        # The run.
         self.run = run
         self.run_id: str = run["runId"]
         self.thread_id: str = run["threadId"]
@@ -58,6 +59,7 @@ class HeldRun:
         """What the response to the claim says about the run. It is None if the run was not claimed."""
         self.retry_timeout = math.inf if claimed else 30.0
         """How long the host retries a request. An outage does not count for the lease, so `serve` outlasts it."""
+        # The work on the run in this process.
         self.loop = asyncio.get_running_loop()
         self.pid = os.getpid()
         self.is_cut_off = False
@@ -83,6 +85,7 @@ class HeldRun:
         """How many seconds the host may keep the run while it only waits for children."""
         self.waits_for: JsonObject | None = None
         """If the run is released to wait: what must happen before the next host gets it."""
+        # The end of the work.
         self.drain_began: asyncio.Future[None] = self.loop.create_future()
         self.stopped: asyncio.Future[RunlogError] = self.loop.create_future()
         """Has the reason as soon as the work on the run must stop."""

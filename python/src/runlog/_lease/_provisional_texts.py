@@ -1,4 +1,9 @@
-"""Tracks the finished texts that must be withdrawn from the transcript if their run fails or is cancelled."""
+"""Tracks the finished texts that must be withdrawn from the transcript if their run fails or is cancelled.
+
+Readers see a model's reply while it streams. A framework such as LangGraph saves the reply only later, and may fail
+before that. Until then the text is provisional. To withdraw a text is to append events that remove it from the
+transcript.
+"""
 
 from collections.abc import Sequence
 
@@ -8,9 +13,9 @@ from ._run_writer import RunWriter
 
 
 class ProvisionalTexts:
-    """The ids of these texts.
+    """The message ids of the provisional texts of a run. Adapters add and remove them.
 
-    Only the end of the run decides about them, because the agent can catch the exception of a framework.
+    An exception of the framework does not withdraw them, because the agent can catch it. Only the end of the run does.
     """
 
     def __init__(self, writer: RunWriter) -> None:
@@ -25,7 +30,8 @@ class ProvisionalTexts:
     def withdraw(self) -> None:
         """Withdraws all texts, with a START and an END event for each.
 
-        Each event is an append of its own. A stop can leave a text open, and the log then rejects only its START.
+        Each event is an append of its own. If a stop has left a text open, the log rejects a second START, but still
+        stores the END that withdraws the text.
         """
         while self.ids:
             for event in withdrawal_events(self.ids.pop()):

@@ -1,7 +1,10 @@
 """Queues the events that one host writes to one run, and sends them as appends.
 
-Callers wait for a commit, such as a step record. Nobody waits for live events, such as the deltas of a text, so these
-share appends with their neighbours.
+There are two kinds of writes. A commit, such as a step record, has a caller that waits until it is stored. Live events,
+such as the deltas of a text, have none, so they are added to the last append in the queue while it has room.
+
+A run has one request in progress at a time. A task, the sender, works through the queue. But if the client is busy and
+the queue has only text, the writer instead waits for the `AppendBatcher`, which sends the text of many runs together.
 """
 
 import asyncio
@@ -27,7 +30,7 @@ _MAX_OTHER_BYTES = 1 << 20
 _MAX_SHARED_BYTES = 16_000  # of an event that is added to others
 _MAX_LIVE_BYTES = 900_000  # of an append that several callers share. Proxies often take at most 1 MB
 _MAX_JOINED_BYTES = 64 << 10  # of an event that has several deltas
-_DEFER_TIME = 0.02
+_DEFER_TIME = 0.02  # how long an event of `defer` waits for the next append
 _DELTA_END = b'"}'
 
 REJECTIONS = ("invalid_event", "too_large")
@@ -51,14 +54,14 @@ class _Append:
     first: FirstEvents | None = None
     includes_next: bool = False  # whether its request also has the next append
     batched_at: float = 0.0  # when it was sent in a batch, if it was
-    # For each source: the index of its last delta in `events`, if only deltas follow it.
+    # For each source of text, such as a step: the index of its last delta in `events`, if only deltas follow it.
     last_delta_index: dict[str, int] = field(default_factory=dict)
 
     def has_room(self, size: int) -> bool:
         return not self.sealed and len(self.events) < _MAX_EVENTS and self.size + size < _MAX_LIVE_BYTES
 
     def join_delta(self, source: str, head: bytes, text: bytes) -> bool:
-        """Adds text to the source's last delta, if that has the same head. Returns whether it did."""
+        """Merges text into the source's last delta, if that has the same `delta_head`. Returns whether it did."""
         index = self.last_delta_index.get(source)
         if index is None or not self.has_room(len(text)):
             return False
@@ -75,8 +78,7 @@ class RunWriter:
 
     After the run has stopped, it sends what it has already accepted and accepts nothing new.
 
-    In a busy client, text needs no task: the writer waits as a `BatchedAppend`, and deltas join until the batch is
-    sent.
+    The writer is also a `BatchedAppend`. While its text waits for a batch, further deltas are merged into it.
     """
 
     def __init__(self, appends: AppendBatcher, held_run: HeldRun, retry_timeout: float) -> None:
@@ -87,12 +89,13 @@ class RunWriter:
         """How often somebody has begun to wait for an append."""
         self._sequence = 0
         self._sender: asyncio.Future[None] | None = None  # a task, or the wait for `on_batch_result`
-        # Whether the writer waits for a batch.
-        self._is_offered = False
+        self._is_in_batch_queue = False
         self._timer: asyncio.TimerHandle | None = None  # for deferred events
         self._loop_thread = threading.get_ident()
-        self._context = copy_context()  # the sender is no task of the agent, which would cost more
-        self._broken = False
+        # The sender runs in this context. In the agent's context it would count as a task of the agent, which costs
+        # more.
+        self._context = copy_context()
+        self._broken = False  # whether nothing more can be sent, after a lasting error or `close`
 
     @property
     def is_idle(self) -> bool:
@@ -200,7 +203,7 @@ class RunWriter:
         self._start_sender()
         while self._sender and not self._sender.done():
             await asyncio.wait([self._sender])
-            if self._is_offered:
+            if self._is_in_batch_queue:
                 self._start_sender()
 
     async def close(self) -> None:
@@ -213,7 +216,7 @@ class RunWriter:
 
     def on_batch_send(self) -> bytes | None:
         """See `BatchedAppend`."""
-        self._is_offered = False
+        self._is_in_batch_queue = False
         with self._lock:
             is_batchable = self._can_send() and self._has_only_text()
             if is_batchable:
@@ -292,11 +295,11 @@ class RunWriter:
             self._start_sender()
 
     def _waits_for_batch(self) -> bool:
-        """Offers queued text for the next batch. Returns whether it waits for that batch."""
+        """If the queue has only text and the client is busy, queues it for a batch. Returns whether it is queued."""
         if not self._has_only_text() or self.held_run.has_stopped:
             return False
-        self._is_offered = self._is_offered or self._appends.offer(self)
-        return self._is_offered
+        self._is_in_batch_queue = self._is_in_batch_queue or self._appends.queue_text_if_busy(self)
+        return self._is_in_batch_queue
 
     def _can_send(self) -> bool:
         return bool(self._queue) and not self._broken and (self._sender is None or self._sender.done())
@@ -309,6 +312,7 @@ class RunWriter:
         return bool(append.last_delta_index) and not append.sealed and not append.stored and append.size <= LARGE_BYTES
 
     async def _send_all(self) -> None:
+        """Sends the appends of the queue in order, and gives their callers the results."""
         # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
         # The next sender then repeats the same request.
         while self._queue:
@@ -390,6 +394,7 @@ def _array_of(events: list[bytes]) -> bytes:
 
 
 def _can_join(shared: _Append, commit: _Append) -> bool:
+    """Returns whether an append of live events can go in one request with the commit after it."""
     fits = len(shared.events) + len(commit.events) <= _MAX_EVENTS and shared.size + commit.size < _MAX_LIVE_BYTES
     return fits and commit.may_be_rejected and not commit.first
 
