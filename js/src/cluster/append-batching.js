@@ -1,5 +1,9 @@
-// Decides how the appends of a client travel: each as a request of its own, several in a shared request, or all in one
-// long stream. The busier the client is, the more it shares.
+// A host appends to many runs at once, and a request for each append would be expensive. This module decides how the
+// appends of a client travel. The busier the client is, the more they share:
+//
+// 1. With few requests in progress, each append is a single request.
+// 2. Otherwise appends wait, and go together in a shared request (POST /v1/append), one on each line.
+// 3. With many appends a second, a client in Node.js keeps one such request open as a stream (append-stream.js).
 import { RunlogError } from "../errors.js";
 import { AppendStream } from "./append-stream.js";
 import { lineGroups } from "./line-reader.js";
@@ -9,16 +13,15 @@ import { lookUpAppend } from "./rejections.js";
 
 /**
  * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }}
- *   AppendHead
+ *   AppendHead the run of an append, and its producer number, with which a node recognizes a duplicate
  * @typedef {{ tail: number, cancelRequested?: boolean }} Appended
  * @typedef {{ fields: string, signal: AbortSignal, settle: (result?: Appended) => void }} WaitingAppend an append that
- *   waits
- *   for a shared request. `fields` is its JSON without braces
+ *   waits for a shared request. `fields` is its JSON without braces. `settle` gets no result if it is not confirmed
  */
 
 /** While this many requests are in progress, further appends wait for a shared request. */
 const maxRequests = 2;
-/** A request that is older than this no longer counts, so that it does not delay other runs. */
+/** A request that is older than this no longer counts for `maxRequests`, so that it does not delay other runs. */
 export const slowMs = 25;
 /** An append with more characters is always a request of its own. */
 const largeChars = 16_000;
@@ -36,10 +39,9 @@ const busyAppends = 32;
 const maxTextAppends = 128;
 
 /**
- * Sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
- * that it does not confirm is retried as a request of its own, with the usual retries and errors. This is safe because
- * each append has a producer number. A busy client in Node.js uses one long request for all of them, if that reaches
- * the node.
+ * Sends the appends of all runs of a client. A shared request or a stream is only a first attempt. An append that it
+ * does not confirm is retried as a single request, with the usual retries and errors. This is safe because the node
+ * deduplicates appends by their producer numbers.
  */
 export class AppendBatcher {
   #nodes;
@@ -48,13 +50,14 @@ export class AppendBatcher {
   /** @type {WaitingAppend[]} */
   #waiting = [];
   /** Until this time, each append is a request of its own. */
-  #aloneUntil = 0;
+  #noSharingUntil = 0;
   /** @type {AppendStream | undefined} */
   #stream;
-  /** The number of appends since a time. After a stream has failed, that time is in the future. */
-  #recent = { count: 0, since: 0 };
+  /** The number of appends since a time. After a stream has failed, that time is in the future, to delay a new one. */
+  #recentAppends = { count: 0, since: 0 };
   /** How long the last single request has taken. While there is a stream, it is the shortest such time. */
   #singleMs = Infinity;
+  /** Limits the text-only appends in flight. The writers of the runs use it before they call `send`. */
   pace = new AppendPacer(maxTextAppends, slowMs);
 
   /** @param {import("./nodes.js").Nodes} nodes */
@@ -72,6 +75,7 @@ export class AppendBatcher {
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
+    // `isUnknown` says that a shared request may have stored the append already.
     const sendAlone = async (isUnknown = false) => {
       const began = performance.now();
       const post = (/** @type {import("./nodes.js").Init} */ request) =>
@@ -83,11 +87,11 @@ export class AppendBatcher {
         isUnknown,
         lookUp: lookUpAppend(post, headers, init.onFence),
       });
-      // The stream compares its probes with this time.
+      // A new stream must not be much slower than this. See append-stream.js.
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return result;
     };
-    if (events.length > largeChars || performance.now() < this.#aloneUntil) return sendAlone();
+    if (events.length > largeChars || performance.now() < this.#noSharingUntil) return sendAlone();
     const stream = this.#usableStream();
     if (!stream && this.#requests < maxRequests) return this.#trackRequest(sendAlone());
     const { signal } = init;
@@ -109,14 +113,14 @@ export class AppendBatcher {
   #usableStream() {
     if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
     const now = performance.now();
-    if (now > this.#recent.since + 1000) this.#recent = { count: 0, since: now };
-    if (now < this.#recent.since) return undefined;
-    this.#recent.count++;
-    if (this.#recent.count < busyAppends || !this.#nodes.canUpload) return undefined;
+    if (now > this.#recentAppends.since + 1000) this.#recentAppends = { count: 0, since: now };
+    if (now < this.#recentAppends.since) return undefined;
+    this.#recentAppends.count++;
+    if (this.#recentAppends.count < busyAppends || !this.#nodes.canUpload) return undefined;
     this.#stream = new AppendStream(this.#nodes, () => this.#singleMs);
     void this.#stream.ended.then((pauseMs) => {
       this.#stream = undefined;
-      this.#recent = { count: 0, since: performance.now() + pauseMs };
+      this.#recentAppends = { count: 0, since: performance.now() + pauseMs };
     });
   }
 
@@ -169,7 +173,7 @@ export class AppendBatcher {
       // For example, an old node rejects the route.
       const rejected =
         error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error);
-      this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
+      this.#noSharingUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
     }
     for (const { settle } of appends) settle();
   }

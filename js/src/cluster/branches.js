@@ -65,19 +65,20 @@ export async function findBranch(nodes, thread, newest, test) {
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
- * @param {any[]} kept the messages that stay
+ * @param {any[]} kept the messages that the new branch keeps
  */
 export async function branchPointFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
   const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
+  // A page is enough if the run that was found has all the messages before the page.
   if (!nextCursor || found.older === messagesOmitted) return found;
   const { messages } = await readBranch(nodes, thread, { runId: runIds.at(-1) });
   return lastRunWithin(nodes, thread, branch, [...messages.slice(0, messagesOmitted), ...kept]);
 }
 
 /**
- * Finds the newest run whose history has only these messages, with a binary search. That search begins at the last run
- * but one, which is the usual result.
+ * Returns the branch point after the newest run whose messages are all among `kept`, and the kept messages that are
+ * `missing` there. It is a binary search over the runs. It begins at the last run but one, which is the usual result.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch

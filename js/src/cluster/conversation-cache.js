@@ -14,7 +14,8 @@ import { follow, tail } from "./tail.js";
 
 /**
  * @typedef {{ known: string, messages: any[], runIds?: string[] }} Lists the lists of a response, with marks instead of
- *   attachments. With the token `known`, the next response leaves out what they have
+ *   attachments. `known` identifies their content. If a request passes it back, the node leaves out the unchanged
+ *   start of each list, and reports its length as `messagesKept` and `runIdsKept`
  */
 
 /** A client keeps the thread that it has read last, and this many characters of other threads. */
@@ -122,12 +123,12 @@ class ConversationCache {
    */
   async *follow(threadId, { after, signal }) {
     for await (const { cursor, event } of follow(this.#nodes, threadId, { after, signal, query: this.query })) {
-      const whole = this.#hasMark(event)
+      const withAttachments = this.#hasMark(event)
         ? await this.of(threadId).withAttachments(event, { signal, patienceMs: Infinity })
         : event;
-      if (!whole) return yield* follow(this.#nodes, threadId, { after, signal });
+      if (!withAttachments) return yield* follow(this.#nodes, threadId, { after, signal });
       after = cursor;
-      yield { cursor, event: whole };
+      yield { cursor, event: withAttachments };
     }
   }
 
@@ -151,13 +152,15 @@ class ConversationCache {
         }
         const lines = partialLine + text.slice(0, end);
         partialLine = text.slice(end);
-        const whole = lines.includes(this.#mark) ? await this.of(threadId).withAttachments(lines, { signal }) : lines;
-        if (whole === undefined)
+        const withAttachments = lines.includes(this.#mark)
+          ? await this.of(threadId).withAttachments(lines, { signal })
+          : lines;
+        if (withAttachments === undefined)
           throw new RunlogError(
             "run_deleted",
             "a run with an attachment was deleted while the thread was read. Connect again",
           );
-        out.enqueue(encoder.encode(whole));
+        out.enqueue(encoder.encode(withAttachments));
       },
     });
   }
@@ -186,10 +189,10 @@ class ThreadCache {
    */
   #loading = new Map();
   /**
-   * The lists of the last response for each scope.
+   * The lists of the last response for each scope. A scope is a form in which a thread is read, such as a page.
    * @type {Record<string, (Lists & { chars: number }) | undefined>}
    */
-  #last = {};
+  #lastLists = {};
   /** An estimate of the size. */
   chars = 1024;
 
@@ -217,7 +220,7 @@ class ThreadCache {
    * @returns {Promise<any>}
    */
   async read(path, init, scope, callerMessages) {
-    const cached = scope && this.#last[scope];
+    const cached = scope && this.#lastLists[scope];
     const knownQuery = scope ? `&known=${cached?.known ?? ""}` : "";
     const query = `&attachmentMark=${this.#mark}${knownQuery}`;
     const { known, messagesKept, runIdsKept, ...response } = await this.#nodes.json(path + query, init);
@@ -225,8 +228,8 @@ class ThreadCache {
       response.messages = [...(cached?.messages.slice(0, messagesKept) ?? []), ...response.messages];
       if (response.runIds) response.runIds = [...(cached?.runIds?.slice(0, runIdsKept) ?? []), ...response.runIds];
       const chars = charsOf(response);
-      this.#grow(chars - (this.#last[scope]?.chars ?? 0));
-      this.#last[scope] = { known, messages: response.messages, runIds: response.runIds, chars };
+      this.#grow(chars - (this.#lastLists[scope]?.chars ?? 0));
+      this.#lastLists[scope] = { known, messages: response.messages, runIds: response.runIds, chars };
     }
     if (callerMessages) await this.#addAttachmentsFrom(callerMessages, response);
     // If an attachment cannot be loaded, the route is read again without marks.

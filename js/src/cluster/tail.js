@@ -1,5 +1,9 @@
-// Reads the events of a run or a thread as server-sent events. If a connection breaks, the read resumes at another
-// node, without losing or repeating an event.
+// Reads the events of a run (`tail`) or of a thread (`follow`) as server-sent events. If a connection breaks, the read
+// resumes at another node, without losing or repeating an event. A read has one of three modes:
+//
+// - Live: the connection stays open, and the node sends each new event.
+// - Live in a hidden browser tab: the client polls. Each request returns the events so far, and ends.
+// - Not live: the client reads the events so far, and then the read ends.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
@@ -9,13 +13,13 @@ import { runPath, silentMs, threadPath } from "./nodes.js";
 /** @import { Nodes } from "../types.js" */
 
 /**
- * With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none open, and polls at
- * this interval.
+ * The interval at which a hidden tab polls. It keeps no connection open, because with HTTP/1.1 all tabs of a browser
+ * share six connections to a node.
  */
 const hiddenPollMs = 2000;
 
 /**
- * Yields each event after an offset once and in order, through any node. It ends with the run. If it is not live, it
+ * Yields each event of a run after an offset, once and in order. A live read ends with the run. A read that is not live
  * ends when it has yielded all events that the run had at the call.
  * @param {Nodes} nodes
  * @param {string} runId
@@ -24,10 +28,10 @@ const hiddenPollMs = 2000;
  * @returns {AsyncGenerator<{ offset: number, event: any }, void, void>}
  */
 export async function* tail(nodes, runId, { after, live = true, signal, query = "" }) {
-  let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
+  let next = Number(after ?? -1) + 1; // `after` can be the string from a Last-Event-ID header
   const path = () => runPath(runId, `/events?from=${next}${query}`);
   /**
-   * Where a read that is not live ends: the run's tail after the first response that has ended normally.
+   * The offset at which a read that is not live ends. It is read once, after the first response that ends normally.
    * @type {number | undefined}
    */
   let end;
@@ -45,10 +49,10 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
 }
 
 /**
- * Returns the tail of a run, and throws if the run is deleted.
+ * Returns the tail of a run, which is the offset of its next event. It throws if the run is deleted.
  * @param {Nodes} nodes
  * @param {string} runId
- * @param {number} from where the page begins. It is usually the tail, so the page is empty
+ * @param {number} from the offset of the page that is read for this. It is usually the tail, so the page is empty
  * @param {AbortSignal | undefined} signal
  * @returns {Promise<number>}
  */
@@ -70,8 +74,8 @@ async function tailOf(nodes, runId, from, signal) {
  */
 export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = true, signal, query = "" }) {
   const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
-  // A node sends its first events before it checks whether it must stop, and it sends comments only while it waits for
-  // a leader. So an empty response means that there are no more events.
+  // A read that is not live is complete after an empty response. A node that is stopping still sends its first events,
+  // and a node that waits for a leader sends comments. So only a node without further events sends nothing.
   const isComplete = (/** @type {boolean} */ isEmpty) => isEmpty;
   for await (const { id, event } of readWithReconnects(nodes, path, live ? undefined : isComplete, signal)) {
     cursor = id;
@@ -80,21 +84,24 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = 
 }
 
 /**
- * Yields server-sent events, and reconnects whenever a connection ends. It ends if a node says that there are no more
- * events, or if the read is complete.
+ * Yields server-sent events, and reconnects whenever a connection ends. It ends if a node says that there will be no
+ * more events (status 204), or if `isComplete` returns true.
  * @param {Nodes} nodes
- * @param {() => string} path says where the next connection begins
- * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete is given for a read that is not
- *   live. It is called after each response that has ended normally, because older nodes and some proxies also end a
- *   response normally when it is cut off. An empty response has neither events nor comments
+ * @param {() => string} path returns the path for the next connection, which begins after the last yielded event
+ * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete is undefined for a live read.
+ *   Otherwise it says, after each response without an error, whether all events have come. The end of a response does
+ *   not prove that: older nodes and some proxies also end one normally when it is cut off. `isEmpty` says that the
+ *   response had neither events nor comments
  * @param {AbortSignal | undefined} signal
  */
 async function* readWithReconnects(nodes, path, isComplete, signal) {
   const live = !isComplete;
+  // `idleConnections` counts the connections since the last event, for the backoff.
   for (let idleConnections = 0; ; idleConnections++) {
-    const polls = live && isHidden();
+    // The mode of a live read is chosen for each connection, because the tab can be hidden or shown at any time.
+    const isHiddenPoll = live && isHidden();
     const stream = await nodes.send(
-      path() + (live && !polls ? "" : "&live=false&consistency=linearizable"),
+      path() + (live && !isHiddenPoll ? "" : "&live=false&consistency=linearizable"),
       { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity },
       async (response, attempt) => {
         await checkEventStream(response);
@@ -109,35 +116,38 @@ async function* readWithReconnects(nodes, path, isComplete, signal) {
         "the response of this fetch has no body that streams. Give runlog another one with the option fetch",
       );
     }
-    const leaveIfHidden = () => {
-      if (live && !polls && isHidden()) attempt.abort(new Error("the tab is hidden"));
+    // If the tab is hidden while a live connection is open, this closes it. The next request is then a poll.
+    const closeIfHidden = () => {
+      if (live && !isHiddenPoll && isHidden()) attempt.abort(new Error("the tab is hidden"));
     };
-    const unlisten = onVisibilityChange(leaveIfHidden);
+    const unlisten = onVisibilityChange(closeIfHidden);
     let isEmpty = true;
-    let hasEnded = false;
+    let hasEndedNormally = false;
     const onComment = () => {
       isEmpty = false;
     };
     try {
-      leaveIfHidden();
+      closeIfHidden();
       for await (const received of parseEvents({ body, attempt }, onComment)) {
         idleConnections = 0;
         isEmpty = false;
         yield received;
       }
-      hasEnded = true;
+      hasEndedNormally = true;
     } catch (error) {
+      // A broken connection is no failure: the loop reconnects.
       signal?.throwIfAborted();
       if (error instanceof RunlogError) throw error;
     } finally {
       unlisten();
       attempt.release();
     }
-    if (hasEnded && (await isComplete?.(isEmpty))) return;
-    if (polls) {
+    if (hasEndedNormally && (await isComplete?.(isEmpty))) return;
+    if (isHiddenPoll) {
       await untilNextPoll(signal);
       continue;
     }
+    // Try the next node.
     nodes.next(attempt.at);
     // Exponential backoff with jitter, up to two seconds.
     await pause(Math.min(2000, 20 * 2 ** idleConnections) * (0.5 + Math.random() / 2), signal);
@@ -159,7 +169,7 @@ function untilNextPoll(signal) {
 }
 
 /**
- * Parses server-sent events. It aborts a connection that is silent for too long.
+ * Parses server-sent events. It aborts the connection if nothing arrives for `silentMs`.
  * @param {{ body: import("./line-reader.js").Bytes, attempt: { abort(why: unknown): void } }} stream
  * @param {() => void} onComment
  */

@@ -123,15 +123,23 @@ async function awaitFunctions(heldRun, steps, status) {
  * @returns {Promise<Outcome>}
  */
 async function recordSource(nodes, heldRun, source, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
+  // A source has no step records. After a takeover, the agent either repeats all its events, which are then compared
+  // with the log ("replay"), or sends only the new ones ("continue").
   /** @type {Queue<string>} */
   const queue = new Queue(maxQueuedEvents);
   const stopListening = onAbort(heldRun.signal, (reason) => queue.fail(reason));
 
   /** @type {AsyncIterator<any> | Iterator<any> | undefined} */
   let iterator;
-  /** @type {any} */
-  let last;
-  /** @type {{ error: unknown } | undefined} */
+  /**
+   * The last event that the source has sent.
+   * @type {any}
+   */
+  let lastEvent;
+  /**
+   * Set if reading the source has thrown.
+   * @type {{ error: unknown } | undefined}
+   */
   let thrown;
   const read = async () => {
     try {
@@ -147,8 +155,8 @@ async function recordSource(nodes, heldRun, source, { tenant, input, onTakeover 
       if (begun && heldRun.tail > 1)
         events = afterEarlierHosts(events, nodes, heldRun, tenant.received({ runId: heldRun.runId }).runId);
       for await (const event of events) {
-        if (last === undefined && onTakeover === "replay") heldRun.replay();
-        last = event;
+        if (lastEvent === undefined && onTakeover === "replay") heldRun.replay();
+        lastEvent = event;
         if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && heldRun.served) {
           warnOnce(
             "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",
@@ -159,11 +167,12 @@ async function recordSource(nodes, heldRun, source, { tenant, input, onTakeover 
     } catch (error) {
       thrown = { error };
       // If an earlier host has begun a reply, the run stays open for a host that can repeat it.
-      if (last === undefined && onTakeover === "replay" && !heldRun.served && heldRun.tail > 1) heldRun.replay();
+      if (lastEvent === undefined && onTakeover === "replay" && !heldRun.served && heldRun.tail > 1) heldRun.replay();
     }
     queue.end();
   };
-  const reading = read(); // an agent that does not listen to the signal may never end
+  // This is not awaited, because an agent that does not listen to the signal may never end.
+  const reading = read();
 
   try {
     for (;;) {
@@ -172,13 +181,13 @@ async function recordSource(nodes, heldRun, source, { tenant, input, onTakeover 
       await heldRun.append(events);
     }
     await heldRun.flush();
-    if (thrown && heldRun.served && last === undefined) {
+    if (thrown && heldRun.served && lastEvent === undefined) {
       // The cluster was the cause, so another host tries.
       if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error;
       return await fail(heldRun, thrown.error, errorEvent(thrown.error));
     }
     if (thrown) return await fail(heldRun, thrown.error);
-    return { status: statusOf(last), tail: heldRun.tail };
+    return { status: statusOf(lastEvent), tail: heldRun.tail };
   } catch (error) {
     queue.fail(error);
     Promise.resolve(iterator?.return?.()).catch(() => {});

@@ -20,15 +20,15 @@ import { checkSummarize, summarizing } from "./summarize-option.js";
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
 /**
- * @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} ReplayResult what the replay of one
- *   run
- *   has found
+ * @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} ReplayResult the problems that the
+ *   replay of one run has found
  */
 
 /** This many workers read and replay runs at the same time. */
 const workerCount = 16;
 /**
- * An agent that needs longer probably waits for a missing call. Its worker takes the next run, so these waits overlap.
+ * A worker waits this long for a replay, and then takes the next run while the replay continues. An agent that needs
+ * longer probably never calls a recorded step, and such long waits should overlap.
  */
 const workerWaitMs = 100;
 /**
@@ -69,7 +69,7 @@ export async function check(log, agent, options) {
   const worker = async () => {
     for await (const run of runs) {
       stop.signal.throwIfAborted();
-      // The worker goes on when the replay has ended, or shortly after the agent was called.
+      // The worker continues when the replay has ended, or `workerWaitMs` after the agent was called.
       await new Promise((goOn) => {
         const onCall = () => {
           void pause(workerWaitMs).then(goOn);
@@ -102,8 +102,8 @@ export async function check(log, agent, options) {
 }
 
 /**
- * Yields the selected runs, the oldest first, with the ids of the cluster. A list can only select by the id of the run,
- * and `serve` selects by that of the thread.
+ * Yields the open runs that the options select, the oldest first, with the ids of the cluster. It filters them here,
+ * because a list matches a prefix only with the id of the run, and `serve` also matches it with that of the thread.
  * @param {Client} log
  * @param {CheckOptions & { max: number }} options
  * @param {(run: RunInfo) => void} onLeftOut gets the other open runs
@@ -149,7 +149,7 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
   /** @type {Timer | undefined} */
   let timer;
   const { runId, done } = log._start(heldRun, agent, { signal }, async (steps) => {
-    // An agent that returns events would begin its work.
+    // Skip a run without step records. Its agent may return events, and would then do real work.
     if (!steps.used) throw new RunlogError("released", "the run has no steps");
     const [input = {}, messages] = await Promise.all([readInput(nodes, heldRun), readMessages(nodes, heldRun)]);
     const inputs = await inputsOf(nodes, heldRun, input, declared);
@@ -174,7 +174,8 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
     return isFailure ? Promise.reject(error) : undefined;
   }
   const { missing, reordered } = called;
-  const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held"; // it only seems cut off
+  // A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
+  const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held";
   return {
     diverged: missing && !toolStillRuns ? { runId, step: missing, message: messageOf(missing, error) } : undefined,
     reordered: reordered ? { runId, step: reordered, message: reorderedText(reordered) } : undefined,
@@ -182,6 +183,7 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
 }
 
 /**
+ * Returns the message for a recorded step that the agent has not called.
  * @param {string} step
  * @param {unknown} error
  */

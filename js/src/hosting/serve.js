@@ -1,4 +1,9 @@
-// Implements `serve`: the loop in which a host claims ready runs and calls the agent for each, up to its `concurrency`.
+// Implements `serve`: the loop in which a host gets ready runs from the cluster, and calls the agent for each.
+//
+// The host gets runs with claims. A claim is a long poll that returns ready runs with their leases. Each run occupies
+// one of `concurrency` slots. While slots are free, the host claims runs for them. While all are taken, it sends
+// heartbeats, which are claims for zero runs. The loop ends with `stop`, with the caller's signal, or when the host has
+// had no run for `idleMs`.
 import { readInput, readMessages } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -10,24 +15,27 @@ import { onAbort, sharedSignal } from "../platform/abort-signals.js";
 import { inputsOf } from "./run-inputs.js";
 import { summarizing } from "./summarize-option.js";
 /** @import { Claimed, Claims } from "../lease/claims.js" */
-/** @import { Client, HeldRun, ServeContext, ServeOptions } from "../types.js" */
+/** @import { Client, HeldRun, Outcome, ServeContext, ServeOptions } from "../types.js" */
 
 /**
  * @typedef {(context: ServeContext) => any} Agent
- * @typedef {ServeOptions & { concurrency: number, idleMs: number, declared: boolean }} Options
+ * @typedef {ServeOptions & { concurrency: number, idleMs: number, declared: boolean }} Options `declared`: whether
+ *   the agent has a declared input type. See `inputsOf`
  */
 
 /** How long a claim waits for a run. It is short, so that a host soon leaves a node that hangs. */
-const waitMs = 5000;
-/** The least time between two claims that get nothing. */
-const emptyMs = 50;
+const maxClaimWaitMs = 5000;
+/** The least time between two claims that return no runs. It prevents a busy loop if a node responds at once. */
+const minClaimIntervalMs = 50;
 /**
- * A full host first waits this long for a free slot, without a request. So short runs cost no claim that must be
- * aborted.
+ * When all slots are taken, the host waits this long before its first heartbeat. A short run frees its slot earlier,
+ * and so causes no request that must be aborted.
  */
-const fullMs = 250;
+const firstHeartbeatMs = 250;
+/** Even with a shorter `idleMs`, a claim may wait this long while runs are in progress. */
+const minBusyClaimWaitMs = 250;
 
-/** One call of `serve`: a loop of claims, and the runs that they have given. */
+/** One call of `serve`: its loop of claims, and the runs that it is executing. */
 export class ServeLoop {
   #log;
   #claims;
@@ -43,11 +51,12 @@ export class ServeLoop {
   /** Aborts when no more runs are wanted. */
   #stop = new AbortController();
   /**
-   * Set while all slots are taken. It aborts when one becomes free.
+   * Set while all slots are taken. It aborts when a slot becomes free, which ends the heartbeats.
    * @type {AbortController | undefined}
    */
   #full;
-  #lastWork = performance.now();
+  /** When the last run ended, or the loop began. The idle time counts from here. */
+  #lastWorkAt = performance.now();
 
   /**
    * @param {Client} log
@@ -74,11 +83,12 @@ export class ServeLoop {
       for (const heldRun of this.#runs.keys()) heldRun.stop(givenUpError(cause));
     });
     try {
+      // An old cluster has no claims. The wait for its upgrade does not count as idle time.
       await this.#claims.waitUntilSupported(this.#stop.signal);
-      this.#lastWork = performance.now();
+      this.#lastWorkAt = performance.now();
       while (!this.#stop.signal.aborted) {
         if (this.#slots.free > 0) await this.#claim();
-        else await this.#whileFull();
+        else await this.#sendHeartbeats();
       }
     } finally {
       await Promise.all(this.#runs.values());
@@ -87,30 +97,30 @@ export class ServeLoop {
     }
   }
 
-  /** Ends the claims. The runs go on. */
+  /** Stops claiming runs. The runs in progress continue. */
   stop() {
     this.#stop.abort();
     this.#full?.abort();
   }
 
-  /** Ends the last requests, because the time of a drain is over. */
+  /** Aborts the remaining requests, such as releases. A drain (a graceful stop) calls this when its time is over. */
   abandon() {
     this.#claims.abandon();
     for (const heldRun of this.#runs.keys()) heldRun.abandon();
   }
 
   /**
-   * Claims runs for the free slots. It also stops an idle host, because only a response of the cluster can show that
-   * there is no work.
+   * Sends one claim for the free slots, and starts the runs that it returns. If it returns none and the idle time is
+   * over, this stops the loop. A timer could not do that, because only the cluster knows whether there is work.
    */
   async #claim() {
     const { idleMs } = this.#options;
     const { signal } = this.#stop;
     const began = performance.now();
-    const idleAt = this.#runs.size === 0 ? this.#lastWork + idleMs : Infinity;
+    const idleAt = this.#runs.size === 0 ? this.#lastWorkAt + idleMs : Infinity;
     const untilIdleMs = Math.max(idleAt - began, 0);
-    // The runs in progress can end during the claim, and the host can then become idle. So `idleMs` limits it, too.
-    const claimMs = Math.min(waitMs, untilIdleMs, Math.max(idleMs, fullMs));
+    // The runs in progress can end during the claim. So the wait is limited to `idleMs` even if the host is busy now.
+    const claimMs = Math.min(maxClaimWaitMs, untilIdleMs, Math.max(idleMs, minBusyClaimWaitMs));
     const max = Math.min(this.#slots.free, this.#claims.portion);
     /** @type {Claimed[]} */
     let runs = [];
@@ -123,17 +133,17 @@ export class ServeLoop {
     await Promise.all(runs.map((run) => this.#begin(run)));
     if (runs.length > 0) return turn(); // the agents begin before the next claim
     if (performance.now() >= idleAt) return this.stop();
-    if (this.#slots.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
+    if (this.#slots.free > 0) await pause(Math.max(began + minClaimIntervalMs - performance.now(), 0), signal);
   }
 
-  /** Sends claims for no runs until a slot is free. They tell the cluster that this host is alive. */
-  async #whileFull() {
+  /** Sends heartbeats until a slot is free. They tell the cluster that this host is alive. */
+  async #sendHeartbeats() {
     this.#full = new AbortController();
     const { signal } = this.#full;
-    await pause(fullMs, signal);
+    await pause(firstHeartbeatMs, signal);
     while (!signal.aborted) {
-      await this.#claims.next(0, waitMs, signal);
-      await pause(emptyMs, signal);
+      await this.#claims.next(0, maxClaimWaitMs, signal);
+      await pause(minClaimIntervalMs, signal);
     }
     this.#full = undefined;
   }
@@ -144,7 +154,8 @@ export class ServeLoop {
    */
   async #begin(run) {
     const slot = this.#slots.assign();
-    // A run that stays here while it waits for children would keep this host from becoming idle.
+    // A host may keep a run that only waits for its children, for up to `stayMs`. That would keep the host from
+    // becoming idle, so a host with `idleMs` does not do it.
     const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
     const heldRun = this.#log._leases.adopt({ ...run, stayMs }, slot, this.#renewer);
     if (this.#stop.signal.aborted) {
@@ -157,14 +168,15 @@ export class ServeLoop {
       .catch((error) => console.error(`runlog: run ${run.runId} failed:`, error))
       .finally(() => {
         this.#runs.delete(heldRun);
-        this.#lastWork = performance.now();
+        this.#lastWorkAt = performance.now();
         slot.leave();
       });
     this.#runs.set(heldRun, work);
   }
 
   /**
-   * Executes a run, and reports its outcome.
+   * Calls the agent for a run, and reports the outcome. The response to the claim usually has the run's input, messages
+   * and metadata. This reads those that it lacks.
    * @param {HeldRun} heldRun
    * @param {Claimed} run
    */
@@ -172,9 +184,14 @@ export class ServeLoop {
     const { onTakeover, onEnd, result, declared, summarize } = this.#options;
     const nodes = this.#log._nodes;
     const agent = summarizing(this.#agent, summarize, run.messages);
-    const { tail } = heldRun;
-    const input = run.input ?? (await readInput(nodes, heldRun).catch((error) => heldRun.stop(error))) ?? {};
+    const tailAtClaim = heldRun.tail;
+    // If the input cannot be read, the run is stopped. It is started nevertheless, so that it gets an outcome.
+    const stopRun = (/** @type {any} */ error) => heldRun.stop(error);
+    let { input } = run;
+    input ??= (await readInput(nodes, heldRun).catch(stopRun)) ?? {};
+    // The last argument returns the run's part of the context that the agent gets.
     const { runId, threadId, done } = this.#log._start(heldRun, agent, { input, onTakeover, result }, async (steps) => {
+      // With `summarize`, the wrapped agent sets the messages itself.
       const messages = summarize ? [] : await steps.completed(await readMessages(nodes, heldRun, run));
       const { metadata = {} } = run.metadata
         ? run
@@ -182,7 +199,8 @@ export class ServeLoop {
       const inputs = await inputsOf(nodes, heldRun, input, declared);
       heldRun.signal.throwIfAborted();
       return Object.assign(inputs, {
-        takenOver: tail > 1, // the first event is RUN_STARTED, which `ask` has written
+        // `ask` has written the first event, RUN_STARTED. Any further event is from an earlier host.
+        takenOver: tailAtClaim > 1,
         messages,
         metadata,
         agent: run.agent,
@@ -193,11 +211,19 @@ export class ServeLoop {
     const outcome = await done;
     const callOnEnd = async () => onEnd?.({ runId, threadId, ...outcome });
     callOnEnd().catch((error) => console.error("runlog: onEnd failed:", error));
-    // The log may not have the text of this error, so nobody would see it.
-    if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) {
-      const wasGivenBack = hasCode(outcome.error, "steps_diverged") && outcome.status === "released";
-      const what = wasGivenBack ? `this host gives run ${runId} back` : `run ${runId} failed`;
-      console.error(`runlog: ${what}:`, outcome.error);
-    }
+    if (!onEnd) printFailure(runId, outcome);
   }
+}
+
+/**
+ * Prints the error of a run that has failed, or that this host has released because of an error. The run's events
+ * may not have the text of the error, so without `onEnd` nobody would see it.
+ * @param {string} runId
+ * @param {Outcome} outcome
+ */
+function printFailure(runId, { status, error }) {
+  if (!error || (status !== "released" && status !== "failed")) return;
+  const wasGivenBack = hasCode(error, "steps_diverged") && status === "released";
+  const what = wasGivenBack ? `this host gives run ${runId} back` : `run ${runId} failed`;
+  console.error(`runlog: ${what}:`, error);
 }

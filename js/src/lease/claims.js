@@ -23,40 +23,43 @@ import { Clock } from "./clock.js";
  * @property {Json} [metadata] is absent in the same cases. An older node never sends it
  * @property {string[]} [runIds] of the branch of `messages`, if the node names them
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number
- *   }} Wanted
+ *   }} Wanted the fields that all claims of one `serve` have
  * @typedef {{ runId: string, epoch: number }} Lease
  */
 
 /** The most runs that one claim can request. */
 const maxRuns = 1000;
 /**
- * A claim requests this many runs, or 1.5 times as many as the last one has got. So the fastest host does not take a
- * whole burst.
+ * A claim requests at least `minPortion` runs, and at most `portionGrowth` times as many as the last claim has got. So
+ * the fastest host does not take a whole burst of runs.
  */
 const minPortion = 4;
+const portionGrowth = 1.5;
+/** The pause between the retries that end a claim early. */
+const hurryIntervalMs = 50;
 /** The timeout of the request with which a host says that it leaves. */
 const leaveMs = 1000;
 /** A longer conversation does not come with its claim. The host reads what its cache of the thread lacks. */
 const messageBytes = 128 << 10;
-/** With this value of `confirmed`, a node wants a confirmation before each takeover. */
+/** With this value of the parameter `confirmed`, a node asks before each takeover. See `#send`. */
 const nothingConfirmed = "none";
 
 /** Sends the claims of one call of `serve`. */
 export class Claims {
   #nodes;
   #level;
-  #wanted;
+  #claimFields;
   #isOwn;
   #aboveChars;
-  /** By this name the cluster knows which runs this host has given back. */
+  /** Identifies this call of `serve`. The cluster does not offer it a run again that it has given back. */
   #instance = crypto.randomUUID();
   /** The most runs that the next claim requests. */
   portion = minPortion;
   #hasClaimed = false;
-  /** Ends the requests that follow the last claim. */
+  /** Aborts the requests that can follow the end of the claims: retries, and `leave`. */
   #abandon = new AbortController();
   /**
-   * Ends the wait of the claim in progress.
+   * Ends the wait of the claim in progress. `serve` calls it when a run needs a slot that the claim has reserved.
    * @type {(() => void) | undefined}
    */
   hurry;
@@ -73,7 +76,7 @@ export class Claims {
     this.#aboveChars = aboveChars;
     this.#nodes = nodes;
     this.#level = level;
-    this.#wanted = wanted;
+    this.#claimFields = wanted;
   }
 
   /**
@@ -108,10 +111,10 @@ export class Claims {
       const attemptMs = Math.max(waitMs, 5000) + 2000;
       const claim = this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs, polls: true });
       const runs = await this.#unlessHurried(key, max, claim);
-      this.portion = Math.min(Math.max(minPortion, Math.floor(runs.length * 1.5)), maxRuns);
+      this.portion = Math.min(Math.max(minPortion, Math.floor(runs.length * portionGrowth)), maxRuns);
       return runs;
     } catch (error) {
-      if (!signal.aborted) throw await explainClaimError(this.#nodes, error, this.#wanted.prefix);
+      if (!signal.aborted) throw await explainClaimError(this.#nodes, error, this.#claimFields.prefix);
       if (max === 0) return [];
       // The response may be on its way. A retry ends the claim, and gets its runs. If it fails, their leases expire.
       return this.#retry(key);
@@ -126,7 +129,7 @@ export class Claims {
     if (!this.#hasClaimed) return;
     const init = {
       method: "POST",
-      json: { ...this.#wanted, max: 0 },
+      json: { ...this.#claimFields, max: 0 },
       signal: this.#abandon.signal,
       patienceMs: leaveMs,
       attemptMs: leaveMs,
@@ -134,14 +137,15 @@ export class Claims {
     await this.#nodes.json(`/v1/claims?instance=${this.#instance}&leaves=true`, init).catch(() => {});
   }
 
-  /** Ends the last requests, because the time of a drain is over. */
+  /** Aborts the remaining requests. A drain (a graceful stop) calls this when its time is over. */
   abandon() {
     this.#abandon.abort();
   }
 
   /**
-   * Waits for a claim, and lets `hurry` end it early with retries. It does not abort the claim: a retry can overtake
-   * it, and then nobody would get its runs.
+   * Returns the runs of a claim, and meanwhile lets `hurry` end its wait. `hurry` sends retries until the claim
+   * responds, because a retry can reach the node before the claim. It does not abort the claim, or its runs could get
+   * lost.
    * @param {string} key
    * @param {number} max
    * @param {Promise<Claimed[]>} claim
@@ -153,7 +157,7 @@ export class Claims {
     const retryUntilResponse = async () => {
       while (!responded.signal.aborted) {
         runs.push(...(await this.#retry(key)));
-        await pause(50, responded.signal);
+        await pause(hurryIntervalMs, responded.signal);
       }
     };
     /** @type {Promise<void> | undefined} */
@@ -178,13 +182,16 @@ export class Claims {
   }
 
   /**
-   * Sends a claim. Before a takeover, the node responds with the expired leases instead of runs. This host may still
-   * work under some of them. It renews those, and confirms that the others may be taken over.
+   * Sends a claim, and returns its runs.
+   *
+   * Before the node lets this host take runs over, it responds with their expired leases and a confirmation token. This
+   * host may itself still work under some of those leases. Then it renews them, and claims again. Otherwise it claims
+   * again with the token, which allows the takeover.
    * @param {string} key
    * @param {number} max
    * @param {number} waitMs
    * @param {Init} init
-   * @param {string} [confirmed]
+   * @param {string} [confirmed] the confirmation token
    * @returns {Promise<Claimed[]>}
    */
   async #send(key, max, waitMs, init, confirmed = nothingConfirmed) {
@@ -195,7 +202,7 @@ export class Claims {
       ...init,
       method: "POST",
       headers: { "Idempotency-Key": key },
-      json: { ...this.#wanted, max, waitMs },
+      json: { ...this.#claimFields, max, waitMs },
     });
     const { runs, expired, confirmation, waitedMs = 0, stayMs, ...reading } = response;
     if (confirmation) {

@@ -1,6 +1,10 @@
 // The clock for the sleeps and timeouts of a run. A wait can begin on one host and end on another, and their clocks can
 // differ from each other and from the time of the log. This module converts between these times. In tests, it also
 // follows the cluster's test clock.
+//
+// Three times occur here. The wall time is `Date.now()`, which somebody can set. "This clock" is the wall time without
+// such changes. The time of the log is the one that the cluster gives to events. It can jump forward (a "leap") after a
+// time without a leader.
 
 /**
  * @typedef {Object} Reading what the response to a claim says about time. An older node sends only `now`

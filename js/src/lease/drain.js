@@ -1,5 +1,6 @@
-// A drain must end on time, even if nodes do not respond. This module moves requests away from such nodes, and limits
-// the wait for the last requests.
+// A drain is the graceful stop of a host: it lets running steps finish, and releases its runs. It must end on time,
+// even if a node hangs. So during a drain the host probes its current node with cheap requests, and moves all requests
+// away from a node that does not respond. It also limits how long it waits for its last requests, such as the releases.
 import { pause, settlesWithin } from "../platform/timers.js";
 
 /**
@@ -8,11 +9,17 @@ import { pause, settlesWithin } from "../platform/timers.js";
  */
 const lastRequestsMs = 2000;
 const betweenProbesMs = 250;
-/** The first timeout of a probe. It grows with each slow probe, so that a slow cluster still gets the requests. */
+/** The timeout of the first probe. It grows after each timeout, or a slow cluster would never finish a request. */
 const firstProbeMs = 500;
+/** A probe counts as timed out if it has taken this share of its timeout. */
+const timedOutShare = 0.9;
+/** The factor by which the timeout grows if no request of a probe has got a response. */
+const growthWithoutResponse = 2;
+/** The factor if some request has got a response. A probe of a proxy has several requests, one for each node. */
+const growthWithResponse = 1.25;
 
 /**
- * Moves all requests away from a node that does not respond, until the signal aborts.
+ * Probes the current node until the signal aborts. Each probe moves all requests away if the node does not respond.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {AbortSignal} signal
  */
@@ -22,24 +29,24 @@ export async function avoidSilentNodes(nodes, signal) {
     await pause(betweenProbesMs, signal);
     if (signal.aborted) return;
     const began = performance.now();
-    const isAllSilent = await nodes.probe(timeoutMs, signal);
-    const hasTimedOut = performance.now() - began > 0.9 * timeoutMs;
-    if (hasTimedOut) timeoutMs *= isAllSilent ? 2 : 1.25;
+    const hasNoResponse = await nodes.probe(timeoutMs, signal);
+    const hasTimedOut = performance.now() - began > timedOutShare * timeoutMs;
+    if (hasTimedOut) timeoutMs *= hasNoResponse ? growthWithoutResponse : growthWithResponse;
   }
 }
 
 /**
- * Waits for the last requests of a client, and reports whether they have ended. After the time of the drain, it waits
- * only while they make progress.
+ * Waits for the last requests of a client, and reports whether they have ended. When the time of the drain is over, it
+ * waits only as long as the number of unreleased runs keeps falling.
  * @param {Promise<void>} requests
  * @param {number} leftMs what is left of the time of the drain
- * @param {() => number} unreleased counts the runs that are not released yet
+ * @param {() => number} countUnreleased counts the runs that are not released yet
  */
-export async function endsInTime(requests, leftMs, unreleased) {
+export async function endsInTime(requests, leftMs, countUnreleased) {
   if (await settlesWithin(requests, leftMs)) return true;
   let before = Infinity;
-  while (unreleased() < before) {
-    before = unreleased();
+  while (countUnreleased() < before) {
+    before = countUnreleased();
     if (await settlesWithin(requests, lastRequestsMs)) return true;
   }
   return false;

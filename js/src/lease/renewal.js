@@ -42,10 +42,8 @@ export class LeaseRenewer {
 
   /**
    * @param {Nodes} nodes
-   * @param {{ holder: string, heldRuns(): HeldRun[], drop(heldRun: HeldRun): void }} keeper the client. `heldRuns`
-   *   returns the
-   *   runs
-   *   to renew
+   * @param {{ holder: string, heldRuns(): HeldRun[], drop(heldRun: HeldRun): void }} keeper the client that holds the
+   *   leases. `heldRuns` returns the runs to renew, and `drop` forgets one
    */
   constructor(nodes, keeper) {
     this.#nodes = nodes;
@@ -55,7 +53,10 @@ export class LeaseRenewer {
     this.appends = new AppendBatcher(nodes);
   }
 
-  /** @param {HeldRun} heldRun */
+  /**
+   * Begins to watch a run for cancels, and makes sure that its lease is renewed in time.
+   * @param {HeldRun} heldRun
+   */
   watch(heldRun) {
     if (heldRun.use === "written") this.#cancels.watch(heldRun);
     if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // it can be from an older copy of this package
@@ -70,7 +71,8 @@ export class LeaseRenewer {
 
   /**
    * Reports whether a serverless platform has ended the incoming request in which a run was renewed. The only sign is
-   * that the timer no longer fires. A renewal takes at most 1.25 times the lease time.
+   * that the timer no longer fires. A renewal takes at most 1.25 times the lease time, so after 1.5 times it is
+   * overdue.
    * @param {HeldRun} heldRun
    */
   hasEnded(heldRun) {

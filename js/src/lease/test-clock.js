@@ -1,5 +1,5 @@
-// A test can advance the clock of a temporary node, so that it need not wait for a long sleep. This module lets the
-// clocks of a host follow.
+// A test can advance the clock of a temporary node, so that it need not wait for a long sleep. Hosts time the waits of
+// their runs with their own clocks. So a host polls such a node, and advances those clocks by the same amount.
 import { pause } from "../platform/timers.js";
 /** @import { HeldRun, Nodes } from "../types.js" */
 
@@ -14,6 +14,7 @@ export class TestClockWatch {
   #nodes;
   /** @type {Set<HeldRun>} */
   #heldRuns = new Set();
+  /** How far tests have advanced the node's clock in total. */
   #skippedMs = 0;
   /** @type {AbortController | undefined} */
   #polling;
