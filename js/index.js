@@ -5,7 +5,7 @@ import { PageClient } from "./src/client/frontend-client.js";
 import { readRunHistory } from "./src/cluster/history.js";
 import { RunlogError } from "./src/errors.js";
 import { Claims } from "./src/lease/claims.js";
-import { avoidSilentNodes, endsInTime } from "./src/lease/drain.js";
+import { avoidSilentNodes, endsInTime } from "./src/lease/drain-deadline.js";
 import { givenUpError } from "./src/lease/held-run.js";
 import { Leases, dropHeldRun } from "./src/lease/leases.js";
 import { check } from "./src/hosting/replay-check.js";

@@ -9,7 +9,7 @@ import { runLog } from "./src/tanstack/stream-durability.js";
 import { runStore } from "./src/tanstack/run-store.js";
 import { warnOnce } from "./src/warnings.js";
 
-export { tailChunks, toChatMessages } from "./src/tanstack/chunks.js";
+export { tailChunks, toChatMessages } from "./src/tanstack/to-tanstack-messages.js";
 export { invoke } from "./src/tanstack/invoke.js";
 
 /**

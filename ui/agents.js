@@ -6,7 +6,7 @@ import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./api/permissions
 import { get, isTemporary, post, Problem } from "./api/request.js";
 import { Schedules } from "./schedules.js";
 import { counting, number } from "./text/format.js";
-import { awaited } from "./waiting-runs.js";
+import { awaited } from "./wait-status.js";
 
 const pollMs = 2000;
 

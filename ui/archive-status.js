@@ -1,6 +1,6 @@
 // The state of the archive, as a section of the cluster view.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { figure } from "./list-summary.js";
+import { figure } from "./list-cells.js";
 import { ago, bytes, count, duration, number, roundDuration } from "./text/format.js";
 
 /** @import { Archive } from "./types.d.ts" */

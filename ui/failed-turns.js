@@ -3,7 +3,7 @@ import { html } from "./libraries/lit-html/lit-html.js";
 import { turnsOf } from "./thread-branch.js";
 
 /** @import { Branch } from "./thread-branch.js" */
-/** @import { FailureCauses } from "./failure-causes.js" */
+/** @import { FailureCauses } from "./list-failure-causes.js" */
 /** @import { Run } from "./types.d.ts" */
 
 export class FailedTurns {

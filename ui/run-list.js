@@ -2,7 +2,7 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { BulkActions } from "./bulk-actions.js";
-import { FailureCauses } from "./failure-causes.js";
+import { FailureCauses } from "./list-failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { Filters, ofThread } from "./search/filters.js";
 import { toThreads } from "./search/threads-by-metadata.js";
@@ -10,9 +10,9 @@ import { followChanges, throttled } from "./api/change-feed.js";
 import { get, withCursor } from "./api/request.js";
 import { relatives } from "./run/related-runs.js";
 import { lasted } from "./run/imported-times.js";
-import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-summary.js";
+import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-cells.js";
 import { ago, briefId, duration, number, roughly } from "./text/format.js";
-import { status, waitDetail, waits } from "./waiting-runs.js";
+import { status, waitDetail, waits } from "./wait-status.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 

@@ -2,7 +2,7 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { counting, dateAndTime } from "./text/format.js";
-import { agentLink } from "./waiting-runs.js";
+import { agentLink } from "./wait-status.js";
 
 /** @import { Schedule, SchedulePage } from "./types.d.ts" */
 

@@ -4,10 +4,10 @@ import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { Filters } from "./search/filters.js";
 import { runsWithMetadata, threadsOf } from "./search/threads-by-metadata.js";
-import { titleIn } from "./metadata.js";
+import { titleIn } from "./metadata-chips.js";
 import { followChanges, throttled } from "./api/change-feed.js";
 import { get, withCursor } from "./api/request.js";
-import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-summary.js";
+import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-cells.js";
 import { ago, number } from "./text/format.js";
 
 /** @import { Frame, Metadata, Run, Summary } from "./types.d.ts" */

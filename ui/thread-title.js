@@ -1,6 +1,6 @@
 // The heading of a thread, and the form that changes its title. The title is a field of the thread's metadata.
 import { html } from "./libraries/lit-html/lit-html.js";
-import { titleIn } from "./metadata.js";
+import { titleIn } from "./metadata-chips.js";
 import { isUpgraded, may } from "./api/permissions.js";
 import { post, threadPath } from "./api/request.js";
 

@@ -1,28 +1,28 @@
 // The thread view: one branch of the conversation, with the thread's runs and interrupts.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { inTurnOrder, isSummary, readBranch, startOfView, Versions } from "./thread-branch.js";
-import { FailureCauses } from "./failure-causes.js";
+import { FailureCauses } from "./list-failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { downloadMarkdown } from "./markdown-download.js";
 import { FailedTurns } from "./failed-turns.js";
-import { metadataChips } from "./metadata.js";
+import { metadataChips } from "./metadata-chips.js";
 import { whoIs } from "./api/permissions.js";
 import { throttled } from "./api/change-feed.js";
 import { LatestRequest } from "./api/latest-request.js";
 import { get, getExact, threadPath } from "./api/request.js";
 import { follow } from "./api/stream.js";
-import { decidedList, isDecided } from "./interrupts/resolved.js";
-import { InterruptCalls } from "./interrupts/tool-calls.js";
+import { decidedList, isDecided } from "./interrupts/resolved-list.js";
+import { InterruptCalls } from "./interrupts/tool-call-loader.js";
 import { statusesInThread } from "./interrupts/call-status.js";
 import { InterruptCards, interruptEntries } from "./interrupts/cards.js";
 import { relatives } from "./run/related-runs.js";
 import { transcript } from "./run/transcript.js";
 import { AutoScroll } from "./auto-scroll.js";
-import { titleCell } from "./list-summary.js";
+import { titleCell } from "./list-cells.js";
 import { ago, count } from "./text/format.js";
 import { Title } from "./thread-title.js";
 import { tokensInWords } from "./token-counts.js";
-import { queue, status } from "./waiting-runs.js";
+import { queue, status } from "./wait-status.js";
 
 /** @import { Frame, Message, InterruptEntry, Run, Summary, Thread } from "./types.d.ts" */
 

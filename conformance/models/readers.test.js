@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { after, describe, it } from "node:test";
 import { callsIn, readReply, rebuilt } from "../../js/src/models/reply-record.js";
-import { readRequest } from "../../js/src/models/request.js";
-import { unpacked } from "../../js/src/models/stream-frames.js";
+import { readRequest } from "../../js/src/models/request-recognition.js";
+import { unpacked } from "../../js/src/models/stream-compaction.js";
 import { seedOffset } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";
-import { wasDeleted } from "../src/cluster/deleted-runs.js";
+import { wasDeleted } from "../src/cluster/deleted-thread-check.js";
 import { Nodes } from "../src/cluster/nodes.js";
 import { afterEarlierHosts } from "../src/event-sources/takeover-continuation.js";
 import { releasedBinary } from "./releases.js";

@@ -4,7 +4,7 @@ import { after, before, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { AppendPacer } from "../src/cluster/append-pacing.js";
-import { Outbox } from "../src/steps/outbox.js";
+import { Outbox } from "../src/steps/append-queue.js";
 import { eventsOf } from "./hosts.js";
 import { random, startCluster, until } from "./stage.js";
 

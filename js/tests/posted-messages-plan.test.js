@@ -4,7 +4,7 @@
 //   A a reply ?x a call with the id x =x its result =x.2 another result with that id
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { listOf } from "../src/conversation/posted-ag-ui-messages.js";
+import { listOf } from "../src/conversation/posted-messages-parser.js";
 import { followsKey, planOf } from "../src/conversation/posted-messages-plan.js";
 
 /**

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
-import { Outbox } from "../src/steps/outbox.js";
+import { Outbox } from "../src/steps/append-queue.js";
 
 it("gives each start record its own 20 ms, although quick steps share a timer", async (t) => {
   let now = 0;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { digestsOf } from "../src/models/step-names.js";
-import { readRequest } from "../src/models/request.js";
+import { readRequest } from "../src/models/request-recognition.js";
 import { digest } from "../src/platform/digest.js";
 import { random } from "./stage.js";
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { turn } from "../src/platform/timers.js";
 import { StepHistory } from "../src/records/step-history.js";
-import { checkReplay } from "../src/steps/slow-replays.js";
+import { checkReplay } from "../src/steps/slow-replay-warning.js";
 import { blocksOf } from "./manual.js";
 import { startCluster, until } from "./stage.js";
 

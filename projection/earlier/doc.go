@@ -7,12 +7,12 @@
 //
 // A run resumes an interrupt, begins to act on the decision, and then fails, is cancelled or is lost. The interrupt opens
 // again. The effect belongs to the tool call and not to that run, so the next run must not repeat it. [Find] tells the host of
-// the next run what has begun, what has finished, and what may run again. Begin with find.go.
+// the next run what has begun, what has finished, and what may run again. Begin with steps_after_interrupt.go.
 //
 //	interrupts.go      decides which runs count
 //	record_parsing.go  reads the records of one run
 //	tool_calls.go      finds the tool calls to which they belong
-//	step.go            merges the records of several runs
+//	step_merge.go            merges the records of several runs
 //	record_loading.go  reads their content, and builds the result
 //
 // # Retries

@@ -1,5 +1,5 @@
 // What has happened to each tool call of a transcript. A call that has not run must never look as if it had.
-import { isDenial } from "./decision.js";
+import { isDenial } from "./approval-payload.js";
 import { isSameCall, reviewedCalls } from "./langchain-review.js";
 
 /** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */

@@ -7,7 +7,7 @@ import { may } from "../api/permissions.js";
 import { get, Problem, post, threadPath } from "../api/request.js";
 import { isCut, output } from "../text/markup.js";
 import { ago, count, roughly } from "../text/format.js";
-import { agentLink } from "../waiting-runs.js";
+import { agentLink } from "../wait-status.js";
 import { reviewedCalls, visibleCalls } from "./langchain-review.js";
 
 /** @import { Frame, Interrupt, Message, InterruptEntry } from "../types.d.ts" */

@@ -4,7 +4,7 @@ import { copyCurl, curl } from "../copy-button.js";
 import { isUpgraded, needsUpgrade } from "../api/permissions.js";
 import { followChanges, throttled } from "../api/change-feed.js";
 import { getExact } from "../api/request.js";
-import { decidedList, isDecided } from "./resolved.js";
+import { decidedList, isDecided } from "./resolved-list.js";
 import { InterruptCards, keyOf } from "./cards.js";
 
 /** @import { Frame, InterruptEntry } from "../types.d.ts" */

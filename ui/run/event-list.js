@@ -5,8 +5,8 @@ import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, getText, isArchiveError, runPath } from "../api/request.js";
 import { json } from "../text/markup.js";
 import { count, epochColour, exactClock, number } from "../text/format.js";
-import { awaited } from "../waiting-runs.js";
-import { isStepRecord, waitIn, withdraws } from "./outline.js";
+import { awaited } from "../wait-status.js";
+import { isStepRecord, waitIn, withdraws } from "./timeline-data.js";
 
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 

@@ -3,10 +3,10 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyText } from "../copy-button.js";
 import { stripControls } from "../text/markup.js";
 import { count } from "../text/format.js";
-import { headline, stepNamer, attemptCount } from "./steps.js";
+import { headline, stepNamer, attemptCount } from "./step-data.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
-/** @import { Cause } from "./steps.js" */
+/** @import { Cause } from "./step-data.js" */
 
 /**
  * @param {Cause} found

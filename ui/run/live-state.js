@@ -3,11 +3,11 @@
 import { isTemporary, runPath } from "../api/request.js";
 import { follow } from "../api/stream.js";
 import { addText, momentAt } from "./at-offset.js";
-import { isStepRecord } from "./outline.js";
+import { isStepRecord } from "./timeline-data.js";
 
 /** @import { Frame, Record } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
-/** @import { Outline } from "./outline.js" */
+/** @import { Outline } from "./timeline-data.js" */
 
 export class LiveState {
   /** How many of the newest messages the web UI has. */

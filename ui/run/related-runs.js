@@ -3,9 +3,9 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, Problem, runPath } from "../api/request.js";
-import { titleCell } from "../list-summary.js";
+import { titleCell } from "../list-cells.js";
 import { ago, briefId, count } from "../text/format.js";
-import { either, status } from "../waiting-runs.js";
+import { either, status } from "../wait-status.js";
 
 /** @import { Run, Tokens } from "../types.d.ts" */
 

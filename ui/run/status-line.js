@@ -1,6 +1,6 @@
 // The sentence at the top of the run view that says what the run is doing, or how it has ended.
 import { counting, duration, roughly } from "../text/format.js";
-import { awaited, whyItWaits } from "../waiting-runs.js";
+import { awaited, whyItWaits } from "../wait-status.js";
 import { isRunning, took } from "./tool-call.js";
 import { whyItStopped } from "./stop-reason.js";
 import { lasted } from "./imported-times.js";

@@ -1,11 +1,11 @@
 // The steps on the timeline: each step is a bar, and the steps inside it are below it.
 import { nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { count, duration, shortened } from "../text/format.js";
-import { stepNamer, spansOf, statusOf, treeOf, attemptCount } from "./steps.js";
+import { stepNamer, spansOf, statusOf, treeOf, attemptCount } from "./step-data.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
 /** @import { Scale } from "./timeline-scale.js" */
-/** @import { Branch, Span } from "./steps.js" */
+/** @import { Branch, Span } from "./step-data.js" */
 
 /**
  * @typedef {{x: number, end: number, step: Step, spans: Span[], steps: number}} Bar it stands for one step, or for

@@ -6,11 +6,11 @@ import { bytes, count, counting, dateAndTime, duration, epochMark, exactClock, n
 import { sumOf, tokensInWords } from "../token-counts.js";
 import { replyLine, replyPart, instructionsOf, instructionParts } from "./model-call.js";
 import { Scale } from "./timeline-scale.js";
-import { isOpen, stepNamer, spansOf, statusOf, treeOf, attemptCount, withoutHashes } from "./steps.js";
+import { isOpen, stepNamer, spansOf, statusOf, treeOf, attemptCount, withoutHashes } from "./step-data.js";
 
 /** @import { Drawn, NamedCall, Step, ModelInstructions } from "../types.d.ts" */
-/** @import { Outline } from "./outline.js" */
-/** @import { Branch, Span } from "./steps.js" */
+/** @import { Outline } from "./timeline-data.js" */
+/** @import { Branch, Span } from "./step-data.js" */
 
 /**
  * @typedef {object} StepTreeProps

@@ -1,7 +1,7 @@
 // What can end a run, and what has stopped it: its timeout, its caller, or an expired interrupt.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { counting, dateAndTime, roundDuration } from "../text/format.js";
-import { either } from "../waiting-runs.js";
+import { either } from "../wait-status.js";
 
 /** @import { Run } from "../types.d.ts" */
 

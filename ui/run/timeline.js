@@ -1,13 +1,13 @@
 // The timeline of a run: which host held it, when it wrote, which steps and tools ran, and when nothing happened.
 import { html, nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { clock, count, duration, epochColour, roughly, shortened } from "../text/format.js";
-import { awaited } from "../waiting-runs.js";
+import { awaited } from "../wait-status.js";
 import { outcome } from "./tool-call.js";
 import { arrangeSteps, drawSteps } from "./step-bars.js";
 import { Scale } from "./timeline-scale.js";
 
 /** @import { Call, NamedCall, Step } from "../types.d.ts" */
-/** @import { Outline } from "./outline.js" */
+/** @import { Outline } from "./timeline-data.js" */
 
 /** Rows, in pixels from the top: the epochs' names, the number of events, the messages, the steps and tool calls. */
 const epochLabelY = 14;

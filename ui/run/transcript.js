@@ -5,11 +5,11 @@ import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { isSummary } from "../thread-branch.js";
 import { markdown, output, plain } from "../text/markup.js";
 import { clock, count, duration, epochColour, exactClock } from "../text/format.js";
-import { awaited } from "../waiting-runs.js";
+import { awaited } from "../wait-status.js";
 import { contentText, toolCall } from "./tool-call.js";
 
 /** @import { Call, CallStatus, Drawn, Epoch, Message, Run, MessageTiming } from "../types.d.ts" */
-/** @import { Outline } from "./outline.js" */
+/** @import { Outline } from "./timeline-data.js" */
 
 /**
  * @typedef {object} TranscriptProps

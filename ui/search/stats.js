@@ -2,10 +2,10 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { get } from "../api/request.js";
-import { figure } from "../list-summary.js";
+import { figure } from "../list-cells.js";
 import { count, dateAndTime, duration, number, percent, short } from "../text/format.js";
 import { sumOf } from "../token-counts.js";
-import { awaited } from "../waiting-runs.js";
+import { awaited } from "../wait-status.js";
 import { Durations, legend, stack } from "./charts.js";
 import { Filters, ofEvents } from "./filters.js";
 

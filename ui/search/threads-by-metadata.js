@@ -2,7 +2,7 @@
 // thread, so a filter on the metadata of threads alone would miss them.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { get } from "../api/request.js";
-import { agentCell, titleCell } from "../list-summary.js";
+import { agentCell, titleCell } from "../list-cells.js";
 import { ago } from "../text/format.js";
 
 /** @import { Run } from "../types.d.ts" */

@@ -8,7 +8,7 @@ import { SourceTextModule, SyntheticModule } from "node:vm";
 import * as ai from "ai";
 import * as adapter from "../../../js/ai-sdk.js";
 import { runlog } from "../../../js/index.js";
-import { directFetch } from "../../../js/src/testing/direct-fetch.js";
+import { directFetch } from "../../../js/src/testing/unmocked-fetch.js";
 
 /**
  * @typedef {object} Setting

@@ -1,5 +1,5 @@
 // A ChatTransport of the AI SDK, with which `useChat` talks to runlog directly. The id of a chat is the id of its
-// thread. chat-requests.js sends and streams, and thread-watcher.js keeps the chat up to date. The edge cases are:
+// thread. chat-request-queue.js sends and streams, and thread-watcher.js keeps the chat up to date. The edge cases are:
 //
 //   - A queued message that the user edits moves to the end of the queue.
 //   - A message that was too large or invalid stays in the chat, but the next request leaves it out.
@@ -10,8 +10,8 @@
 //   - A chat whose thread is deleted sends only its new message, until the cluster forgets the id.
 import { checkCount, timeoutOf } from "../options/value-checks.js";
 import { checkOptions, warnOfOptions } from "../options/option-names.js";
-import { ChatRequests } from "./chat-requests.js";
-import { idOf, watchedChat } from "./chat-bindings.js";
+import { ChatRequests } from "./chat-request-queue.js";
+import { idOf, watchedChat } from "./ui-framework-chats.js";
 import { ThreadWatcher } from "./thread-watcher.js";
 
 /**

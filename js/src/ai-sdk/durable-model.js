@@ -7,9 +7,9 @@ import { markOf } from "../conversation/rejected-attachments.js";
 import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
-import { ReplyRecorder, recall } from "./model-reply.js";
-/** @import { Recorded } from "./model-reply.js" */
-/** @import { AgentLoop } from "./agent-loop.js" */
+import { ReplyRecorder, recall } from "./reply-recorder.js";
+/** @import { Recorded } from "./reply-recorder.js" */
+/** @import { AgentLoop } from "./invoke-state.js" */
 
 /** How long a stream is read after an error, to get the tokens of the failed reply. */
 const finishAfterErrorMs = 250;

@@ -1,12 +1,12 @@
 // An approver can change the arguments of a tool call, with `editedArgs` in the decision. This file validates the edit
 // and puts the edited call into the SDK's messages, so that the SDK's approval policy and the model see it.
-import { callIn } from "../cluster/interrupt-calls.js";
+import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { callEvents } from "../events.js";
 import { canonicalJson, isObject } from "../json.js";
-import { idIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-calls.js";
+import { idIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-call-handover.js";
 import { markOf, marked } from "./event-metadata.js";
 import { jsonOf } from "./durable-tools.js";
-/** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
+/** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-call-checks.js" */
 /** @import { History } from "../types.js" */
 
 /** Applies the edits of the calls that a run has approved. */

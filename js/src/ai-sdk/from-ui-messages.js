@@ -1,7 +1,7 @@
-// Converts UI messages of the AI SDK into AG-UI messages, for the input of a run. ui-messages.js does the reverse.
+// Converts UI messages of the AI SDK into AG-UI messages, for the input of a run. to-ui-messages.js does the reverse.
 import { resultEvent } from "../events.js";
 import { marked, outputMetadata } from "./event-metadata.js";
-import { chosenReplyIds } from "./ui-messages.js";
+import { chosenReplyIds } from "./to-ui-messages.js";
 
 /**
  * Returns the messages from which `toUIMessages` builds this one again.

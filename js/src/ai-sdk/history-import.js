@@ -13,13 +13,13 @@
 //
 // One special case occurs several times. If retention has purged the start of a turn, the log begins with the rest of a
 // reply. Its real id was stored with the purged user message, so it has the fallback id `replyIdOf()`.
-import { inputLimit } from "../client/input-attachments.js";
-import { otherBranches } from "../cluster/branches.js";
-import { wasDeleted } from "../cluster/deleted-runs.js";
+import { inputLimit } from "../client/attachment-size-check.js";
+import { otherBranches } from "../cluster/branch-search.js";
+import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { readBranch } from "../cluster/history.js";
 import { summaryType } from "../events.js";
 import { fromUIMessage } from "./from-ui-messages.js";
-import { replyIdOf, sourcedMessages, toUIMessages } from "./ui-messages.js";
+import { replyIdOf, sourcedMessages, toUIMessages } from "./to-ui-messages.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
 /** Room for the ids and the `resume` of a run's first event. */

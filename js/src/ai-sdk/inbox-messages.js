@@ -3,10 +3,10 @@
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isTaken } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
-import { replyOf } from "./chat-turn.js";
-import { replyIdOf, defined, toUIMessages } from "./ui-messages.js";
+import { replyOf } from "./chat-request-to-run.js";
+import { replyIdOf, defined, toUIMessages } from "./to-ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
-/** @import { Reply } from "./chat-turn.js" */
+/** @import { Reply } from "./chat-request-to-run.js" */
 
 /**
  * @typedef {Object} Take the point in a run at which it has taken a queued run with a user message

@@ -16,7 +16,7 @@ import { fallback } from "../errors.js";
 import { flagOf } from "../options/value-checks.js";
 import { rejectMistakes } from "../options/option-names.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { checkApprovals, withRealApprovals } from "./approvals.js";
+import { checkApprovals, withRealApprovals } from "./approval-guards.js";
 import {
   checkGivenCall,
   endOfReply,
@@ -25,13 +25,13 @@ import {
   isApprovedIn,
   promptOf,
   withCallAsShown,
-} from "./approved-calls.js";
+} from "./approved-call-handover.js";
 import { EditedCalls } from "./edited-calls.js";
-import { AgentLoop } from "./agent-loop.js";
+import { AgentLoop } from "./invoke-state.js";
 import { durableModel, silentModel } from "./durable-model.js";
 import { Steering } from "./steering.js";
 import { durableRepair, durableTool } from "./durable-tools.js";
-import { implicitlyDeniedCalls } from "./ui-messages.js";
+import { implicitlyDeniedCalls } from "./to-ui-messages.js";
 /** @import { History, Steps } from "../types.js" */
 
 /**

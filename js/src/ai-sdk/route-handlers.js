@@ -5,11 +5,11 @@ import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { checkName, flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
-import { ChatRequests } from "./chat-requests.js";
+import { ChatRequests } from "./chat-request-queue.js";
 import { createFilter } from "./hidden-parts.js";
 import { unlessDown } from "./outage-timeout.js";
-import { Refusal, requestOf } from "./posted-request.js";
-import { cancel, send } from "./chat-turn.js";
+import { Refusal, requestOf } from "./route-body-validation.js";
+import { cancel, send } from "./chat-request-to-run.js";
 /** @import { Client } from "../types.js" */
 
 const headers = {

@@ -13,7 +13,7 @@ import { checkName } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { createFilter } from "./hidden-parts.js";
 import { markOf } from "./event-metadata.js";
-import { sourcedMessages, toUIMessages } from "./ui-messages.js";
+import { sourcedMessages, toUIMessages } from "./to-ui-messages.js";
 /** @import { Client, Thread } from "../types.js" */
 
 /** @type {(log: Client, runId: string) => ReturnType<Client["run"]>} */

@@ -6,7 +6,7 @@
 import { turn } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { stepsSymbol } from "../steps/scope.js";
-import { toModelMessages } from "./model-messages.js";
+import { toModelMessages } from "./to-model-messages.js";
 /** @import { Json, RecordContext, Steps } from "../types.js" */
 
 /**
@@ -36,7 +36,7 @@ export class Steering {
 
   /**
    * @param {RecordContext} run
-   * @param {import("./agent-loop.js").AgentLoop} loop
+   * @param {import("./invoke-state.js").AgentLoop} loop
    * @param {{ steer?: unknown, allowUntrustedInstructions?: boolean }} options
    */
   constructor(run, loop, options) {

@@ -3,25 +3,25 @@
 // starts or ends. Each load first reads, and then applies one synchronous update to the chat.
 //
 // Terms:
-//   - The conversation (chat-requests.js) has the open requests of the SDK. While one streams, the SDK writes that
+//   - The conversation (chat-request-queue.js) has the open requests of the SDK. While one streams, the SDK writes that
 //     reply, and the watcher changes only the messages around it.
 //   - To join a reply means to make the chat stream it, with the SDK's `resumeStream`.
 //   - A take (inbox-messages.js) is the point at which a run takes a queued user message. It begins a new reply.
 //   - `shown` is the list of messages that the chat has now.
-import { wasDeleted } from "../cluster/deleted-runs.js";
+import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { fallback, hasCode } from "../errors.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { follow } from "../cluster/tail.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
-import { MessageBaseline } from "./message-edits.js";
-import { LoadedHistory } from "./loaded-history.js";
-import { eventAt, replyOf } from "./chat-turn.js";
+import { MessageBaseline } from "./frontend-edits.js";
+import { LoadedHistory } from "./history-pagination.js";
+import { eventAt, replyOf } from "./chat-request-to-run.js";
 import { replyAfter, splitAt } from "./inbox-messages.js";
-import { sameCall, toUIMessages } from "./ui-messages.js";
+import { sameCall, toUIMessages } from "./to-ui-messages.js";
 /** @import { Client, Json, RunInfo, Thread } from "../types.js" */
-/** @import { Reply } from "./chat-turn.js" */
+/** @import { Reply } from "./chat-request-to-run.js" */
 
 /**
  * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
@@ -83,8 +83,8 @@ export class ThreadWatcher {
 
   /**
    * @param {Client} log
-   * @param {import("./chat-requests.js").ChatRequests} conversation
-   * @param {import("./chat-bindings.js").WatchedChat} chat
+   * @param {import("./chat-request-queue.js").ChatRequests} conversation
+   * @param {import("./ui-framework-chats.js").WatchedChat} chat
    * @param {import("../../ai-sdk.js").WatchOptions} options
    */
   constructor(log, conversation, chat, { onError = console.error, onQueue, onOlder, turns, waitMs }) {
@@ -272,7 +272,7 @@ export class ThreadWatcher {
 
   /**
    * Prepares the update of the messages around the reply of the oldest request. The end of the request refreshes again.
-   * @param {import("./chat-requests.js").Request} request
+   * @param {import("./chat-request-queue.js").Request} request
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
    */

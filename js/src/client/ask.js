@@ -18,7 +18,7 @@ import { hasSecureRandom, randomUUID } from "../platform/random-ids.js";
 import { warnOfJsonLoss } from "../value-codec.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./typed-agent.js";
-import { attachmentsOf, checkAttachments, withLargestAttachment } from "./input-attachments.js";
+import { attachmentsOf, checkAttachments, withLargestAttachment } from "./attachment-size-check.js";
 /** @import { Client, AgentOrName } from "../types.js" */
 
 /** @typedef {import("../../index.js").AskOptions<AgentOrName>} AskOptions */

@@ -16,7 +16,7 @@ import {
   lifetimesLevel,
   retriesLevel,
 } from "../cluster/levels.js";
-import { list } from "../cluster/lists.js";
+import { list } from "../cluster/paginated-lists.js";
 import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";

@@ -5,14 +5,14 @@
 // A request with decisions on interrupts goes to `sendDecisions`. Any other request gets a plan, with one of four
 // outcomes: it repeats an existing run, it adds to the thread (`append`), it edits a queued message (`editQueued`), or
 // it replaces earlier turns on a new branch (`replace`).
-import { branchPointAfter, branchPointFor } from "../cluster/branches.js";
+import { branchPointAfter, branchPointFor } from "../cluster/branch-search.js";
 import { readBranch, readThread } from "../cluster/history.js";
-import { listOf } from "../conversation/posted-ag-ui-messages.js";
+import { listOf } from "../conversation/posted-messages-parser.js";
 import { followsKey, hasMessage, isUser, lastTurnOf } from "../conversation/posted-messages-plan.js";
 import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { askAsAllowed } from "./ask.js";
-import { cancelAhead, cancelsOf, readPlan, unqueue } from "./posted-messages.js";
+import { cancelAhead, cancelsOf, readPlan, unqueue } from "./posted-messages-requests.js";
 /** @import { List, Plan, Rules } from "../conversation/posted-messages-plan.js" */
 /** @import { AskOptions, Branch, Client, Json, Nodes, SubmitOptions, Thread } from "../types.js" */
 

@@ -4,7 +4,7 @@ import { optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
 import { filterQuery } from "./run-filter.js";
 import { changesLevel } from "./levels.js";
-import { rowsOf } from "./lists.js";
+import { rowsOf } from "./paginated-lists.js";
 /** @import { Client, Nodes } from "../types.js" */
 /** @import { ChangesOptions, SyncItem, SyncOptions } from "../../index.js" */
 

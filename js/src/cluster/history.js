@@ -4,7 +4,7 @@ import { asSent } from "../conversation/call-ids.js";
 import { decisionsIn, isApprovedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
 import { hasSummary } from "../events.js";
-import { checkBranch, resolutionOf, withInterruptCalls } from "./interrupt-calls.js";
+import { checkBranch, resolutionOf, withInterruptCalls } from "./interrupt-call-lookup.js";
 import { conversationCacheOf, deepCopy } from "./conversation-cache.js";
 import { withCutOff } from "./deprecated-cut-off.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";

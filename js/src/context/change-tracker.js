@@ -4,11 +4,11 @@
 //
 // Parallel steps share the context, so the changes that one step stores can include changes of the other steps.
 import { RunlogError } from "../errors.js";
-import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
-/** @import { Change } from "./snapshot.js" */
+import { NotData, apply, changesBetween, snapshot } from "./snapshot-diff.js";
+/** @import { Change } from "./snapshot-diff.js" */
 
 /**
- * @typedef {import("./snapshot.js").Snapshot & { number: number }} Snapshot a later snapshot has a higher `number`
+ * @typedef {import("./snapshot-diff.js").Snapshot & { number: number }} Snapshot a later snapshot has a higher `number`
  * @typedef {Object} Changed the field `context` of a step record
  * @property {Change[]} [changes] absent if they cannot be stored
  * @property {string[]} [beside] the parallel steps that were still running, and that run again after a crash

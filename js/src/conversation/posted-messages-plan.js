@@ -2,7 +2,7 @@
 // and plans the next run: is it a new message, an edit, a regenerated reply, a tool result or a retry?
 //
 // `submit` and the adapter of the AI SDK both follow these rules. The module reads and writes nothing:
-// client/posted-messages.js does that. All ids are those of the cluster.
+// client/posted-messages-requests.js does that. All ids are those of the cluster.
 //
 // The difficulty: if a list lacks logged messages, the user may have removed them, or the tab may only be behind other
 // tabs. Up to three branches of the thread help to tell:

@@ -1,6 +1,6 @@
 // A provider can reject an attachment, such as a damaged image. The conversation keeps it, so all later runs would
 // fail, too. This module finds such attachments in the step records of earlier runs, and replaces them in prompts with
-// a short text, the note. attachment-verdicts.js has the rules. The Python package does the same.
+// a short text, the note. rejected-attachment-detection.js has the rules. The Python package does the same.
 //
 // It has three parts. `markOf` lists a prompt's attachments for the step record, by "names" that are short hashes of
 // their content. `readRejected` reads those records in a later run. `withNotes` replaces the rejected attachments.
@@ -10,10 +10,10 @@
 // 400, 413, 415 or 422.
 import { hasSummary } from "../events.js";
 import { digest } from "../platform/digest.js";
-import { writerOf } from "./earlier-records.js";
-import { AttachmentVerdicts, callOf, maxNames, rejectionStatuses } from "./attachment-verdicts.js";
+import { writerOf } from "./earlier-run-records.js";
+import { AttachmentVerdicts, callOf, maxNames, rejectionStatuses } from "./rejected-attachment-detection.js";
 /** @import { Json, Steps } from "../types.js" */
-/** @import { EarlierRecords } from "./earlier-records.js" */
+/** @import { EarlierRecords } from "./earlier-run-records.js" */
 
 /** The note that a model gets instead of a rejected attachment. */
 export const leftOutNote = { type: "text", text: "[left out: an attachment that could not be read]" };

@@ -5,13 +5,13 @@ import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { isRefusedEvent, tooManyCutOffsError } from "../lease/held-run.js";
-import { checkOneAppend, serializeEvent } from "../lease/event-batches.js";
+import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
 import { pause, unlessAborted } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorEvent } from "../records/terminal-event.js";
 import { agentFailureOf } from "../records/failures.js";
 import { afterEarlierHosts } from "../event-sources/takeover-continuation.js";
-import { isResult, isSource, iterate, asOneRun } from "../event-sources/iteration.js";
+import { isResult, isSource, iterate, asOneRun } from "../event-sources/source-iteration.js";
 import { warnOnce } from "../warnings.js";
 import { Queue } from "./async-queue.js";
 /** @import { HeldRun, Nodes, Outcome, Steps, Tenant } from "../types.js" */

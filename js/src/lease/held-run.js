@@ -8,7 +8,7 @@ import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
 import { sharedController } from "../platform/abort-signals.js";
 import { Alignment } from "../event-sources/alignment.js";
 import { Clock } from "./clock.js";
-import { splitIntoBatches } from "./event-batches.js";
+import { splitIntoBatches } from "./append-size-limits.js";
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
@@ -101,7 +101,7 @@ export class HeldRun {
   onDrain;
   /**
    * The waits of the run's steps.
-   * @type {import("../steps/waits.js").Waits | undefined}
+   * @type {import("../steps/wait-scheduler.js").Waits | undefined}
    */
   waits;
   /**

@@ -5,7 +5,7 @@
 // are stored as one "block frame", `{ index, content_block, deltas }`, with the deltas concatenated. The other events,
 // such as `message_start`, are stored as they came. A block frame is the only frame without a `type`.
 import { tryParseJson } from "../json.js";
-import { isBuiltInBlock } from "./built-in-tools.js";
+import { isBuiltInBlock } from "./built-in-tools-and-citations.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */

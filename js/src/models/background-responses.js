@@ -5,7 +5,7 @@
 // The first retrieval that finds the finished reply puts it into the conversation.
 import { perObject } from "../platform/per-object-cache.js";
 import { earlierReplies } from "./step-names.js";
-import { addressOf } from "./request.js";
+import { addressOf } from "./request-recognition.js";
 import { responses } from "./openai-responses.js";
 /** @import { Json, ModelRequest, Steps } from "../types.js" */
 

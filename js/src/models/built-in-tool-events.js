@@ -7,8 +7,8 @@
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
-import { earlierCallsOf } from "./pending-tool-calls.js";
-import { extrasOf } from "./built-in-tools.js";
+import { earlierCallsOf } from "./calls-of-earlier-runs.js";
+import { extrasOf } from "./built-in-tools-and-citations.js";
 import { objectsIn } from "./wire.js";
 import { earlierReplies } from "./step-names.js";
 /** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
@@ -121,7 +121,7 @@ export async function builtInResults(steps, { input, previous_response_id, conve
 
 /**
  * Returns the AG-UI events of an extra.
- * @param {import("./built-in-tools.js").Extra} extra
+ * @param {import("./built-in-tools-and-citations.js").Extra} extra
  * @param {ExtraIds} ids
  */
 function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {

@@ -7,17 +7,17 @@ import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { turn } from "../platform/timers.js";
 import { followsAwait, isBound } from "../runtime/async-context.js";
-import { beforeAgents } from "../runtime/running-agents.js";
+import { beforeAgents } from "../runtime/running-agent-registry.js";
 import { stepOptionsOf } from "../steps/argument-checks.js";
 import { warnOnce } from "../warnings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { bindToMarks, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
 import { usageErrorResponse, runEndedResponse } from "./failures.js";
 import { ModelCall } from "./model-call.js";
-import { patchQueues } from "./p-queue.js";
-import { addressOf, readRequest } from "./request.js";
+import { patchQueues } from "./p-queue-patch.js";
+import { addressOf, readRequest } from "./request-recognition.js";
 import { withoutStaleThinking } from "./signed-thinking.js";
-import { fetchUseOf } from "./unused-fetch.js";
+import { fetchUseOf } from "./unused-fetch-warning.js";
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
 

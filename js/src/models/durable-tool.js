@@ -19,15 +19,15 @@ import { perObject } from "../platform/per-object-cache.js";
 import { stepOptionsOf, workOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
-import { isOfSummary } from "../steps/summary.js";
+import { isOfSummary } from "../steps/summary-steps.js";
 import { warnOnce } from "../warnings.js";
 import { callerOf, endedText, warnIfUnbound } from "./run-binding.js";
-import { earlierCallsOf, undecidedInterruptAbout } from "./pending-tool-calls.js";
+import { earlierCallsOf, undecidedInterruptAbout } from "./calls-of-earlier-runs.js";
 import { failRun } from "./failures.js";
-import { durableNames, pairingOf } from "./result-pairing.js";
+import { durableNames, pairingOf } from "./tool-result-pairing.js";
 /** @import { Scope } from "../types.js" */
 /** @import { Caller } from "./run-binding.js" */
-/** @import { EarlierCall } from "./pending-tool-calls.js" */
+/** @import { EarlierCall } from "./calls-of-earlier-runs.js" */
 
 /**
  * @typedef {Object} Call a tool call in a reply of the model

@@ -3,7 +3,7 @@
 //
 // A response has candidates (alternative replies, usually one), each with a list of parts. A stream is a series of such
 // responses, called chunks. They are merged into one response, which is stored.
-import { isBuiltInPart } from "./built-in-tools.js";
+import { isBuiltInPart } from "./built-in-tools-and-citations.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { dataEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */

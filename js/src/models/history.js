@@ -8,7 +8,7 @@ import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { digest } from "../platform/digest.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { conversationOf, storeDenials } from "./pending-tool-calls.js";
+import { conversationOf, storeDenials } from "./calls-of-earlier-runs.js";
 import { frameworks } from "./framework-histories.js";
 import { wasRequested } from "./step-names.js";
 import { responses } from "./openai-responses.js";

@@ -11,13 +11,13 @@ import { markOf } from "../conversation/rejected-attachments.js";
 import { tryParseJson } from "../json.js";
 import { longestTimerMs, pause } from "../platform/timers.js";
 import { abortWith, sharedSignal, sharedController } from "../platform/abort-signals.js";
-import { withTexts } from "../records/shared-texts.js";
+import { withTexts } from "../records/text-deduplication.js";
 import { isJob } from "../runtime/async-context.js";
 import { StepFailed, textOf } from "../steps/errors.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readReply, rebuilt } from "./reply-record.js";
 import { anthropic } from "./anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background-responses.js";
-import { earlierCallsOf } from "./pending-tool-calls.js";
+import { earlierCallsOf } from "./calls-of-earlier-runs.js";
 import { builtInResults, emitExtras, finishExtras } from "./built-in-tool-events.js";
 import {
   ModelError,
@@ -31,9 +31,9 @@ import {
   noReplyError,
 } from "./failures.js";
 import { digestsOf, namesIn } from "./step-names.js";
-import { pairingOf, resultsDigestOf } from "./result-pairing.js";
-import { redactCredentials } from "./request.js";
-import { resultsIn } from "./tool-results.js";
+import { pairingOf, resultsDigestOf } from "./tool-result-pairing.js";
+import { redactCredentials } from "./request-recognition.js";
+import { resultsIn } from "./tool-results-in-requests.js";
 import { LiveEvents } from "./live-events.js";
 import { continueThread, expectStale, setupIn, thinkingMetadataOf } from "./signed-thinking.js";
 import { closeCalls, expectCalls, isInTool } from "./durable-tool.js";
@@ -185,7 +185,7 @@ export class ModelCall {
 
   /**
    * Stores the tool results of the request that no step has stored.
-   * @param {import("./tool-results.js").SentResult[]} results
+   * @param {import("./tool-results-in-requests.js").SentResult[]} results
    */
   async #storeResults(results) {
     const scope = this.#scope;

@@ -3,7 +3,7 @@
 //
 // A reply is a list of output items, such as messages, reasoning and tool calls. The last event of a stream repeats the
 // whole reply, so only that event is stored, and the other events can be generated from it.
-import { isBuiltInItem } from "./built-in-tools.js";
+import { isBuiltInItem } from "./built-in-tools-and-citations.js";
 import { objectsIn, outputTokensOf, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */

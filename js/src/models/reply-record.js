@@ -48,7 +48,7 @@ import { canonicalJson, isObject } from "../json.js";
 import { isUnfinished } from "./background-responses.js";
 import { throwErrorIn, noReplyError, readOrFail } from "./failures.js";
 import { objectsIn, sum } from "./wire.js";
-import { StreamFrames, packed, unpacked } from "./stream-frames.js";
+import { StreamFrames, packed, unpacked } from "./stream-compaction.js";
 import { done, framesOf } from "./sse.js";
 /** @import { Attempt, Json, ModelRequest } from "../types.js" */
 

@@ -3,7 +3,7 @@
 // conversation of another user. So the program can name the run, with `fetchFor` and `bindToRun`.
 import { optionError } from "../options/value-checks.js";
 import { currentMarks, withContext, isBound, scopeAt } from "../runtime/async-context.js";
-import { workingAgents } from "../runtime/running-agents.js";
+import { workingAgents } from "../runtime/running-agent-registry.js";
 import { markSymbol } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Scope, Steps } from "../types.js" */

@@ -8,11 +8,11 @@
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
-import { isModelCall, droppableAmong } from "../records/model-calls.js";
-import { unwrapped } from "../records/shared-texts.js";
+import { isModelCall, droppableAmong } from "../records/dropped-model-calls.js";
+import { unwrapped } from "../records/text-deduplication.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failures.js";
-import { formsOf } from "./request-digests.js";
+import { formsOf } from "./request-normalization.js";
 /** @import { ModelRequest, Scope } from "../types.js" */
 
 /**

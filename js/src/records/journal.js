@@ -9,10 +9,10 @@ import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
 import { pause } from "../platform/timers.js";
-import { UnfinishedSteps } from "./unfinished-steps.js";
+import { UnfinishedSteps } from "./steps-of-earlier-resumes.js";
 import { usageByModel } from "./terminal-event.js";
 import { StepHistory, attachEvents } from "./step-history.js";
-import { retriedRecords } from "./retried-steps.js";
+import { retriedRecords } from "./retry-inherited-records.js";
 /** @import { Finished, HeldRun, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
 /**
@@ -211,7 +211,8 @@ export class Journal {
 
   /**
    * Adds what the failed runs before a retry have done.
-   * @param {{ retried?: import("./retried-steps.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }}
+   * @param {{ retried?: import("./retry-inherited-records.js").Retried[], retriedCalls?: string[], retriedResults?:
+   *   string[] }}
    *   page
    */
   #addRetried({ retried, retriedCalls, retriedResults }) {

@@ -7,9 +7,9 @@
 // result, it *hands over* the result: it resolves the step's promise, in a separate turn of the event loop.
 import { RunlogError } from "../errors.js";
 import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
-import { SameNameOrder, withoutNumber } from "./same-name-order.js";
-import { OptionalResults } from "./optional-results.js";
-import { RecordedModelCalls, isModelCall } from "./model-calls.js";
+import { SameNameOrder, withoutNumber } from "./same-name-warning.js";
+import { OptionalResults } from "./retry-optional-results.js";
+import { RecordedModelCalls, isModelCall } from "./dropped-model-calls.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope

@@ -11,7 +11,7 @@
 import { unstoredCode } from "../steps/errors.js";
 import { typesKey } from "../value-codec.js";
 /** @import { Clock, Note, Usage } from "../types.js" */
-/** @import { EarlierStep } from "./unfinished-steps.js" */
+/** @import { EarlierStep } from "./steps-of-earlier-resumes.js" */
 
 /**
  * @typedef {Object} Finished the record of a step that has ended

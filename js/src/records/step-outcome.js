@@ -5,7 +5,7 @@
 // This file builds that append for each kind of outcome, and turns a record back into a value or an error.
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
-import { serializeEvent } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
 import { stackOf, textOf } from "../steps/errors.js";
 import { decode, encode, typesKey } from "../value-codec.js";
 import { errorOf, stepFailureOf } from "./failures.js";

@@ -5,14 +5,14 @@
 // - Emitted events, such as tool calls, are buffered. They are stored together with the step record, and only on
 //   success.
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
-import { serializeEvent } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
 import { digest } from "../platform/digest.js";
 import { usageByModel } from "../records/terminal-event.js";
-import { needsSharing, withReferences } from "../records/shared-texts.js";
+import { needsSharing, withReferences } from "../records/text-deduplication.js";
 import { instructionsIn } from "../records/model-instructions.js";
 import { usageOf } from "./argument-checks.js";
 import { markSymbol } from "./scope.js";
-import { isOfSummary } from "./summary.js";
+import { isOfSummary } from "./summary-steps.js";
 /** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
 
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */

@@ -17,7 +17,7 @@ import { jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/levels.js";
 import { readRun } from "../cluster/nodes.js";
 import { readPrompt } from "../cluster/prompt.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
-import { EarlierRecords } from "../conversation/earlier-records.js";
+import { EarlierRecords } from "../conversation/earlier-run-records.js";
 import {
   decisionsIn,
   withExpects,
@@ -30,39 +30,39 @@ import { RunlogError, hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { Clock } from "../lease/clock.js";
 import { tooManyCutOffsError } from "../lease/held-run.js";
-import { serializeEvent } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
 import { checkOptions, warnOfOptions } from "../options/option-names.js";
 import { pause, turn } from "../platform/timers.js";
 import { onAbort, sharedController } from "../platform/abort-signals.js";
 import { Spans } from "../platform/tracing.js";
-import { hasOpenCalls, withResults } from "../records/unfinished-steps.js";
-import { reorderedText, withoutNumber } from "../records/same-name-order.js";
+import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
+import { reorderedText, withoutNumber } from "../records/same-name-warning.js";
 import { reportedUsage, finishedEvent } from "../records/terminal-event.js";
 import { Journal } from "../records/journal.js";
 import { ReplayOrder } from "../records/replay-order.js";
 import { currentScope, followAgent, followsAwait, isBound, isJob, runHandleOf } from "../runtime/async-context.js";
 import { SharedNames, warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
-import { beforeAgents, workingAgents } from "../runtime/running-agents.js";
+import { beforeAgents, workingAgents } from "../runtime/running-agent-registry.js";
 import { plainJson } from "../value-codec.js";
 import { warnOnce } from "../warnings.js";
-import { OpenSteps } from "./open-steps.js";
+import { OpenSteps } from "./idle-release.js";
 import { DrainGate } from "./drain-gate.js";
-import { ApprovedCalls } from "./approved-calls.js";
+import { ApprovedCalls } from "./approved-call-checks.js";
 import { expiryOf, nameOf } from "./argument-checks.js";
 import { Abandoned } from "./errors.js";
 import { ApprovedCallLock } from "./approved-call-lock.js";
 import { abortedEarlier, endingWith } from "./inbox.js";
-import { Outbox } from "./outbox.js";
+import { Outbox } from "./append-queue.js";
 import { StepPerformer } from "./function-step.js";
 import { ConcurrencySlot } from "./concurrency-slot.js";
 import { StepRunner } from "./step-runner.js";
 import { Scope, escaped, markSymbol, stepsSymbol } from "./scope.js";
-import { checkReplay } from "./slow-replays.js";
+import { checkReplay } from "./slow-replay-warning.js";
 import { spentSoFar } from "./token-usage.js";
-import { summarize } from "./summary.js";
+import { summarize } from "./summary-steps.js";
 import { WaitSteps } from "./wait-steps.js";
-import { Waits } from "./waits.js";
+import { Waits } from "./wait-scheduler.js";
 /**
  * @import { Finished, History, HeldRun, Json, Level, Nodes, PlainRunner, Position, RecordContext } from "../types.js"
  * @import { Summarize, Task, Tenant } from "../types.js"

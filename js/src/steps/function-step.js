@@ -8,7 +8,7 @@ import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
 import { outcomeOf, storeCopy, storeInterruption } from "../records/step-outcome.js";
 import { Abandoned } from "./errors.js";
-/** @import { EarlierStep } from "../records/unfinished-steps.js" */
+/** @import { EarlierStep } from "../records/steps-of-earlier-resumes.js" */
 /** @import { Attempt, Finished, Parts, Scope, Usage } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
 
@@ -29,7 +29,8 @@ import { Abandoned } from "./errors.js";
  * @property {string} [callId] of a tool
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/promise-races.js").InboxConsumers} [audience] who waits for an inbox without a signal
+ * @property {import("../runtime/lost-race-detection.js").InboxConsumers} [audience] who waits for an inbox without a
+ *   signal
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log
  * @typedef {import("../records/step-outcome.js").Subject & Call} Task
  */

@@ -6,7 +6,7 @@
 // set, the result is on its way to the log, and an abort comes too late.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
-import { serializeEvent } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
 import { turn } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { warnOnce } from "../warnings.js";
@@ -101,7 +101,7 @@ async function throwUnlessAwaited(task) {
  * @param {Task} task
  * @param {AbortSignal} signal
  * @param {Promise<unknown>} outcome
- * @param {import("./waits.js").Waits} waits
+ * @param {import("./wait-scheduler.js").Waits} waits
  */
 export function endingWith(task, signal, outcome, waits) {
   const { scope, name } = task;

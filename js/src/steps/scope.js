@@ -7,11 +7,11 @@
 // is *doubtful*: it counts for the agent's scope, and its name may be used only once.
 import { turn } from "../platform/timers.js";
 import { enter } from "../runtime/async-context.js";
-import { Races } from "../runtime/promise-races.js";
+import { Races } from "../runtime/lost-race-detection.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./argument-checks.js";
 import { WaitGroup } from "./wait-group.js";
 import { StepInterrupted } from "./errors.js";
-import { LateCalls } from "./late-calls.js";
+import { LateCalls } from "./calls-after-stop.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 

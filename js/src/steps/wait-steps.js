@@ -2,17 +2,18 @@
 // run. `defer` only creates a child. Each of them writes a start record, waits, and stores its outcome. The start
 // record has the deadline, so a new host does not begin the wait anew.
 //
-// The timers and the polling are in waits.js. `scope.order.live()` makes results reach the agent in their stored order.
+// The timers and the polling are in wait-scheduler.js. `scope.order.live()` makes results reach the agent in their
+// stored order.
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
-import { serializeEvent } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
 import { storeError } from "../records/step-outcome.js";
 import { ChildCalls } from "./child-calls.js";
 import { Inbox } from "./inbox.js";
 import { longNameChars } from "./step-runner.js";
-import { endOf } from "./waits.js";
+import { endOf } from "./wait-scheduler.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
 
 /**

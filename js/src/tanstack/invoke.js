@@ -1,11 +1,11 @@
 // `invoke` runs the agent loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished
-// steps return their results. model-calls.js and tool-calls.js make the steps. This file builds the input of `chat`
-// from the thread's history, and stores what `chat` yields.
+// steps return their results. durable-model.js and durable-tools.js make the steps. This file builds the input of
+// `chat` from the thread's history, and stores what `chat` yields.
 //
 // Most of the work concerns approvals. `chat` gets the decisions on interrupts as `resume`, and looks for their tool
 // calls in the messages by id. Models can reuse an id, and the transcript then renames the newer call. So a tool call
 // can have two ids. If the program passes its own `messages`, these are used instead of the history.
-import { callIn } from "../cluster/interrupt-calls.js";
+import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { withoutOverruledDenials } from "../cluster/history.js";
 import { withNotes } from "../conversation/rejected-attachments.js";
 import { findCall, openCallIds } from "../conversation/call-ids.js";
@@ -20,15 +20,15 @@ import {
 } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
 import { rejectMistakes } from "../options/option-names.js";
-import { withResults } from "../records/unfinished-steps.js";
+import { withResults } from "../records/steps-of-earlier-resumes.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { idInChatOf, checkGivenCall, approvalTracker, withCallAsShown } from "./approved-calls.js";
-import { toChatMessages, withPartsMark } from "./chunks.js";
+import { idInChatOf, checkGivenCall, approvalTracker, withCallAsShown } from "./approved-call-handover.js";
+import { toChatMessages, withPartsMark } from "./to-tanstack-messages.js";
 import { applyLayouts } from "./reply-layout.js";
-import { ModelCalls, errorOf } from "./model-calls.js";
-import { ToolCalls } from "./tool-calls.js";
-import { withWaitingCallsClosed } from "./resumed-turns.js";
+import { ModelCalls, errorOf } from "./durable-model.js";
+import { ToolCalls } from "./durable-tools.js";
+import { withWaitingCallsClosed } from "./older-turn-interrupts.js";
 /** @import { History, Json, RecordContext, Steps } from "../types.js" */
 
 /**
@@ -224,7 +224,7 @@ function interruptedCalls(interrupts) {
 
 /**
  * Returns the events that give a call the arguments of its approver.
- * @param {import("../steps/approved-calls.js").ApprovedCall} call
+ * @param {import("../steps/approved-call-checks.js").ApprovedCall} call
  * @param {History["messages"]} messages
  */
 function editOf({ id, name, interrupt, editedArgs }, messages) {

@@ -6,8 +6,8 @@
 // TanStack does not save the unfinished reply of a run that was stopped or lost. `loadThread` adds it from the run's
 // log.
 import { Cache } from "../platform/cache.js";
-import { lastRun, merge, unsavedMessages } from "./unsaved-messages.js";
-import { ValueList, streamNameOf } from "./value-streams.js";
+import { lastRun, merge, unsavedMessages } from "./unsaved-reply-recovery.js";
+import { ValueList, streamNameOf } from "./append-only-lists.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**

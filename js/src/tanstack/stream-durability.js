@@ -7,7 +7,7 @@
 //     suffix, such as `17+1.2`. Reading ignores the suffix
 import { RunlogError, hasCode } from "../errors.js";
 import { dropHeldRun, findHeldRun } from "../lease/leases.js";
-import { serializeEvent } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
 import { pause } from "../platform/timers.js";
 import { withAllUsage } from "../event-sources/token-usage.js";
 /** @import { Client, HeldRun } from "../types.js" */

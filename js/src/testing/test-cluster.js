@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { runlog } from "../../index.js";
 import { problemOf } from "../cluster/proxy-responses.js";
 import { optionError } from "../options/value-checks.js";
-import { directFetch } from "./direct-fetch.js";
+import { directFetch } from "./unmocked-fetch.js";
 import { needRealTimers, watchTimers } from "./fake-timer-check.js";
 
 /** The most that one skip can move the time: 400 days. */

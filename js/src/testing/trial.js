@@ -10,10 +10,10 @@ import { Runlog } from "../../index.js";
 import { withFirstInput } from "../hosting/run-inputs.js";
 import { summarizing } from "../hosting/summarize-option.js";
 import { optionError } from "../options/value-checks.js";
-import { isSource } from "../event-sources/iteration.js";
+import { isSource } from "../event-sources/source-iteration.js";
 import { textOf } from "../steps/errors.js";
 import { stepsSymbol } from "../steps/scope.js";
-import { directFetch } from "./direct-fetch.js";
+import { directFetch } from "./unmocked-fetch.js";
 import { Effects } from "./effects.js";
 import { CrashingHost } from "./crashing-host.js";
 /** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */

@@ -7,7 +7,7 @@ import importlib
 from typing import TYPE_CHECKING
 
 from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageSoFar
-from ._around_hook import Scope
+from ._around_option import Scope
 from ._ask import Limit, Priority
 from ._check import Checked, Diverged, Reordered
 from ._client import Client

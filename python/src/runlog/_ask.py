@@ -5,6 +5,7 @@ from datetime import datetime
 from typing import Literal, TypedDict, get_args
 
 from ._api_types import JsonObject
+from ._attachment_size_check import naming_attachments
 from ._clock import wall_time
 from ._cluster._levels import (
     LEVEL_8_CLAIMS,
@@ -15,11 +16,10 @@ from ._cluster._levels import (
     LEVEL_16_CANCEL_CAUSES,
     Levels,
 )
-from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
+from ._cluster._paginated_lists import time_of_date
 from ._errors import RunlogError
 from ._events import without_none
-from ._input_attachments import naming_attachments
 from ._option_names import check_names
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]

@@ -14,12 +14,12 @@ from typing import NamedTuple, cast
 
 from ._api_types import AppendNumbers, AppendResult, JsonObject, LeasedRun
 from ._cluster._append_batching import AppendBatcher
-from ._cluster._lists import read_rows
 from ._cluster._nodes import logger
+from ._cluster._paginated_lists import read_rows
 from ._errors import RunlogError, describe
 from ._hosting import Host, Hosting
 from ._lease._leases import HeldRun, Leases
-from ._records._same_name_order import REORDERED
+from ._records._same_name_warning import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
 from ._api_types import AppendNumbers, Query
-from ._around_hook import Around, checked_around
+from ._around_option import Around, checked_around
 from ._ask import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
@@ -33,8 +33,8 @@ from ._cluster._levels import (
     LEVEL_13_LIFETIMES,
     Levels,
 )
-from ._cluster._lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
+from ._cluster._paginated_lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
 from ._cluster._thread_tail import follow_thread
@@ -48,7 +48,7 @@ from ._lease._claims import MAX_TAKEOVERS, Claims
 from ._lease._leases import HeldRun
 from ._option_names import check_names, flag_of, with_checked_methods
 from ._run import Agent, Run, with_typed_input
-from ._runtime._signals import handle_in_this_process
+from ._runtime._fork_safe_signals import handle_in_this_process
 from ._serve import Serving
 from ._session import Session, Settings
 from ._summary import Summarize, summarizing

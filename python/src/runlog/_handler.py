@@ -14,7 +14,7 @@ from typing import NamedTuple
 from ._cluster._levels import LEVEL_11_JOBS
 from ._cluster._nodes import logger
 from ._errors import RunlogError
-from ._lease._drain import avoid_silent_nodes
+from ._lease._drain_deadline import avoid_silent_nodes
 from ._session import Session
 from ._wakes import Refusal, Wake, require_cryptography
 

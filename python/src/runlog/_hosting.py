@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._api_types import JsonObject
-from ._around_hook import Around, hook_for
+from ._around_option import Around, hook_for
 from ._cluster._append_batching import AppendBatcher
 from ._cluster._conversation_cache import ConversationCache
 from ._cluster._levels import LEVEL_9_RETRIES, LEVEL_11_JOBS, LEVEL_13_LIFETIMES, Levels
@@ -31,12 +31,12 @@ from ._records._terminal_event import error_event, finished_event, usage_field
 from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
-from ._runtime._process_exit import contained
+from ._runtime._exit_guard import contained
 from ._runtime._threads import watch_threads
 from ._runtime._user_functions import uninterrupted
 from ._steps._execution import Execution
 from ._steps._test_clock import TestClockFollower
-from ._steps._waits import Waits
+from ._steps._wait_scheduler import Waits
 from ._typed import result_to_json, unset_of_result
 
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")

@@ -1,7 +1,8 @@
 """Finds the attachments that a model provider has rejected in earlier runs, and replaces them in prompts.
 
 The conversation keeps such an attachment, and the runs after it must not fail, too. So the record of each model call
-names the attachments of its prompt, by digests. This module reads these records, and `_attachment_verdicts` decides.
+names the attachments of its prompt, by digests. This module reads these records, and `_rejected_attachment_detection`
+decides.
 """
 
 import base64
@@ -11,11 +12,18 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from ._api_types import JsonObject
-from ._attachment_verdicts import MAX_NAMES, REJECTION_STATUSES, Attachment, ModelCall, Verdicts, model_call_of
 from ._cluster._nodes import logger
-from ._conversation import ATTACHMENT_PLACEHOLDER
-from ._earlier_records import EarlierRecords, run_of_message
+from ._earlier_run_records import EarlierRecords, run_of_message
 from ._events import has_summary
+from ._prompt_sanitizing import ATTACHMENT_PLACEHOLDER
+from ._rejected_attachment_detection import (
+    MAX_NAMES,
+    REJECTION_STATUSES,
+    Attachment,
+    ModelCall,
+    Verdicts,
+    model_call_of,
+)
 from ._steps._execution import Execution
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")

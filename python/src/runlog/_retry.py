@@ -12,7 +12,7 @@ from ._cluster._nodes import logger
 from ._durations import seconds_of
 from ._errors import original_of
 from ._option_names import check_names
-from ._runtime._process_exit import is_accident
+from ._runtime._exit_guard import is_accident
 
 _MAX_DELAY = 3600.0
 

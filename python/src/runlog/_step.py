@@ -15,7 +15,7 @@ from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import check_names, meant_by, with_checked_methods
 from ._records._replay_order import StepsByName
-from ._records._unfinished_steps import StepOrigin
+from ._records._steps_of_earlier_resumes import StepOrigin
 from ._warnings import warn_once
 
 _USAGE_FIELDS = (

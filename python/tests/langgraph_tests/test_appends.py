@@ -14,7 +14,7 @@ from langgraph.types import interrupt
 import runlog
 from runlog._lease._run_writer import RunWriter
 from runlog.langgraph import invoke
-from runlog.langgraph._handler_group import HandlerGroup
+from runlog.langgraph._callback_handler_group import HandlerGroup
 from runlog.langgraph._state_store import StateStore
 from stage import Stage, until
 

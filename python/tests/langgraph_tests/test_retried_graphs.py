@@ -117,7 +117,7 @@ async def test_the_reply_of_a_retry_replaces_what_a_router_has_streamed(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A host that has died, or has an older package, leaves that text in its run."""
-    monkeypatch.setattr("runlog._lease._provisional_texts.ProvisionalTexts.withdraw", lambda _: None)
+    monkeypatch.setattr("runlog._lease._texts_to_withdraw.ProvisionalTexts.withdraw", lambda _: None)
 
     async def route(state: MessagesState) -> Any:
         await graphs.Model(label="router").ainvoke(state["messages"])

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from runlog.models._request_digests import _TIME, _WORD_WITH_DIGIT, _cached_strip, hash_forms
+from runlog.models._request_normalization import _TIME, _WORD_WITH_DIGIT, _cached_strip, hash_forms
 
 WORDS = ["2027-01-01 12:30:05.5", "1800000000", "abcdefab-abcd-abcd-abcd-abcdefabcdef", *"T7.:-😀é\u0663\ud83d"]
 

@@ -19,8 +19,8 @@ from runlog._events import to_bytes
 from runlog.models import DurableTransport, ModelError, history_for
 from runlog.models._live_events import LiveEvents
 from runlog.models._reply_record import ResponseReader, calls_in, response_of
-from runlog.models._request import ModelRequest, model_request
-from runlog.models._stream_frames import unpacked
+from runlog.models._request_recognition import ModelRequest, model_request
+from runlog.models._stream_compaction import unpacked
 from seeds import seeds
 from stage import Stage
 

@@ -11,7 +11,7 @@ from comparison import World
 from features import tool
 from provider import Say, call
 
-from runlog.openai_agents import _model_reply, invoke
+from runlog.openai_agents import _reply_recorder, invoke
 from stage import Stage, resume_input, user_input
 
 
@@ -62,7 +62,7 @@ async def test_results_keep_the_order_that_approvals_have_given_them(stage: Stag
 async def test_replies_of_earlier_versions_have_no_layout(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     world = World()
     desk = world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
-    monkeypatch.setattr(_model_reply, "layout_of", lambda *_: {})
+    monkeypatch.setattr(_reply_recorder, "layout_of", lambda *_: {})
     for text in ("Go", "Thanks"):
         await stage.turn(lambda run: invoke(run, desk), text)
     check_law(world)

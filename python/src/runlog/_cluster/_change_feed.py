@@ -10,8 +10,8 @@ from typing import cast
 
 from .._api_types import ChangesPage, JsonObject, Query
 from .._errors import RunlogError
-from ._lists import read_rows
 from ._nodes import POLL_TIME, Nodes
+from ._paginated_lists import read_rows
 
 EDITS = frozenset({"deleted", "purged", "updated", "threadUpdated"})
 """The kinds of changes that say nothing about the work on a run."""

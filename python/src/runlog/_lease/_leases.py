@@ -26,8 +26,8 @@ from .._events import to_bytes, without_none
 from ._cancel_watch import CancelWatch
 from ._concurrency_slots import ConcurrencySlots
 from ._crash_points import CrashProbe
-from ._drain import LastRequests, avoid_silent_nodes
-from ._running_functions import RunningFunctions
+from ._drain_deadline import LastRequests, avoid_silent_nodes
+from ._running_user_code import RunningFunctions
 
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5

@@ -14,7 +14,7 @@ A name is a path: `outer#1/inner#2` is the second call of `inner` in the functio
 `outer#1/`. A step named `tool:…` executes a tool call.
 
 Two kinds of other runs contribute records: the failed runs that this run retries ("retried runs"), and the incomplete
-runs that have resumed the same interrupts ("earlier runs", see `_unfinished_steps.py`).
+runs that have resumed the same interrupts ("earlier runs", see `_steps_of_earlier_resumes.py`).
 """
 
 import math
@@ -29,8 +29,8 @@ from .._events import WITHDRAWN
 from .._lease._leases import EPOCHS_PER_CYCLE, HeldRun
 from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
-from ._shared_texts import with_texts
-from ._unfinished_steps import EarlierStep, EarlierSteps, with_content
+from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
+from ._text_deduplication import with_texts
 
 # Placeholder offsets for the records and tool calls of retried runs. Both sort before all offsets of this run. The
 # records sort first, so `continue_earlier_tool` does not take such a tool call for a new one.

@@ -17,9 +17,9 @@ from collections.abc import Callable, Sequence
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from ._model_calls import Replies, is_model_call
-from ._optional_results import OptionalResults
-from ._same_name_order import EarlyCalls
+from ._dropped_model_calls import Replies, is_model_call
+from ._retry_optional_results import OptionalResults
+from ._same_name_warning import EarlyCalls
 from ._scope_history import HistoryEntry, scope_of
 
 GRACE = 10.0

@@ -52,8 +52,8 @@ def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
     result_count = 0
     host_starts: dict[int, int] = {}  # by epoch: the time of each host's first record
     called: set[str] = set()
-    # A host can have dropped a model call after a change of the prompt (see `_model_calls.py`). A later host can have
-    # made that call at any time, so it sorts last.
+    # A host can have dropped a model call after a change of the prompt (see `_dropped_model_calls.py`). A later host
+    # can have made that call at any time, so it sorts last.
     without_position = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
     for (record, epoch, time), name in zip(records, names, strict=True):
         milliseconds = time - host_starts.setdefault(epoch, time)

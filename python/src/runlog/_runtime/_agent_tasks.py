@@ -4,7 +4,7 @@ One process hosts many runs, so the tasks of one agent must not harm the process
 
 - wraps the coroutine (`_Guarded`), so that `sys.exit()` fails only the task;
 - replaces `cancel` (`TaskCancel`), to count cancels, and so that the exit does not wait for abandoned work;
-- lets `_race_detection.py` observe whether anybody still awaits the task.
+- lets `_lost_race_detection.py` observe whether anybody still awaits the task.
 """
 
 import asyncio
@@ -19,8 +19,8 @@ from .._errors import Exited
 from .._lease._leases import HeldRun
 from .._step import Attempt, current_attempt
 from ._determinism_warnings import marking_unordered_task
-from ._process_exit import disown, is_accident, keep
-from ._race_detection import watch_races
+from ._exit_guard import disown, is_accident, keep
+from ._lost_race_detection import watch_races
 
 current_run: ContextVar[HeldRun | None] = ContextVar("runlog_run", default=None)
 """The run to whose agent the caller belongs."""

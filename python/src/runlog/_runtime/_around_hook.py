@@ -13,7 +13,7 @@ from .._cluster._nodes import logger
 from .._lease._leases import HeldRun
 from .._step import Attempt
 from ._agent_tasks import cancels
-from ._process_exit import is_accident
+from ._exit_guard import is_accident
 
 T = TypeVar("T")
 

@@ -19,7 +19,7 @@ from .._errors import RunlogError
 from .._lease._leases import HeldRun
 from .._step import Attempt
 from ._agent_tasks import freeze, this_task
-from ._process_exit import disown
+from ._exit_guard import disown
 
 WARNING_TIME = 10.0
 """After so many seconds, the host logs which steps keep a run open whose agent has ended."""

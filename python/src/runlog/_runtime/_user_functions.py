@@ -16,8 +16,8 @@ from .._records._replay_order import let_code_run
 from .._step import Attempt, Step
 from ._agent_tasks import cancels
 from ._around_hook import hooked_in_task
+from ._exit_guard import contained
 from ._open_steps import OpenSteps
-from ._process_exit import contained
 from ._threads import context_of_caller, in_thread
 
 T = TypeVar("T")

@@ -26,13 +26,13 @@ from .._errors import RunlogError
 from .._events import result_event, step_record
 from .._lease._drain_gate import DrainGate
 from .._lease._leases import HeldRun
-from .._lease._provisional_texts import ProvisionalTexts
 from .._lease._run_writer import FirstEvents, RunWriter
+from .._lease._texts_to_withdraw import ProvisionalTexts
 from .._records._failures import failed_result, timeout_error, timeout_fields
 from .._records._journal import Journal
 from .._records._model_instructions import instructions_record
 from .._records._replay_order import FatalState
-from .._records._unfinished_steps import EarlierStep, StepOrigin
+from .._records._steps_of_earlier_resumes import EarlierStep, StepOrigin
 from .._runtime._determinism_warnings import check_interrupts, check_replay
 from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
@@ -41,7 +41,7 @@ from .._typed import AnyAgent
 from ._scope import Scopes, current_framework
 from ._wait import IN_AGENT, Surroundings
 from ._wait_requests import WaitRequests
-from ._waits import Waits
+from ._wait_scheduler import Waits
 
 T = TypeVar("T")
 

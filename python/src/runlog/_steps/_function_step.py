@@ -19,7 +19,7 @@ from .._errors import RunlogError
 from .._events import result_event, to_text
 from .._records._failures import attempt_fields, error_fields, timeout_fields, unstored_fields
 from .._records._replay_order import ReplayOrder, let_code_run
-from .._records._shared_texts import shared
+from .._records._text_deduplication import shared
 from .._retry import Backoff
 from .._runtime._user_functions import attached, call, detached
 from .._step import Attempt, Step

@@ -16,7 +16,7 @@ from .._events import step_record
 from .._records._replay_order import ReplayOrder
 from .._records._scope_history import scope_of
 from .._runtime._agent_tasks import cancel_again, this_task
-from .._runtime._race_detection import unwatch
+from .._runtime._lost_race_detection import unwatch
 from .._runtime._user_functions import cancel_during
 from ._execution import Execution
 from ._race_inboxes import Listener, Racer, racers_around
@@ -34,7 +34,7 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
     racers = [branch if asyncio.isfuture(branch) else _start(execution, branch) for branch in branches]
     started_here = [racer for racer in racers if racer not in branches]
     for racer in racers:
-        unwatch(racer)  # this race knows its losers, so `_race_detection` need not guess
+        unwatch(racer)  # this race knows its losers, so `_lost_race_detection` need not guess
 
     # If an earlier host has stored the winner, only that branch can win.
     candidates = racers

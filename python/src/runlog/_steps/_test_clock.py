@@ -10,7 +10,7 @@ from collections.abc import Callable
 from .._cluster._nodes import Nodes, milliseconds
 from .._errors import RunlogError
 from .._lease._leases import HeldRun
-from ._waits import Waits
+from ._wait_scheduler import Waits
 
 _WAIT = 20.0  # seconds for which the node keeps the request open
 

@@ -1,7 +1,7 @@
 """The data structures for steps that wait: for a time (sleep), for a message (inbox), or for a child run (call).
 
 A `Wait` describes one such step, and `OpenWaits` indexes the waits of a run. `_wait_polling.py` records in them what
-has happened, and `_waits.py` ends them. All times are milliseconds on the run's clock.
+has happened, and `_wait_scheduler.py` ends them. All times are milliseconds on the run's clock.
 
 An inbox has "lost a race" if the agent has stopped awaiting it. It must then take no message, because nobody would get
 that message.

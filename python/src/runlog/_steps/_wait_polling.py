@@ -1,7 +1,7 @@
 """Polls the cluster for the messages and child runs that a run waits for, while its host keeps the run.
 
-The poller only records what it learns, in `Wait.happened`. `_waits.py` then ends the waits. One long poll (the "open
-request") serves all waits of the run. It is replaced when a new wait begins, or when the client changes its node.
+The poller only records what it learns, in `Wait.happened`. `_wait_scheduler.py` then ends the waits. One long poll (the
+"open request") serves all waits of the run. It is replaced when a new wait begins, or when the client changes its node.
 
 In this file, a call is the step that waits for a child run, and an inbox is the step that waits for a message.
 """

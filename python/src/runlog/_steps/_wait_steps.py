@@ -1,7 +1,7 @@
 """The steps that wait instead of running a function: sleep, inbox, and the call of a child run.
 
-Each stores one `begin` record, waits (see `_waits.py`), and stores its outcome. The host can release the run during
-the wait. The next host then finds the `begin`, and continues the same wait with the same deadline.
+Each stores one `begin` record, waits (see `_wait_scheduler.py`), and stores its outcome. The host can release the run
+during the wait. The next host then finds the `begin`, and continues the same wait with the same deadline.
 
 A message is a run that is queued behind this run in the thread. An inbox step "takes" it: it removes that run from the
 queue, and returns the run's input.
@@ -20,7 +20,7 @@ from .._errors import RunlogError, describe
 from .._events import UNSET, step_record, to_text, without_none
 from .._records._exception_codec import cause_of
 from .._runtime._agent_tasks import cancel_again
-from .._runtime._race_detection import race_of_caller
+from .._runtime._lost_race_detection import race_of_caller
 from .._step import key_of
 from .._typed import ALL_SET_WARNING
 from .._warnings import warn_once

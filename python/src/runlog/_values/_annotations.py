@@ -15,9 +15,9 @@ from contextlib import suppress
 from typing import Any, get_args, get_origin
 
 from .._events import to_text
-from ._paths import Location, Part
+from ._error_paths import Location, Part
 from ._scalars import is_model, scalar_of
-from ._shapes import FACTORIES, member_of, to_json
+from ._typed_json import FACTORIES, member_of, to_json
 
 Arguments = Mapping[Any, Any]
 """What the type variables of a generic class stand for."""

@@ -18,9 +18,9 @@ from .._api_types import JsonObject
 from .._events import to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
-from ._paths import Location, Part, parts_of
+from ._error_paths import Location, Part, parts_of
 from ._scalars import is_model, scalar_of
-from ._shapes import LOST_FACTORY, to_json
+from ._typed_json import LOST_FACTORY, to_json
 
 _ITEMS = (list, tuple, set, frozenset)
 

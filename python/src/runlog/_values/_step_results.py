@@ -1,6 +1,6 @@
 """Encodes the result of a step's function for its record, and decodes it with its Python types.
 
-The record has the value as JSON, and a "shape" with the types that JSON loses (see `_shapes.py`). There are three
+The record has the value as JSON, and a "shape" with the types that JSON loses (see `_typed_json.py`). There are three
 cases:
 
 - A plain JSON value needs no shape.
@@ -22,9 +22,9 @@ from .._api_types import JsonObject
 from .._events import as_text, to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
-from ._paths import with_location
-from ._shapes import Shapes
+from ._error_paths import with_location
 from ._signatures import signature_of
+from ._typed_json import Shapes
 
 _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "

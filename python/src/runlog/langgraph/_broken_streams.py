@@ -14,7 +14,7 @@ from langchain_core.language_models import BaseChatModel
 from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
 from .._breaks import StreamEndedEarly, is_broken_stream
-from ._handler_group import handlers_in
+from ._callback_handler_group import handlers_in
 from ._live_events import LiveEvents
 from ._private_api import extend_model_calls, without_stream
 

@@ -28,6 +28,7 @@ from langgraph.constants import START
 
 from .._runtime._threads import running_loop
 from ._drain import DrainHandler
+from ._event_loop_bridge import wait_for
 from ._live_events import LiveEvents, ReaderUpdate
 from ._private_api import (
     ERROR,
@@ -41,12 +42,11 @@ from ._private_api import (
 from ._record_format import Operation, SerializedValue, StoredValue
 from ._rejected_attachments import RejectedAttachments
 from ._removed_nodes import divergence
+from ._rolled_back_tool_results import insert_taken_back, settle_operations
 from ._runtime_context import RuntimeContexts
-from ._side_effect_notes import insert_taken_back, settle_operations
 from ._state_store import StateStore
 from ._steering import SteeringMessages
-from ._threads import wait_for
-from ._untracked_values import LimitCounters, without_shell
+from ._untracked_middleware_state import LimitCounters, without_shell
 from ._write_order import WriteOrder
 
 

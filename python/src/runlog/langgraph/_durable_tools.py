@@ -1,4 +1,4 @@
-"""Runs each tool call of a ToolNode as a durable step. `_tool_node` has the wrapper that calls `ToolCalls.perform`.
+"""Runs each tool call of a ToolNode as a durable step. `_tool_node_wrapper` has the wrapper that calls `ToolCalls.perform`.
 
 LangGraph saves a node's results only when the whole node has ended. If one of two parallel tool calls raises an
 interrupt, or its host dies, the node runs again and would repeat the finished call. So each call's result is stored at
@@ -47,10 +47,9 @@ from .._runtime._determinism_warnings import check_pause
 from .._runtime._user_functions import detached
 from .._step import Attempt
 from .._steps._scope import Framework, current_framework, escape
+from ._callback_handler_group import handlers_in
 from ._checkpointer import Saver
-from ._direct_writes import Writes, replay, watch_writes, with_writes
 from ._drain import DrainHandler
-from ._handler_group import handlers_in
 from ._human_in_the_loop import edit_of
 from ._interrupt_isolation import interrupt_id, interrupt_of_call
 from ._live_events import LiveEvents, node_namespace
@@ -60,6 +59,7 @@ from ._record_format import Operation
 from ._resume_values import Decisions
 from ._runtime_context import RuntimeContexts
 from ._tool_call_recovery import EarlierCalls
+from ._tool_state_writes import Writes, replay, watch_writes, with_writes
 
 Result = ToolMessage | Command[Any]
 Execute = Callable[[ToolCallRequest], Awaitable[Result]]

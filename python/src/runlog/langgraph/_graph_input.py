@@ -12,7 +12,8 @@ from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMe
 
 from .._api_types import JsonObject
 from .._call_ids import logged_id, provider_id
-from .._conversation import (
+from .._events import as_text, parse_object
+from .._prompt_sanitizing import (
     ATTACHMENT_PLACEHOLDER,
     MISSING_RESULT,
     part_or_placeholder,
@@ -20,7 +21,6 @@ from .._conversation import (
     source_of,
     with_placeholders,
 )
-from .._events import as_text, parse_object
 from ._message_lookup import calls_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}

@@ -8,7 +8,7 @@ import hashlib
 import json
 from collections.abc import Iterable
 
-from ._message_conversion import VisibleMessage
+from ._messages_to_ag_ui import VisibleMessage
 
 
 class HiddenMessages:

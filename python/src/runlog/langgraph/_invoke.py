@@ -22,41 +22,41 @@ from .._api_types import JsonObject
 from .._approval_payload import denies
 from .._call_ids import logged_id
 from .._cluster._run_reads import find_run
-from .._conversation import MISSING_RESULT, without_untrusted
 from .._durations import timeout_of
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, needs_metadata, result_event, with_metadata
 from .._option_names import flag_of, with_checked_options
+from .._prompt_sanitizing import MISSING_RESULT, without_untrusted
 from .._rejected_attachments import read_rejected
 from .._run import Run
 from .._runtime._user_functions import uninterrupted
 from .._warnings import warn_once
 from ._broken_streams import StreamEndCheck
-from ._channels import replaces_by_id, stores_its_value
+from ._callback_handler_group import HandlerGroup
 from ._checkpoint_import import OldChat, covered_by_copy
 from ._checkpointer import Saver
 from ._drain import DrainHandler
 from ._durable_tools import ToolCalls
+from ._finished_tool_writes import keep_writes
 from ._graph_input import from_conversation, is_call, is_from_subagent, missing_results, new_for_graph, without_known
-from ._handler_group import HandlerGroup
 from ._human_in_the_loop import rejection_for
 from ._live_events import LiveEvents
-from ._message_conversion import interrupt_text, progress_event, result_for_caller
-from ._partial_replies import stopped_replies
-from ._pending_writes import keep_writes
+from ._messages_to_ag_ui import interrupt_text, progress_event, result_for_caller
 from ._private_api import INTERRUPT, allowed_classes, streaming_handler
 from ._rejected_attachments import RejectedAttachments
 from ._reopened_interrupts import ReopenedInterrupts
+from ._replies_outside_state import UnsavedReplies
 from ._resume_values import Decisions
 from ._runtime_context import RuntimeContexts
 from ._stale_decisions import check_decisions
 from ._state_store import StateStore
 from ._steering import SteeringMessages
-from ._subagents import Graph, Subgraphs, graphs_down_to, is_from_worker, without_workers
+from ._stopped_reply_recovery import stopped_replies
+from ._subgraph_visibility import Graph, Subgraphs, graphs_down_to, is_from_worker, without_workers
 from ._token_usage import UsageRecorder
 from ._tool_call_recovery import EarlierCalls
-from ._tool_node import check_durable, check_names
-from ._unsaved_replies import UnsavedReplies
-from ._untracked_values import LimitCounters
+from ._tool_node_wrapper import check_durable, check_names
+from ._untracked_middleware_state import LimitCounters
+from ._whole_channel_values import replaces_by_id, stores_its_value
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:

@@ -28,12 +28,12 @@ from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._graph_input import is_call
 from ._hidden_messages import HiddenMessages
-from ._message_conversion import VisibleMessage, ensure_call_ids, text_of, visible_form
 from ._message_corrections import Correction
 from ._message_diff import Changes, MessagesByChannel, MessageTracker, WrittenMessage
+from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, text_of, visible_form
 from ._private_api import ERROR, INTERRUPT
-from ._subagents import WORKER_METADATA, Subgraphs, node_names
-from ._unsaved_replies import UnsavedReplies
+from ._replies_outside_state import UnsavedReplies
+from ._subgraph_visibility import WORKER_METADATA, Subgraphs, node_names
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
 

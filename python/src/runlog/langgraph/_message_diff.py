@@ -23,9 +23,9 @@ from .._api_types import JsonObject
 from .._call_ids import logged_id
 from ._hidden_messages import HiddenMessages
 from ._human_in_the_loop import EDITS
-from ._message_conversion import VisibleMessage, text_of, visible_form
 from ._message_corrections import Correction
-from ._subagents import Subgraphs
+from ._messages_to_ag_ui import VisibleMessage, text_of, visible_form
+from ._subgraph_visibility import Subgraphs
 
 Key = str | int
 """The id of a message. For a dictionary or tuple without an id, it is Python's `id()` of that object."""

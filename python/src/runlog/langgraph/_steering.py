@@ -10,7 +10,7 @@ from langchain_core.messages import BaseMessage
 from langgraph.checkpoint.base import Checkpoint
 
 from .._api_types import JsonObject
-from .._conversation import new_messages
+from .._prompt_sanitizing import new_messages
 from .._step import current_step
 from .._steps._wait_steps import take_inbox
 from ._graph_input import human_message

@@ -22,7 +22,7 @@ from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape
 from ._state_lineage import GRAPH_STEP
 from ._state_store import StateStore
-from ._subagents import node_names
+from ._subgraph_visibility import node_names
 
 # The prefix of the step names of all model calls. A model call inside a tool does not get the tool's prefix, because
 # the server would then treat the call as a step that has built on the tool's failure.

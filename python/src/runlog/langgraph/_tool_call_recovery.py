@@ -14,11 +14,11 @@ from .._call_ids import logged_id
 from ._checkpointer import Saver
 from ._graph_input import has_result
 from ._live_events import LiveEvents
-from ._message_conversion import text_of
 from ._message_lookup import field_of, messages_in, results_in
+from ._messages_to_ag_ui import text_of
 from ._resume_values import forbids_effect
+from ._rolled_back_tool_results import overwrite, result_of
 from ._runtime_context import RuntimeContexts
-from ._side_effect_notes import overwrite, result_of
 from ._unfinished_tool_calls import StartedCall
 
 

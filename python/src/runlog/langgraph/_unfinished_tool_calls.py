@@ -16,7 +16,7 @@ from urllib.parse import unquote
 from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._records._scope_history import name_of, scope_of
-from .._records._unfinished_steps import EarlierStep
+from .._records._steps_of_earlier_resumes import EarlierStep
 from ._interrupt_isolation import interrupt_id
 from ._message_lookup import calls_in, field_of, messages_in
 from ._private_api import ERROR

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 
 from .._api_types import JsonObject
 from .._events import to_text
-from ._built_in_tools import is_built_in_block
+from ._built_in_tools_and_citations import is_built_in_block
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._signed_thinking import digest_of, setup_of
-from ._stream_frames import DeltaPatterns
+from ._stream_compaction import DeltaPatterns
 from ._wire import (
     BrokenStream,
     Call,

@@ -6,7 +6,7 @@ it has ended. Each retrieval is a step. The first one that finds the end puts th
 
 from .._api_types import JsonObject
 from .._steps._execution import Execution
-from ._request import BackgroundResponse
+from ._request_recognition import BackgroundResponse
 from ._step_names import earlier_replies
 
 

@@ -13,12 +13,12 @@ from .._errors import RunlogError
 from .._events import as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
-from ._built_in_tools import Extra, extras_of
+from ._built_in_tools_and_citations import Extra, extras_of
+from ._calls_of_earlier_runs import EarlierCalls
 from ._live_events import LiveEvents
-from ._pending_tool_calls import EarlierCalls
 from ._reply_record import calls_in, wire_of
-from ._request import ModelRequest
-from ._scopes import Scopes
+from ._request_recognition import ModelRequest
+from ._scope_state import Scopes
 from ._step_names import earlier_replies
 from ._wire import objects_in
 

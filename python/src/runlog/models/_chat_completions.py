@@ -9,7 +9,7 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import as_text, object_in, parse_object, to_text
-from ._stream_frames import DeltaPatterns
+from ._stream_compaction import DeltaPatterns
 from ._wire import (
     Call,
     Input,

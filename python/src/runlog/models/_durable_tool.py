@@ -20,7 +20,7 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
-from ._pending_tool_calls import EarlierCalls
+from ._calls_of_earlier_runs import EarlierCalls
 from ._tool_call_matching import CALL_ID, ToolUse, durable_names, match_call
 from ._wire import without
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._errors import STEP_TIMEOUT, StepFailed, describe
-from ._request import ModelRequest
+from ._request_recognition import ModelRequest
 
 _REFUSED = "model_refused"
 _MAX_BODY = 8000  # characters. In UTF-8, they fit into the `message` of a record's cause

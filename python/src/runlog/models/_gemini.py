@@ -12,8 +12,8 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import to_text
-from ._built_in_tools import is_built_in_part
-from ._stream_frames import DeltaPatterns
+from ._built_in_tools_and_citations import is_built_in_part
+from ._stream_compaction import DeltaPatterns
 from ._wire import (
     Call,
     Input,

@@ -13,7 +13,7 @@ from .._cluster._prompt import read_prompt
 from .._rejected_attachments import files_in, read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
-from ._pending_tool_calls import EarlierCalls
+from ._calls_of_earlier_runs import EarlierCalls
 from ._signed_thinking import EarlierThinking, is_as_signed, without_thinking
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]

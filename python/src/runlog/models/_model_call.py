@@ -30,17 +30,17 @@ from ._anthropic import Anthropic
 from ._background_responses import BackgroundResponses
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE, run_of_caller
+from ._calls_of_earlier_runs import EarlierCall, EarlierCalls
 from ._failures import SdkResponse
 from ._live_events import LiveEvents
-from ._pending_tool_calls import EarlierCall, EarlierCalls
 from ._reply_record import ResponseReader, StoredReply, calls_in, response_of
-from ._request import BackgroundResponse, ModelRequest
-from ._result_pairing import ResultPairing, position_of
-from ._scopes import ExpectedCall, Scopes
+from ._request_recognition import BackgroundResponse, ModelRequest
+from ._scope_state import ExpectedCall, Scopes
 from ._signed_thinking import EarlierThinking, setup_of
 from ._tool_call_matching import let_equal_calls_begin
-from ._tool_results import results_in
-from ._unused_transport import TransportUse
+from ._tool_result_pairing import ResultPairing, position_of
+from ._tool_results_in_requests import results_in
+from ._unused_transport_warning import TransportUse
 from ._wire import Call, objects_in
 
 _REJECTION_DELAY = 0.02  # seconds before `run_ended`. A loop that catches it must not block the host

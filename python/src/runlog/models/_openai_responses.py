@@ -9,8 +9,8 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._events import as_text, to_text
-from ._built_in_tools import is_built_in_item
-from ._stream_frames import DeltaPatterns
+from ._built_in_tools_and_citations import is_built_in_item
+from ._stream_compaction import DeltaPatterns
 from ._wire import (
     Call,
     Input,

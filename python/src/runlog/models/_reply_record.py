@@ -17,9 +17,9 @@ from .._errors import describe
 from ._background_responses import is_unfinished
 from ._failures import SdkResponse, no_reply_error, reported_error, request_ids_in, status_error
 from ._live_events import LiveEvents
-from ._request import ModelRequest
+from ._request_recognition import ModelRequest
 from ._sse import EventParser, ServerSentEvent
-from ._stream_frames import SentFrames, packed, unpacked
+from ._stream_compaction import SentFrames, packed, unpacked
 from ._wire import BrokenStream, Call, WireFormat, objects_in, sum_of
 
 _MAX_ERROR_BYTES = 1 << 20

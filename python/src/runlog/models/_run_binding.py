@@ -25,7 +25,7 @@ from .._step import Step, current_attempt
 from .._steps._scope import current_framework
 from ._http_clients import HttpClients
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
-from ._unused_transport import TransportUse
+from ._unused_transport_warning import TransportUse
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 

@@ -18,11 +18,11 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
+from .._records._dropped_model_calls import Replies, is_model_call
 from .._records._journal import Journal
-from .._records._model_calls import Replies, is_model_call
 from .._records._scope_history import entries_of
 from .._warnings import warn_once
-from ._request import Digests
+from ._request_recognition import Digests
 
 MAX_SIBLING_WAIT = 1.0
 """How many seconds a changed request waits for parallel requests, which may fit a recorded step better."""

@@ -23,11 +23,11 @@ from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from .._steps._scope import current_framework, escape
-from .._values._shapes import to_json
+from .._values._typed_json import to_json
 from .._warnings import warn_once
-from ._pending_tool_calls import EarlierCall, EarlierCalls
-from ._request import digest
-from ._scopes import ExpectedCall, Scopes
+from ._calls_of_earlier_runs import EarlierCall, EarlierCalls
+from ._request_recognition import digest
+from ._scope_state import ExpectedCall, Scopes
 from ._wire import Call, key_of
 
 HEAD_START = 3.0

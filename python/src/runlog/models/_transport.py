@@ -30,7 +30,14 @@ from ._calling_run import wait_for
 from ._failures import ModelError, SdkResponse, no_reply_error, response_for_error
 from ._http_clients import HttpClients
 from ._model_call import Exchange, Settings, respond, run_for_request
-from ._request import ModelRequest, is_unsupported_bedrock_call, may_call_model, model_request, retrieval, retrieved_id
+from ._request_recognition import (
+    ModelRequest,
+    is_unsupported_bedrock_call,
+    may_call_model,
+    model_request,
+    retrieval,
+    retrieved_id,
+)
 from ._signed_thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}

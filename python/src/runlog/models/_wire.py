@@ -13,7 +13,7 @@ from typing import Any, ClassVar, NamedTuple
 
 from .._api_types import JsonObject
 from ._live_events import LiveEvents
-from ._stream_frames import DeltaPatterns
+from ._stream_compaction import DeltaPatterns
 
 
 class Call(NamedTuple):

@@ -29,10 +29,10 @@ from .._step import Step
 from .._steps._function_step import perform
 from ._agent_discovery import team_of
 from ._approved_calls import check_edit, check_performed, check_reviewed, is_due, result_of
-from ._paused_turns import APPROVALS_STEP, PausedTurn, PausedTurns
+from ._paused_state_lookup import APPROVALS_STEP, PausedTurn, PausedTurns
 from ._private_api import set_first_agent
 from ._reply_layout import METADATA
-from ._run_state import directory_of, dump_state, load_state, paused_tools
+from ._run_state_codec import directory_of, dump_state, load_state, paused_tools
 from ._steering import SteeringMessages
 
 

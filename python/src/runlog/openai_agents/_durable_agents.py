@@ -18,8 +18,8 @@ from ._durable_model import ModelProxy
 from ._durable_tools import durable_tool
 from ._guardrails import durable_guardrails
 from ._handoffs import durable_handoff
+from ._invoke_state import Invocation
 from ._private_api import PUBLIC_AGENT, current_agent, replace_current_agent, replace_open_calls
-from ._runner_call import Invocation
 from ._unsupported_features import check_agent
 
 T = TypeVar("T")

@@ -23,11 +23,11 @@ from .._runtime._user_functions import in_loop
 from .._step import Step, current_attempt, current_step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
-from ._live_events import LiveEvents
-from ._model_reply import ReplyEvents, ensure_call_ids, response_of
+from ._delayed_events import LiveEvents
+from ._invoke_state import Invocation, for_the_sdk
 from ._model_stream import ModelStream, name_of_model, usage_of_model
 from ._reply_layout import order_of_results
-from ._runner_call import Invocation, for_the_sdk
+from ._reply_recorder import ReplyEvents, ensure_call_ids, response_of
 
 CallModel = Callable[[ModelStream], Coroutine[Any, Any, JsonObject]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""

@@ -23,12 +23,12 @@ from agents.tool_context import ToolContext
 from .._api_types import JsonObject
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
 from .._events import INTERRUPTED, TIMED_OUT
-from .._runtime._process_exit import contained
+from .._runtime._exit_guard import contained
 from .._runtime._user_functions import awaited
 from .._step import Attempt
 from .._steps._scope import escape
 from ._guardrails import durable_guardrails
-from ._model_reply import tokens_of, usage_of
+from ._invoke_state import Invocation
 from ._private_api import (
     agent_of_tool,
     custom_data,
@@ -41,9 +41,9 @@ from ._private_api import (
     validation_changes,
 )
 from ._reply_layout import METADATA
-from ._run_state import Paused, dump_state, load_state
-from ._runner_call import Invocation
-from ._tool_outputs import HELD, decoded, encoded, for_the_model, parts_of, storable
+from ._reply_recorder import tokens_of, usage_of
+from ._run_state_codec import Paused, dump_state, load_state
+from ._tool_output_codec import HELD, decoded, encoded, for_the_model, parts_of, storable
 
 _Outcome = JsonObject
 """What a tool call has produced. All fields but `output` are optional.

@@ -19,8 +19,8 @@ from .._api_types import JsonObject
 from .._runtime._user_functions import awaited, in_loop
 from .._step import Attempt
 from .._steps._scope import escape
-from ._runner_call import Invocation
-from ._tool_outputs import decoded, encoded
+from ._invoke_state import Invocation
+from ._tool_output_codec import decoded, encoded
 
 
 def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:

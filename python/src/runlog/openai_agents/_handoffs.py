@@ -16,10 +16,10 @@ from .._runtime._user_functions import awaited
 from .._step import Attempt
 from .._steps._scope import escape
 from ._agent_discovery import targets_of
-from ._live_events import LiveEvents
+from ._delayed_events import LiveEvents
+from ._invoke_state import Invocation
 from ._private_api import agent_of_handoff, set_agent_of_handoff
 from ._reply_layout import METADATA
-from ._runner_call import Invocation
 
 
 class _Declined(Exception):

@@ -13,13 +13,13 @@ from typing import Any
 from .._api_types import JsonObject
 from .._call_ids import find_call, provider_id, without_suffix
 from .._cluster._history import read_branch
-from .._conversation import MISSING_RESULT, readable_messages, source_of
 from .._events import has_summary
+from .._prompt_sanitizing import MISSING_RESULT, readable_messages, source_of
 from .._steps._execution import Execution
-from ._model_reply import as_input
 from ._private_api import FAKE_RESPONSES_ID
 from ._reply_layout import in_order, items_of, layout_in, own_metadata
-from ._tool_outputs import for_the_model
+from ._reply_recorder import as_input
+from ._tool_output_codec import for_the_model
 
 
 def last_handoff(messages: list[JsonObject]) -> str | None:

@@ -15,11 +15,11 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
-from .._context._across_runs import LastingContexts
-from .._conversation import ATTACHMENT_PLACEHOLDER, without_untrusted
+from .._context._restore_across_runs import LastingContexts
 from .._durations import timeout_of
 from .._events import needs_metadata
 from .._option_names import check_names, flag_of
+from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, without_untrusted
 from .._rejected_attachments import attachments_of
 from .._run import Run
 from .._runtime._user_functions import awaited, uninterrupted
@@ -27,16 +27,16 @@ from .._step import current_step
 from .._steps._execution import Execution
 from ._agent_discovery import team_of
 from ._approvals import Approvals
+from ._delayed_events import LiveEvents
 from ._durable_agents import DurableCopies, config_of, original_of
 from ._durable_model import DurableModel
 from ._history import after_call, input_items, last_handoff, read_last_handoff, with_numbered_calls
-from ._live_events import LiveEvents
+from ._invoke_state import Caller, Invocation, current_caller
 from ._model_stream import name_of_model
 from ._nested_agents import watch_runner
 from ._private_api import current_agent
 from ._rejected_attachments import rejected_in
 from ._reply_layout import stored_items
-from ._runner_call import Caller, Invocation, current_caller
 from ._steering import SteeringMessages
 from ._unsupported_features import check_run, checked_names
 

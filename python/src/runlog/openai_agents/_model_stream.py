@@ -12,8 +12,8 @@ from agents.items import TResponseOutputItem
 
 from .._api_types import JsonObject
 from .._breaks import is_broken_stream
-from ._model_reply import reply_value, tokens_of, turn_of
 from ._private_api import chunk_reader, turn_decision
+from ._reply_recorder import reply_value, tokens_of, turn_of
 
 # Errors inside a stream that are worth a retry. Without a stream, the provider's client would retry them itself.
 _TRANSIENT_CODES = ("server_error", "rate_limit_exceeded")

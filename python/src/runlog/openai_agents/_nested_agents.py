@@ -23,11 +23,11 @@ from .._steps._scope import escape
 from .._warnings import warn_once
 from ._durable_agents import DurableCopies, config_of, original_of
 from ._durable_model import CallModel, ModelArguments, ModelProxy, model_step
-from ._model_reply import last_events, response_of
+from ._invoke_state import Invocation, current_caller
 from ._model_stream import ModelStream
+from ._nested_agent_session import DurableSession
 from ._private_api import AgentRunner, first_agent, sdk_runs, set_first_agent, set_last_agent
-from ._runner_call import Invocation, current_caller
-from ._session import DurableSession
+from ._reply_recorder import last_events, response_of
 from ._unsupported_features import check_inner_run
 
 _PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is escaped

@@ -18,9 +18,9 @@ from typing import Any
 from .._api_types import JsonObject
 from .._call_ids import provider_id
 from .._cluster._run_reads import read_events, read_step_records
-from .._earlier_records import cache_of
+from .._earlier_run_records import cache_of
 from .._events import to_bytes
-from .._records._unfinished_steps import with_content
+from .._records._steps_of_earlier_resumes import with_content
 from .._steps._execution import Execution
 
 METADATA = "openai-agents"

@@ -9,11 +9,11 @@ from typing import Any
 from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
 
 from .._api_types import JsonObject
-from .._conversation import MISSING_RESULT, new_messages
+from .._prompt_sanitizing import MISSING_RESULT, new_messages
 from .._steps._wait_steps import take_inbox
 from ._guardrails import durable_guardrails
 from ._history import input_items, result_items
-from ._runner_call import Invocation
+from ._invoke_state import Invocation
 
 
 class SteeringMessages:

@@ -25,8 +25,8 @@ from pydantic_core import to_jsonable_python
 
 from .._warnings import warn_once
 from ._agent_discovery import reachable, team_of
+from ._invoke_state import Caller, Invocation
 from ._private_api import may_need_approval
-from ._runner_call import Caller, Invocation
 
 _HOSTED_TOOLS = (CodeInterpreterTool, FileSearchTool, ImageGenerationTool, WebSearchTool)  # part of a model call
 _OTHER_HISTORIES = ("session", "conversation_id", "previous_response_id", "auto_previous_response_id")

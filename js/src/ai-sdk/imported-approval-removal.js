@@ -1,0 +1,47 @@
+// When an app moves an existing chat to runlog, the imported messages can end with an approval request that no run has
+// raised. The log has no interrupt for it, so a frontend could have forged the tool call. If the user approves such a
+// call, it does not run. It is removed from the conversation, and the model can make it again.
+import { earlierChunks } from "./to-ui-chunks.js";
+import { withReplyId, sameCall } from "./to-ui-messages.js";
+
+/**
+ * Removes the approved calls without an interrupt from the last reply. It returns the new conversation (`messages`),
+ * the reply's remaining `parts`, and the chunks that make the same change in the frontend (`first`). If there are no
+ * such calls, it returns undefined.
+ * @param {any[]} messages that end with the reply
+ * @param {any} replyMessage as the frontend has it
+ * @param {import("../types.js").Thread} thread
+ */
+export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
+  const last = messages.at(-1);
+  const userMessage = messages.at(-2);
+  if (last?.id !== replyMessage.id || !userMessage) return undefined;
+  const hasInterrupt = (/** @type {any} */ { approval }) =>
+    interrupts.some(({ interruptId }) => interruptId === approval?.id);
+  const isOld = (/** @type {any} */ part) => {
+    // An import denies open calls, so the state of such a call can also be `output-denied`.
+    const frontendPart =
+      ["approval-responded", "output-denied"].includes(part.state) && sameCall(replyMessage.parts, part);
+    return (
+      frontendPart?.state === "approval-responded" &&
+      frontendPart.approval?.approved === true &&
+      !hasInterrupt(frontendPart) &&
+      !hasInterrupt(part)
+    );
+  };
+  const start = last.parts.findLastIndex((/** @type {any} */ { type }) => type === "step-start") + 1;
+  const others = last.parts.slice(start).filter((/** @type {any} */ part) => !isOld(part));
+  if (start + others.length === last.parts.length) return undefined;
+  // A prompt must not end with the model's text. So if no tool call remains, the whole last model call is removed.
+  const kept = others.some((/** @type {any} */ { toolCallId }) => toolCallId) ? others : [];
+  const parts = [...last.parts.slice(0, start), ...kept];
+  // If the reply is now empty, it is dropped, and the user message stores its id for the new reply.
+  const end = parts.some(({ type }) => type !== "step-start")
+    ? [userMessage, { ...last, parts }]
+    : [withReplyId(userMessage, last.id)];
+  return {
+    messages: [...messages.slice(0, -2), ...end],
+    parts,
+    first: [{ type: "reset-step" }, ...earlierChunks(kept)],
+  };
+}

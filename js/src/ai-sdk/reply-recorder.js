@@ -1,0 +1,249 @@
+// Records the reply of one model call of the AI SDK. Readers of the run get it as events. A later host gets it from the
+// step record, as the stream parts that the provider has sent.
+//
+// AG-UI has no fields for some details of the SDK's parts, such as their order and provider metadata. Events carry
+// those in a "mark", which is `metadata["ai-sdk"]` (event-metadata.js).
+import { callEvents, resultEvent } from "../events.js";
+import { withTexts } from "../records/text-deduplication.js";
+import { toBase64 } from "../value-codec.js";
+import { marked, outputMetadata } from "./event-metadata.js";
+/** @import { Attempt, Json, Kind } from "../types.js" */
+/** @import { Mark } from "./event-metadata.js" */
+
+/**
+ * @typedef {Object} Recorded the value of the step of a model call
+ * @property {any[]} parts the stream parts, with joined deltas. A file or a tool result can be large, so it is not
+ *   stored twice. Its part has only the format ("text", "json", "url" or "data") instead of the content, and in `event`
+ *   the index of the step's event that has the content
+ * @property {Record<string, { parentMessageId: string, metadata: any }>} calls each tool call's message and mark, by id
+ */
+
+/** Turns the parts of one model call into events, and into the value of its step. */
+export class ReplyRecorder {
+  #attempt;
+  #tools;
+  #takenIds;
+  /** @type {any[]} */
+  #parts = [];
+  /** @type {Map<string, Recorded["calls"][string]>} */
+  #calls = new Map();
+  /**
+   * Maps the id that the model has given a tool call to its unique id in the log. The newest call wins.
+   * @type {Map<string, string>}
+   */
+  #callIds = new Map();
+  /**
+   * Texts and reasoning, by kind and id.
+   * @type {Map<string, { messageId: string, mark: Mark }>}
+   */
+  #textsById = new Map();
+  /** The position of the next part in the reply. */
+  #nextIndex = 0;
+  /** The message that the next call belongs to. */
+  #parentMessageId;
+
+  /**
+   * @param {Attempt} attempt
+   * @param {Json | undefined} tools
+   * @param {Set<string>} takenIds
+   */
+  constructor(attempt, tools, takenIds) {
+    this.#takenIds = takenIds;
+    this.#tools = tools;
+    this.#attempt = attempt;
+    this.#parentMessageId = attempt.id;
+  }
+
+  /**
+   * Records the next part. It returns the part that the SDK must get for it.
+   * @param {any} part
+   */
+  add(part) {
+    switch (part.type) {
+      case "text-start":
+      case "text-delta":
+      case "text-end":
+        return this.#addText("TEXT", part);
+      case "reasoning-start":
+      case "reasoning-delta":
+      case "reasoning-end":
+        return this.#addText("REASONING", part);
+      case "tool-call":
+        return this.#record(this.#addCall(part));
+      case "tool-result":
+        return this.#addResult({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId });
+      case "source":
+      case "custom":
+      case "file":
+      case "reasoning-file":
+        return this.#addActivity(part);
+      case "tool-input-start":
+      case "tool-input-delta":
+      case "tool-input-end":
+      case "raw":
+      case "ping":
+        return part;
+      default:
+        return this.#record(part);
+    }
+  }
+
+  /**
+   * Returns the value of the step. It throws if the stream has broken off.
+   * @param {string} provider
+   * @returns {Recorded}
+   */
+  end(provider) {
+    const finish = this.#parts.findLast(({ type }) => type === "finish");
+    if (!finish || isCutOff(finish, provider)) throw new Error("the reply of the model ended before it was complete");
+    return { parts: this.#parts, calls: Object.fromEntries(this.#calls) };
+  }
+
+  /** @param {any} part */
+  #record(part) {
+    this.#parts.push({ ...part });
+    return part;
+  }
+
+  /** @param {Mark} [more] */
+  #nextMark(more) {
+    return { step: this.#attempt.id, index: this.#nextIndex++, ...more };
+  }
+
+  /**
+   * Streams a piece of a text or of reasoning to the log, and joins consecutive deltas in the record.
+   * @param {Kind} kind
+   * @param {any} part
+   */
+  #addText(kind, part) {
+    const { type, id, delta = "", providerMetadata, citations } = part;
+    let block = this.#textsById.get(`${kind} ${id}`);
+    if (!block || type.endsWith("-start")) {
+      block = { messageId: `${this.#attempt.id}-${this.#nextIndex}`, mark: this.#nextMark() };
+      this.#textsById.set(`${kind} ${id}`, block);
+    }
+    const { messageId, mark } = block;
+    if (delta !== "" || providerMetadata) {
+      // reasoning can consist of its signature only
+      this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
+      if (kind === "TEXT") this.#parentMessageId = messageId;
+    }
+    if (providerMetadata || citations) {
+      Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
+      this.#attempt.endWith(messageId, marked(mark));
+    }
+    const last = this.#parts.at(-1);
+    const continuesLast = type.endsWith("-delta") && last?.type === type && last.id === id;
+    if (!continuesLast) return this.#record(part);
+    Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
+    return part;
+  }
+
+  /**
+   * Records a tool call. Some providers give several open calls the same id, or none. The log and the steps need unique
+   * ids, so such a call gets a numbered one.
+   * @param {any} part
+   */
+  #addCall(part) {
+    const { toolName, input, providerMetadata, providerExecuted } = part;
+    const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
+    // The SDK also counts a call of an unknown tool as dynamic.
+    const isUnknownTool = !providerExecuted && !this.#tools?.[toolName];
+    const dynamic = part.dynamic || type === "dynamic" || isUnknownTool || undefined;
+    const baseId = part.toolCallId || "call";
+    let toolCallId = baseId;
+    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${baseId}-${n}`;
+    this.#callIds.set(part.toolCallId, toolCallId);
+    const location = {
+      parentMessageId: this.#parentMessageId,
+      metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
+    };
+    this.#calls.set(toolCallId, location);
+    this.#attempt.emit(...callEvents({ ...location, toolCallId, toolCallName: toolName, args: input.trim() && input }));
+    return { ...part, toolCallId };
+  }
+
+  /**
+   * Records the result of a tool that the provider has run.
+   * @param {any} part
+   */
+  #addResult(part) {
+    const { toolCallId, result, isError, preliminary, providerMetadata } = part;
+    if (preliminary) return part;
+    const metadata = {
+      ...(isError && { failed: true }),
+      ...outputMetadata(result),
+      ...marked(this.#nextMark({ providerMetadata })),
+    };
+    this.#record({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
+    this.#attempt.emit(resultEvent(toolCallId, result, metadata));
+    return part;
+  }
+
+  /**
+   * A part that AG-UI has no event for becomes an activity. Its content is the part of the UI message.
+   * @param {any} part
+   */
+  #addActivity(part) {
+    const { sourceType, id, data, ...content } = part;
+    if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
+    if (data) content.url = urlOf(part);
+    this.#record(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
+    const messageId = `${this.#attempt.id}-${this.#nextIndex}`;
+    this.#attempt.emit({
+      type: "ACTIVITY_SNAPSHOT",
+      messageId,
+      activityType: content.type,
+      content,
+      metadata: marked(this.#nextMark()),
+    });
+    return part;
+  }
+}
+
+/**
+ * Reports whether a stream has broken off. The provider's package then still sends a `finish` part, and packages for
+ * earlier versions of the SDK leave out its finish reason. But some servers never give a reason. So a stream without
+ * one counts as complete if it has token counts, except for Google, which sends those in each chunk.
+ * @param {any} finish
+ * @param {string} provider
+ */
+function isCutOff({ finishReason, usage }, provider) {
+  const { unified = finishReason, raw } = finishReason ?? {};
+  if (unified === "interrupted") return true;
+  const hasNoReason = unified === "unknown" || (finishReason?.unified === "other" && !raw);
+  const outputTokens = usage?.outputTokens; // an object with `total`, or a plain number in older packages
+  const hasOutputTokens = outputTokens?.total ?? outputTokens > 0;
+  return hasNoReason && (provider.startsWith("google") || !hasOutputTokens);
+}
+
+/**
+ * Returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
+ * @param {any} file
+ */
+function urlOf({ mediaType, data }) {
+  if (data.url) return String(data.url);
+  const bytes = data.data ?? data;
+  return `data:${mediaType};base64,${typeof bytes === "string" ? bytes : toBase64(bytes)}`;
+}
+
+/**
+ * Restores the parts of a stored record to what the model has sent. Large contents come from the step's events.
+ * @param {Recorded} stored
+ * @param {any[]} events what the step has emitted
+ * @returns {Recorded}
+ */
+export function recall(stored, events) {
+  /** @type {Recorded} */
+  const recorded = withTexts(stored, events);
+  const parts = recorded.parts?.map(({ event: index, ...part }) => {
+    if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
+    if (index === undefined) return part;
+    const { content } = events[index];
+    if (part.type === "tool-result") return { ...part, result: part.result === "text" ? content : JSON.parse(content) };
+    if (part.data === "url") return { ...part, data: { type: "url", url: new URL(content.url) } };
+    const base64 = content.url.slice(content.url.lastIndexOf(",") + 1);
+    return { ...part, data: part.data === "data" ? { type: "data", data: base64 } : base64 };
+  });
+  return { ...recorded, parts };
+}

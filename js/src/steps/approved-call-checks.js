@@ -1,0 +1,203 @@
+// A run that resumes an interrupt can approve tool calls. It must then execute each of them exactly as the approver saw
+// it. But a framework may skip such a call, and a program may change its arguments.
+//
+// The adapters use this file to find the approved calls, and to check both. A violation fails the run, and the
+// interrupt reopens. An approval is *outdated* if its call cannot run any more.
+import { callIn, resolutionOf } from "../cluster/interrupt-call-lookup.js";
+import { hasTrustedEdits } from "../cluster/trusted-edits-check.js";
+import { readThread } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
+import { approves, outdatedApproval, denies } from "../conversation/interrupt-options.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { canonicalJson, tryParseJson } from "../json.js";
+import { warnOnce } from "../warnings.js";
+/** @import { History, HeldRun, Json, Nodes } from "../types.js" */
+
+/**
+ * @typedef {Object} ApprovedCall a call that the run has approved, and whose tool has no result yet
+ * @property {string} id in the conversation
+ * @property {string} name
+ * @property {string} arguments as the approver saw them
+ * @property {Array<{ name: string, arguments: string }>} logged the tool calls with this id in the conversation
+ * @property {Json} interrupt
+ * @property {unknown} [editedArgs]
+ * @property {boolean} isClosed whether the conversation lacks the call, or has a denial as its result
+ */
+
+/**
+ * Returns the value of a call's arguments, or their text if that is not JSON.
+ * @param {string} args
+ */
+export const inputIn = (args) => tryParseJson(args || "{}") ?? args;
+
+/**
+ * Tracks the approved calls that a run must execute. An agent can have several loops, so a skipped call shows only at
+ * the end of the agent.
+ */
+export class ApprovedCalls {
+  #nodes;
+  #heldRun;
+  #halt;
+  /**
+   * The calls that the run must execute, by id.
+   * @type {Map<string, ApprovedCall>}
+   */
+  #expected = new Map();
+  /**
+   * The ids of the calls that have a step, or that are left to the browser or to the host's own code.
+   * @type {Set<string>}
+   */
+  settled = new Set();
+
+  /**
+   * @param {Nodes} nodes
+   * @param {HeldRun} heldRun
+   * @param {AbortController} halt aborting it fails the run
+   */
+  constructor(nodes, heldRun, halt) {
+    this.#nodes = nodes;
+    this.#heldRun = heldRun;
+    this.#halt = halt;
+  }
+
+  /**
+   * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
+   * @param {History} history
+   * @param {Parameters<typeof resolutionOf>[1]} run
+   * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework says which
+   *   interrupts are approval requests, and which decisions approve
+   * @returns {Promise<ApprovedCall[]>}
+   */
+  async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
+    const approvalMissingFrom = (/** @type {Json[]} */ entries) =>
+      run.resume.find(
+        ({ interruptId, status, payload }) =>
+          status === "resolved" && isYes(payload) && !entries.some((entry) => entry.interruptId === interruptId),
+      );
+    if (approvalMissingFrom(interrupts)) {
+      // The history has only the branch of the run. The interrupt can be in another branch of the thread.
+      const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#requestOptions);
+      const outdated = approvalMissingFrom(thread.interrupts);
+      if (outdated) throw this.#fail(outdatedApproval(outdated.interruptId));
+    }
+
+    /** @type {ApprovedCall[]} */
+    const approved = [];
+    for (const entry of interrupts) {
+      const { interrupt, toolCall } = entry;
+      const { payload } = resolutionOf(entry, run) ?? {};
+      if (!toolCall || !isRequest(interrupt) || denies(payload)) continue;
+
+      const call = callIn(messages, interrupt.toolCallId);
+      const id = call?.id ?? interrupt.toolCallId;
+      const result = messages.findLast(({ toolCallId }) => toolCallId === id);
+      const hasRun = result && !result.metadata?.denied;
+      if (hasRun) continue;
+
+      if (!isYes(payload)) {
+        warnOnce(
+          'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
+        );
+        continue;
+      }
+      const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
+      const logged = allCalls.filter((other) => other.id === id).map((other) => other.function);
+      const isClosed = !call || result !== undefined;
+      approved.push({ ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed });
+    }
+    return approved;
+  }
+
+  /**
+   * Records that the run must execute a call before it completes.
+   * @param {ApprovedCall} call
+   */
+  expect(call) {
+    this.#expected.set(call.id, call);
+  }
+
+  /**
+   * Calls `run.history()` for an adapter. If an approval is outdated, it fails the run even if the agent catches the
+   * error. Only a loop that the user has written may catch that error and continue.
+   * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
+   */
+  historyOf(run) {
+    return run
+      .history(this)
+      .catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
+  }
+
+  /**
+   * Fails the run for a call that cannot run any more, and returns the error.
+   * @param {ApprovedCall} call
+   */
+  reject({ interrupt }) {
+    return this.#fail(outdatedApproval(interrupt.id));
+  }
+
+  /** Reports whether the edited arguments in the run's decisions come from a credential with `write` itself. */
+  hasTrustedEdits() {
+    return hasTrustedEdits(this.#nodes, this.#heldRun);
+  }
+
+  /**
+   * Fails the run because the arguments of a call were changed in a way that is not supported, and returns the error.
+   * @param {string} message
+   */
+  rejectEdit(message) {
+    return this.#fail(new RunlogError("edit_not_supported", message));
+  }
+
+  /**
+   * Throws unless the messages that the program has passed have a call as the approver saw it, or as the conversation
+   * has it. If they differ, the program may have lowered an amount, or a frontend may have raised it. So neither
+   * version runs.
+   * @param {ApprovedCall} call
+   * @param {{ name: string, input: unknown }} given the call in the program's messages
+   * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
+   */
+  checkGiven(call, { name, input }, forms) {
+    const versions = [call, ...call.logged];
+    const allowedInputs = [...versions.map((version) => inputIn(version.arguments)), ...forms];
+    const hasSameName = versions.some((version) => version.name === name);
+    const equalsInput = (/** @type {unknown} */ allowed) =>
+      allowed !== undefined && canonicalJson(allowed) === canonicalJson(input);
+    if (hasSameName && allowedInputs.some(equalsInput)) return;
+    const advice = `Leave the call as it is, and change its input in the tool. Then approve the interrupt ${call.interrupt.id} again, or cancel it.`;
+    throw this.rejectEdit(`The messages of invoke change the approved call of ${call.name}. ${advice}`);
+  }
+
+  /**
+   * Throws if the agent has ended without executing an expected call. It reads the conversation only if a call has no
+   * step.
+   * @param {(id: string) => boolean} isTaken whether a tool has run for a call, or a new interrupt is about it
+   */
+  async check(isTaken) {
+    const remaining = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isTaken(id));
+    if (remaining.length === 0) return;
+    /** @type {History} */
+    const { messages } = await this.#nodes.json(
+      runPath(this.#heldRun.runId, "/transcript?scope=branch&consistency=linearizable"),
+      this.#requestOptions,
+    );
+    for (const { id, name, interrupt, isClosed } of remaining) {
+      if (isClosed) throw outdatedApproval(interrupt.id);
+      if (messages.some(({ toolCallId }) => toolCallId === id)) continue;
+      const advice = `Give invoke that tool, and neither messages nor prompt. Then approve the interrupt ${interrupt.id} again, or cancel it.`;
+      throw new RunlogError("approved_call_skipped", `The approved call of ${name} has not run. ${advice}`);
+    }
+  }
+
+  /**
+   * Fails the run even if the agent catches the error, and returns the error. No further step begins.
+   * @param {unknown} error
+   */
+  #fail(error) {
+    this.#halt.abort(error);
+    return error;
+  }
+
+  get #requestOptions() {
+    return { signal: this.#heldRun.signal, patienceMs: Infinity };
+  }
+}

@@ -1,0 +1,257 @@
+// A step can wait for a time, for a user message in the inbox, or for the end of a child run. While the run stays on
+// its host, this file ends those waits: times with one timer, and messages and children with one long poll.
+//
+// Several waits can be over at once, for example when a run wakes. The agent may race them, so they resolve in the
+// order in which they really ended. A *watched* wait is one for a message or a child, which only the cluster can
+// report.
+import { pause, turn } from "../platform/timers.js";
+import { Abandoned } from "./errors.js";
+/** @import { Clock, HeldRun, Task, Timer } from "../types.js" */
+/** @import { Child } from "./child-calls.js" */
+
+/**
+ * @typedef {Object} Wait ends with the first of these things
+ * @property {number} [until] a time of the run's clock
+ * @property {boolean} [message] the inbox is not empty
+ * @property {string} [call] the child with this key has ended
+ * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
+ * @typedef {{ at: number, message?: boolean, child?: Child }} End when and why a wait has ended. An `at` of 0 sorts
+ *   first
+ * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait
+ */
+
+/** How long one request waits for a message or a child. Proxies often end a request after 30 s. */
+const waitMs = 5000;
+/** Changes within this time share one request. A run that is released at once needs none. */
+const gatherMs = 10;
+/** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
+const rereadMs = 10_000;
+
+/** Ends the waits of a run that this host has. It needs one timer and one request for all of them. */
+export class Waits {
+  #heldRun;
+  #openSteps;
+  #slot;
+  /** @type {Set<OpenWait>} */
+  #open = new Set();
+  /**
+   * The waits that are over, and that `#handOver` has not resolved yet.
+   * @type {Array<OpenWait & { end: End }>}
+   */
+  #over = [];
+  /**
+   * The open requests that check whether a wait is over. See `look`.
+   * @type {Set<Promise<unknown>>}
+   */
+  #checks = new Set();
+  /** @type {Timer | undefined} */
+  #timer;
+  #timerAt = Infinity;
+  /**
+   * Controls the long poll. It aborts when the set of watched waits changes.
+   * @type {AbortController | undefined}
+   */
+  #longPoll;
+
+  /**
+   * @param {HeldRun} heldRun
+   * @param {AbortController} halt
+   * @param {import("./idle-release.js").OpenSteps} openSteps
+   * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
+   */
+  constructor(heldRun, halt, openSteps, slot) {
+    this.#heldRun = heldRun;
+    this.#openSteps = openSteps;
+    this.#slot = slot;
+    halt.signal.addEventListener("abort", () => this.abandon(), { once: true });
+  }
+
+  /** Whether the run is idle: it only waits, and the log has all its records. */
+  get rests() {
+    return this.#openSteps.isIdle && !this.#heldRun.writes && !this.#heldRun.signal.aborted;
+  }
+
+  /** The open waits. */
+  get open() {
+    return [...this.#open].map(({ wait }) => wait);
+  }
+
+  /**
+   * Resolves when a wait is over. Waits that are over together resolve in the order of their times.
+   * @param {Task} task
+   * @param {Wait} wait
+   * @param {End} [end] if the caller knows that it is over
+   * @returns {Promise<End>}
+   */
+  wait(task, wait, end) {
+    return new Promise((resolve, reject) => {
+      if (isDropped(task)) throw whyDropped(task);
+      this.#heldRun.probe?.waits(task);
+      const open = { task, wait, resolve, reject };
+      const { until = Infinity } = wait;
+      if (end || until <= this.#heldRun.clock.now()) return this.#end(open, end ?? { at: until });
+      this.#open.add(open);
+      this.#openSteps.beginWait(task, wait);
+      if (until < this.#timerAt) this.#setTimer(until);
+      if (isWatched(open)) this.#watchAgain();
+    });
+  }
+
+  /**
+   * Tracks a request that checks whether a wait is over. Other waits do not end meanwhile, because this one may have
+   * ended before them.
+   * @template T
+   * @param {Promise<T>} check
+   */
+  look(check) {
+    this.#checks.add(check);
+    return check.finally(() => this.#checks.delete(check));
+  }
+
+  /**
+   * Ends the wait of an inbox as a message does.
+   * @param {Task} task
+   */
+  wake(task) {
+    for (const open of this.#open) if (open.task === task) this.#end(open, { at: 0, message: true });
+    this.readClock();
+  }
+
+  /** Ends the waits of the scopes that have ended or were stopped. */
+  abandon() {
+    const dropped = [...this.#open].filter(({ task }) => isDropped(task));
+    for (const open of dropped) {
+      this.#close(open);
+      open.reject(whyDropped(open.task));
+    }
+    if (dropped.length > 0) this.readClock();
+  }
+
+  /** @param {OpenWait} open */
+  #close(open) {
+    if (this.#open.delete(open) && isWatched(open)) this.#watchAgain();
+    this.#openSteps.endWait(open.task);
+  }
+
+  /**
+   * @param {OpenWait} open
+   * @param {End} end
+   */
+  #end(open, end) {
+    this.#close(open);
+    this.#over.push({ ...open, end });
+    if (this.#over.length === 1) void this.#handOver();
+  }
+
+  /** Resolves the waits that are over, in the order in which they have ended. */
+  async #handOver() {
+    await turn();
+    await Promise.allSettled(this.#checks);
+    if (this.#over.some(({ end }) => !end.child && !end.message)) await this.lookAtWatched();
+    await turn();
+    await this.#slot.take();
+    for (const { task, end, resolve, reject } of this.#over.splice(0).sort((a, b) => a.end.at - b.end.at)) {
+      if (isDropped(task)) reject(whyDropped(task));
+      else resolve(end);
+    }
+  }
+
+  /**
+   * Polls for messages and children once, before a timeout wins against them. The long poll may hang at a dead node.
+   */
+  async lookAtWatched() {
+    const watched = [...this.#open].filter(isWatched);
+    if (watched.length > 0) await this.#pollCluster(watched, 0).catch((error) => this.#heldRun.stop(error));
+  }
+
+  /** Ends the waits whose time has come, and sets the timer for the next one. */
+  readClock() {
+    const now = this.#heldRun.clock.now();
+    let next = Infinity;
+    for (const open of this.#open) {
+      const { until = Infinity } = open.wait;
+      if (until <= now) this.#end(open, { at: until });
+      else next = Math.min(next, until);
+    }
+    this.#setTimer(next);
+  }
+
+  /** @param {number} until */
+  #setTimer(until) {
+    clearTimeout(this.#timer);
+    this.#timerAt = until;
+    if (until < Infinity)
+      this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#heldRun.clock.now(), rereadMs));
+  }
+
+  /** Starts or restarts the long poll, after the set of watched waits has changed. */
+  #watchAgain() {
+    if (this.#longPoll?.signal.aborted) return; // the next request is planned
+    if (this.#longPoll) return this.#longPoll.abort();
+    this.#watch().catch((error) => this.#heldRun.stop(error));
+  }
+
+  /** Keeps a request open while a step waits for a message or a child. */
+  async #watch() {
+    for (;;) {
+      // An aborted controller tells `#watchAgain` that the next request is planned.
+      this.#longPoll = new AbortController();
+      this.#longPoll.abort();
+      await pause(gatherMs);
+      const watched = [...this.#open].filter(isWatched);
+      if (watched.length === 0) {
+        this.#longPoll = undefined;
+        return;
+      }
+      this.#longPoll = new AbortController();
+      const { signal } = this.#longPoll;
+      try {
+        await this.#pollCluster(watched, waitMs, signal);
+      } catch (error) {
+        if (!signal.aborted) throw error;
+      }
+    }
+  }
+
+  /**
+   * Ends the waits that the cluster reports as over.
+   * @param {OpenWait[]} watched
+   * @param {number} waitMs
+   * @param {AbortSignal} [signal]
+   */
+  async #pollCluster(watched, waitMs, signal) {
+    const json = {
+      message: watched.some(({ wait }) => wait.message),
+      calls: watched.map(({ wait }) => wait.call).filter(Boolean),
+      waitMs,
+    };
+    /** @type {{ message?: boolean, calls?: Child[] }} */
+    const { message, calls } = await this.#heldRun.request("/wait", { json, signal, heldMs: waitMs, polls: true });
+    const children = new Map(calls?.map((child) => [child.key, child]));
+    for (const open of this.#open) {
+      const child = children.get(open.wait.call ?? "");
+      if (child) this.#end(open, endOf(child, this.#heldRun.clock));
+      else if (message && open.wait.message) this.#end(open, { at: 0, message });
+    }
+    this.readClock();
+  }
+}
+
+/**
+ * Returns the end of the wait for a child that has ended.
+ * @param {Child} child
+ * @param {Clock} clock
+ */
+export const endOf = (child, clock) => ({ at: child.endedAt ? clock.fromLog(child.endedAt) : 0, child });
+
+/**
+ * Reports whether a step stops waiting, because the agent or the step that has called it has stopped or ended.
+ * @param {Task} task
+ */
+const isDropped = (task) => task.scope.isStopped || task.scope.abandons(task);
+
+/** @param {Task} task */
+const whyDropped = ({ scope }) => (scope.isStopped ? scope.stopReason : new Abandoned());
+
+/** @param {OpenWait} open */
+const isWatched = ({ wait }) => wait.message === true || wait.call !== undefined;

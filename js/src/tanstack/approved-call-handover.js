@@ -1,0 +1,119 @@
+// When a person has approved a tool call, a new run resumes TanStack's `chat`, which looks for that call in its
+// messages and executes it. A frontend can have changed those messages. This file makes sure that `chat` finds exactly
+// the call that the person saw, and tracks whether `chat` has executed it.
+//
+// TanStack has two forms of messages. Model messages have `toolCalls`, and UI messages have `parts`.
+import { tryParseJson } from "../json.js";
+import { inputIn } from "../steps/approved-call-checks.js";
+/** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-call-checks.js" */
+/** @import { Json } from "../types.js" */
+
+/**
+ * Returns the id that a tool call had in `chat` when it raised its interrupt. The transcript can have another id for
+ * it, because it renames a call whose id was used before.
+ * @param {Json} interrupt
+ */
+export const idInChatOf = ({ toolCallId, metadata }) =>
+  metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
+
+/**
+ * Finds the newest tool call with an id. Models can reuse ids, so older calls can have it, too. It returns:
+ *
+ *   - `older`: the index of the last message that belongs to such an older call, or -1
+ *   - `first`: the first copy of the call after that index
+ *   - `result`: the result of the call, if it has one
+ *   - `callOf`: a function that finds the call in a message
+ * @param {any[]} messages
+ * @param {string} id
+ */
+function locate(messages, id) {
+  const callOf = (/** @type {Json} */ { toolCalls, parts = toolCalls }) =>
+    parts?.find((/** @type {Json} */ part) => part.id === id);
+  const resultOf = (/** @type {Json} */ message) =>
+    (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
+  const lastCallAt = messages.findLastIndex(callOf);
+  const older = messages.slice(0, lastCallAt).findLastIndex(resultOf);
+  const newer = messages.slice(older + 1);
+  return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
+}
+
+/**
+ * Throws if a program's messages change a call that `chat` would execute.
+ * @param {ApprovedCalls} approved
+ * @param {ApprovedCall} call
+ * @param {any[]} messages
+ */
+export function checkGivenCall(approved, call, messages) {
+  const { first, result } = locate(messages, idInChatOf(call.interrupt));
+  // In model messages, an approval is a result with `pendingExecution`.
+  const hasRealResult = result && !tryParseJson(result.content)?.pendingExecution;
+  if (!first || hasRealResult) return;
+  const { name, arguments: args } = first.function ?? first;
+  approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
+}
+
+/**
+ * Returns the messages with exactly one copy of an approved call, with the name and arguments that its approver saw.
+ * The input of a run can bring a second call with the same id, and `chat` would execute both.
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ */
+export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
+  const id = idInChatOf(interrupt);
+  const shown = { name, arguments: args };
+  const { callOf, older, first } = locate(messages, id);
+  return messages.flatMap((message, at) => {
+    if (at <= older || !callOf(message)) return [message];
+    const field = message.parts ? "parts" : "toolCalls";
+    const restored = message.parts ? { ...first, ...shown } : { ...first, function: shown };
+    const kept = message[field].flatMap((/** @type {Json} */ part) => {
+      if (part === first) return [restored];
+      return part.id === id ? [] : [part];
+    });
+    return kept.length > 0 || message.content ? [{ ...message, [field]: kept }] : [];
+  });
+}
+
+/**
+ * Returns middleware that tracks the approved calls, so that the run notices if `chat` skips one. A call is expected to
+ * run if `chat` has its tool or its decision. It is settled when `chat` has executed it, or has left it to the browser
+ * or to other middleware. The caller must call `ended` after `chat` has returned.
+ * @param {ApprovedCalls} approved
+ * @param {ApprovedCall[]} calls
+ * @param {ApprovedCall[]} resumed those whose decisions `chat` gets
+ * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
+ */
+export function approvalTracker(approved, calls, resumed, given = []) {
+  let open = resumed;
+  const expect = (/** @type {Json[]} */ tools) => {
+    for (const call of calls)
+      if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
+  };
+  expect(given);
+  const settle = (/** @type {ApprovedCall[]} */ finished) => finished.forEach(({ id }) => approved.settled.add(id));
+  return {
+    name: "runlog-approvals",
+    /**
+     * Stops tracking at the first model call, because from then on the same id would mean a new tool call.
+     * @param {Json} context
+     * @param {Json} config
+     */
+    onConfig({ phase }, { tools }) {
+      expect(tools);
+      if (phase === "beforeModel") open = [];
+    },
+    /**
+     * @param {unknown} _
+     * @param {{ results: Json[] }} phase
+     */
+    onToolPhaseComplete(_, { results }) {
+      const resultIds = results.map(({ toolCallId }) => toolCallId);
+      settle(open.filter(({ interrupt }) => resultIds.includes(idInChatOf(interrupt))));
+    },
+    /**
+     * Settles the calls that are still open when `chat` ends without an error. Calls are open only if `chat` has ended
+     * before its first model call, which middleware or an interrupt does on purpose.
+     */
+    ended: () => settle(open),
+  };
+}

@@ -1,0 +1,106 @@
+// If a run is stopped or its host dies, TanStack AI does not save the unfinished reply. The log still has it, so the
+// message store adds it when it loads the thread.
+import { readThread } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
+import { asSent } from "../conversation/call-ids.js";
+import { withJsonArguments } from "./to-tanstack-messages.js";
+/** @import { Client, RunInfo } from "../types.js" */
+
+/**
+ * Returns the newest run of a thread that is no longer queued. Its ids include the tenant's prefix.
+ * @param {Client} log
+ * @param {string} threadId
+ * @returns {Promise<RunInfo | undefined>}
+ */
+export async function lastRun(log, threadId) {
+  return (await readThread(log._nodes, log._tenant.inCluster(threadId))).runs[0];
+}
+
+/**
+ * Returns the assistant and tool messages of a run that was cancelled or lost. User messages are not needed, because
+ * TanStack saves them before the run begins.
+ * @param {Client} log
+ * @param {RunInfo} run
+ * @returns {Promise<any[]>} in TanStack's form
+ */
+export async function unsavedMessages(log, { runId, status }) {
+  if (status !== "lost" && status !== "cancelled") return [];
+  /** @type {{ messages: any[] }} */
+  const { messages } = await log._nodes.json(runPath(runId, "/transcript?consistency=linearizable"));
+  return messages
+    .filter(({ role }) => role === "assistant" || role === "tool")
+    .map((message) => withJsonArguments({ ...message, content: message.content ?? null }));
+}
+
+/**
+ * Appends the messages from a run's log to the saved ones, without duplicates. Ids are not enough to find duplicates:
+ * not all versions of TanStack save them, and some models use the same ids in each turn. So the content is compared
+ * too, and each saved message can match only one message of the log.
+ * @param {any[]} saved
+ * @param {any[]} others
+ */
+export function merge(saved, others) {
+  const merged = [...saved];
+  const lastUserIndex = saved.findLastIndex(({ role }) => role === "user");
+  /**
+   * For each assistant message of the log so far: its index in `merged`.
+   * @type {Map<any, number>}
+   */
+  const indexes = new Map();
+  for (const message of others) {
+    if (message.role === "tool") {
+      // Add a tool result, unless it already follows the message with its call.
+      const hasCall = (/** @type {any} */ candidate) =>
+        candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
+      const caller = [...indexes.keys()].findLast(hasCall);
+      const at = indexes.get(caller) ?? saved.findLastIndex(hasCall);
+      const results = merged.slice(at + 1, endOfResults(merged, at));
+      // A saved call can have the id that the model has sent, and not that of the transcript.
+      const id = hasCall(merged[at]) ? message.toolCallId : asSent(message.toolCallId);
+      if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
+    } else {
+      const taken = new Set(indexes.values());
+      const at = saved.findLastIndex((candidate, i) => !taken.has(i) && isSame(candidate, message, i > lastUserIndex));
+      if (at < 0) merged.push(message);
+      indexes.set(message, at < 0 ? merged.length - 1 : at);
+    }
+  }
+  return merged;
+}
+
+/**
+ * Returns the index of the next assistant message after `at`, or else the length of the list.
+ * @param {any[]} messages
+ * @param {number} at
+ */
+function endOfResults(messages, at) {
+  const end = messages.findIndex(({ role }, i) => i > at && role === "assistant");
+  return end < 0 ? messages.length : end;
+}
+
+/**
+ * Reports whether a saved message and a message of the log are the same. The saved text can be only the beginning.
+ * @param {any} saved
+ * @param {any} logged
+ * @param {boolean} isRecent whether the saved message follows the last user message
+ */
+function isSame(saved, logged, isRecent) {
+  const savedCall = saved.toolCalls?.[0];
+  const loggedCall = logged.toolCalls?.[0];
+  if (saved.role !== "assistant") return false;
+  // A call without a parent gives its id to its message. Such an id proves nothing, because models repeat call ids.
+  const hasSameId = saved.id === logged.id && logged.id !== loggedCall?.id;
+
+  if (!savedCall) {
+    if (hasSameId) return typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content);
+    return isRecent && !loggedCall && saved.content === logged.content;
+  }
+
+  if (!isRecent && !hasSameId) return false;
+  if (loggedCall === undefined || asSent(savedCall.id) !== asSent(loggedCall.id)) return false;
+  if (savedCall.function?.name !== loggedCall.function.name) return false;
+  return hasSameId || withoutSpaces(savedCall.function.arguments) === withoutSpaces(loggedCall.function.arguments);
+}
+
+/** @param {string} args */
+const withoutSpaces = (args) => args?.replace(/\s/g, "");

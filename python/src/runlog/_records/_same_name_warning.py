@@ -1,0 +1,39 @@
+"""Detects when steps with the same name may get each other's results on a new host.
+
+Such steps are numbered in the order of their calls: `fetch#1`, `fetch#2`. If parallel branches of the agent call them
+in another order than on an earlier host, each branch gets the stored result of the other one.
+
+The symptom is an "early" call: it comes before a result that it has followed on the earlier host.
+"""
+
+from collections.abc import Callable, Collection
+
+from ._dropped_model_calls import is_model_call
+
+REORDERED = (
+    "The step %s is called earlier than its record says, so the steps with this name can get each other's results. "
+    "Keep the old order for open runs, and name each step after its item."
+)
+
+
+class EarlyCalls:
+    """Watches the calls of one scope, and reports the first early one whose name is used more than once."""
+
+    def __init__(self, recorded: Collection[str], on_reordered: Callable[[str], None]) -> None:
+        self._recorded, self._on_reordered = recorded, on_reordered
+        self._early: dict[str, str] = {}  # from a name ("fetch") to its first early step ("fetch#2")
+        self.reordered: str | None = None
+        """The first early step whose name repeats."""
+
+    def call(self, step: str, *, is_early: bool) -> None:
+        """Records the call of any step."""
+        if self.reordered or not (is_early or self._early):
+            return
+        name, _, number = step.rpartition("#")
+        if is_early and not is_model_call(step):  # model calls with one name have the same request
+            self._early[name] = step
+        is_name_repeated = number != "1" or f"{name}#2" in self._recorded
+        if is_name_repeated:
+            self.reordered = self._early.get(name)
+        if self.reordered:
+            self._on_reordered(self.reordered)

@@ -1,0 +1,145 @@
+"""The steps of earlier runs that resumed the same interrupts as this run, and then did not complete.
+
+For example, a run executes an approved tool call and then fails. If the call is approved again, its effect must not
+happen twice. So the new run continues the steps of the failed one. The node selects and prepares these steps.
+"""
+
+import json
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from .._api_types import JsonObject
+from ._scope_history import name_of, scope_of
+from ._text_deduplication import with_texts
+
+_OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
+
+
+class StepOrigin(NamedTuple):
+    """The run in which a step first began, and its name there. The step's idempotency key comes from these."""
+
+    run_id: str
+    name: str
+
+
+class EarlierStep:
+    """A step of an earlier run. The node returns it as an item of the field `earlier`, beside the step records."""
+
+    def __init__(self, item: JsonObject) -> None:
+        self.run_id: str = item["runId"]
+        self.name: str = item["name"]
+        """The step's name in the run in which it first began. Its idempotency key comes from `run_id` and `name`."""
+        self.call_id: str | None = item.get("toolCallId")
+        """For a tool: the id of its tool call, as the transcript has it. None for other steps."""
+        self.original_id: str | None = item.get("originalId")
+        self.has_result_in_branch = bool(item.get("answered"))
+        """Whether the conversation before this run has a result for the tool call."""
+        self.result: JsonObject | None = item.get("result")
+        """The TOOL_CALL_RESULT that the earlier run has stored, if the conversation lacks it."""
+        self.records = _without_last_cancels([with_content(stored) for stored in item.get("records") or ()])
+        """The step's records. For a tool, this includes the records of the steps inside it."""
+
+    @property
+    def outcome(self) -> JsonObject | None:
+        """The record with which the step has ended, or None if it was cut off."""
+        return next((record for record in reversed(self.records) if record.get("step") == self.name), None)
+
+    @property
+    def is_of_graph(self) -> bool:
+        """Whether the integration with LangGraph has stored the step."""
+        return any("call" in record or "graph" in record for record in self.records)
+
+    def copy_of_outcome(self, name: str) -> JsonObject | None:
+        """Returns a self-contained copy of the step's outcome, for the step `name` of this run."""
+        if (outcome := self.outcome) is None:
+            return None
+        copied = {"step": name} | {field: outcome[field] for field in _OUTCOME if field in outcome}
+        if "result" in outcome:
+            copied["value"] = value_of(outcome)
+        return copied
+
+    def records_under(self, name: str) -> list[JsonObject]:
+        """Returns the records as if the step had another name."""
+        renamed = []
+        for record in self.records:
+            copy = dict(record)
+            for field in ("begin", "step", "cancelled", "retry"):
+                if field in record:
+                    inner_path = record[field][len(self.name) :]
+                    copy[field] = name + inner_path
+            renamed.append(copy)
+        return renamed
+
+
+class EarlierSteps:
+    """The earlier steps of one run."""
+
+    def __init__(self, items: Sequence[JsonObject] = ()) -> None:
+        steps = [EarlierStep(item) for item in items]
+        self.tools = [step for step in steps if step.call_id is not None]
+        self.others = {step.name: step for step in steps if step.call_id is None}
+        """The steps outside tools, by their names."""
+        self.taken: dict[str, EarlierStep] = {}
+        """The tools that steps of this run continue, by the names of these steps."""
+
+    def tool(self, call_id: str) -> EarlierStep | None:
+        """Returns the earlier tool for a tool call, unless a step of this run continues that tool already."""
+        free = [step for step in self.tools if step not in self.taken.values()]
+        by_id = (step for step in free if step.call_id == call_id)
+        return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
+
+    def origin_of(self, name: str) -> StepOrigin | None:
+        """Returns the run and the name with which a step of this run first began, if that was an earlier run."""
+        for taken in sorted(self.taken, key=len, reverse=True):  # the innermost tool first
+            if f"{name}/".startswith(f"{taken}/"):
+                tool = self.taken[taken]
+                return StepOrigin(tool.run_id, tool.name + name[len(taken) :])
+        return StepOrigin(self.others[name].run_id, name) if name in self.others else None
+
+    def add_results(self, messages: list[JsonObject]) -> None:
+        """Inserts the tool results that a conversation lacks, each after its tool call."""
+        for step in self.tools:
+            if not step.result:
+                continue
+            index = _index_for_result(messages, step.call_id)
+            message = {"id": step.result["messageId"], "role": "tool", "toolCallId": step.call_id}
+            message |= {name: step.result[name] for name in ("content", "metadata") if name in step.result}
+            messages.insert(index, message)
+
+
+def value_of(record: JsonObject) -> object:
+    """Returns what a tool has returned. Its record has the `content` of the result."""
+    return json.loads(record["content"]) if record["result"] == "json" else record["content"]
+
+
+def with_content(stored: JsonObject) -> JsonObject:
+    """Returns a record of another run, completed with the data that only its events contain."""
+    record: JsonObject = stored["event"]
+    if "emitted" in record:
+        return record | {"value": with_texts(record["value"], stored["events"])}
+    return record | {"content": stored["events"][-1]["content"]} if "result" in record else record
+
+
+def _index_for_result(messages: list[JsonObject], call_id: str | None) -> int:
+    """Returns the index behind the last message with a call, and behind the results that follow that message."""
+    index = len(messages)
+    for position, message in enumerate(messages):
+        for call in message.get("toolCalls") or ():
+            if call["id"] == call_id:
+                index = position + 1
+    while index < len(messages) and messages[index]["role"] == "tool":
+        index += 1
+    return index
+
+
+def _without_last_cancels(records: list[JsonObject]) -> list[JsonObject]:
+    """Removes each `cancelled` record after which no step has begun in the same scope.
+
+    Cancelling a tool also cancels the steps inside it. Without these records, such steps count as cut off instead.
+    """
+    last_begins = {scope_of(record["begin"]): n for n, record in enumerate(records) if "begin" in record}
+    return [
+        record
+        for n, record in enumerate(records)
+        if "cancelled" not in record or n < last_begins.get(scope_of(name_of(record)), 0)
+    ]

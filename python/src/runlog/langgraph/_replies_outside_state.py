@@ -1,0 +1,141 @@
+"""Handles the texts of models that their nodes have not saved in a message, such as the output of a guardrail.
+
+Readers have got such an *unsaved reply* while it streamed. It may be internal, but it may also be the graph's result.
+So it is ended with a mark in its metadata, and withdrawn as soon as the graph has a real reply. Otherwise it stays.
+
+It also stays if its node returns nothing, or if the run ends without a host. A stopped node keeps its newest text.
+In this file, a *text* is an assistant message with content.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection
+from itertools import takewhile
+
+from .._api_types import JsonObject
+from .._cluster._nodes import run_path
+from .._cluster._run_reads import read_other_events
+from .._events import WITHDRAWN, withdrawal_events
+from .._lease._live_message import LiveMessage
+from .._steps._execution import Execution
+from ._graph_input import writing_run_of
+from ._message_corrections import Correction
+from ._messages_to_ag_ui import VisibleMessage
+
+_MARK = "langgraph.aside"
+_WITHDRAWALS_PER_RECORD = 100  # an append has room for these beside a reply
+
+
+def is_unsaved_reply(message: JsonObject) -> bool:
+    """Reports whether a message of the transcript, or its END event, has the mark of an unsaved reply."""
+    return _MARK in (message.get("metadata") or {})
+
+
+class UnsavedReplies:
+    """The unsaved replies of one invocation."""
+
+    def __init__(self, execution: Execution, own_runs: Collection[str]) -> None:
+        """`own_runs` has the run, and the failed runs that it retries."""
+        self._execution, self._own_runs = execution, own_runs
+        self._published_ids: list[str] = []  # the unsaved replies that this run has not withdrawn yet
+        self._has_any = False
+
+    async def take_over(self) -> None:
+        """Loads the unsaved replies of earlier hosts. A retry republishes the ones that the failure has withdrawn."""
+        held_run = self._execution.held_run
+        if held_run.lease_number == 1 and not held_run.is_retry:
+            return
+        cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
+        texts = [one for one in self._own_texts(await self._read_transcript()) if one["id"] not in cut_off]
+        for reply in filter(is_unsaved_reply, texts):
+            self._has_any = True
+            if writing_run_of(reply, [held_run.run_id]):
+                self._add(reply["id"])
+        if held_run.is_retry and all(map(is_unsaved_reply, texts)):
+            await self._publish_again({reply["content"] for reply in texts})
+
+    def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
+        """Returns the event that ends an unsaved reply. It withdraws the text if the graph has another reply."""
+        if message.started and has_reply:
+            self._execution.provisional.ids.add(message.id)  # a cancel can come before the event is stored
+        elif message.started:
+            self._add(message.id)
+        return message.end(WITHDRAWN if has_reply else {_MARK: True})
+
+    def has_stayed(self, text: str) -> bool:
+        """Reports whether an earlier run of this turn has left a text, such as a draft that waited for an approval."""
+        turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
+        return any(
+            is_unsaved_reply(one) and one.get("content") == text and not writing_run_of(one, self._own_runs)
+            for one in turn
+        )
+
+    def withdrawals(self) -> list[JsonObject]:
+        """Returns the events that withdraw the next batch of unsaved replies. Store them with a real reply."""
+        ids = self._published_ids[:_WITHDRAWALS_PER_RECORD]
+        self._published_ids = self._published_ids[_WITHDRAWALS_PER_RECORD:]
+        return [event for id in ids for event in withdrawal_events(id)]
+
+    async def finish(self) -> list[Correction]:
+        """At the graph's end, withdraws the remaining unsaved replies if there is a real reply.
+
+        A reply of an earlier run cannot be withdrawn, so this returns corrections that remove those.
+        """
+        execution, corrections = self._execution, []
+        transcript = await self._read_transcript() if self._has_any else []
+        texts = self._own_texts(transcript)
+        has_saved_reply = not all(map(is_unsaved_reply, texts))
+        if has_saved_reply:
+            for reply in filter(is_unsaved_reply, texts):
+                if writing_run_of(reply, [execution.held_run.run_id]):
+                    await execution.commit(withdrawal_events(reply["id"]))
+                else:
+                    corrections.append(_removal(reply, transcript))
+        execution.provisional.ids -= {*self._published_ids}
+        return corrections
+
+    def _add(self, message_id: str) -> None:
+        self._has_any = True
+        self._published_ids.append(message_id)
+        self._execution.provisional.ids.add(message_id)
+
+    async def _publish_again(self, published: set[str]) -> None:
+        """Republishes the unsaved replies of the retried runs. A retry skips finished nodes, and would lose them."""
+        execution = self._execution
+        for run_id in execution.branch["runIds"]:
+            if run_id not in self._own_runs or run_id == execution.held_run.run_id:
+                continue
+            texts = [text for text in await self._read_unsaved_texts(run_id) if text not in published]
+            published.update(texts)
+            for text in texts:
+                message = LiveMessage(execution.writer, execution.next_message_id(), "assistant")
+                message.write_whole(text)
+                await execution.commit(self.end(message, has_reply=False))
+
+    async def _read_unsaved_texts(self, run_id: str) -> list[str]:
+        deltas: defaultdict[str, list[str]] = defaultdict(list)
+        texts = []
+        stored, _ = await read_other_events(self._execution.nodes, run_id)
+        for event in (one["event"] for one in stored):
+            if event["type"] == "TEXT_MESSAGE_CONTENT":
+                deltas[event["messageId"]].append(event["delta"])
+            elif event["type"] == "TEXT_MESSAGE_END" and is_unsaved_reply(event):
+                texts.append("".join(deltas[event["messageId"]]))
+        return texts
+
+    async def _read_transcript(self) -> list[JsonObject]:
+        held_run = self._execution.held_run
+        scope = "branch" if held_run.is_retry else None
+        path = run_path(held_run.run_id, "/transcript")
+        transcript = await self._execution.nodes.read(path, scope=scope, retry_timeout=held_run.retry_timeout)
+        return [*transcript["messages"]]
+
+    def _own_texts(self, transcript: list[JsonObject]) -> list[JsonObject]:
+        texts = (one for one in transcript if one["role"] == "assistant" and one.get("content"))
+        return [one for one in texts if writing_run_of(one, self._own_runs)]
+
+
+def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
+    """Returns the correction that removes a reply from the transcript."""
+    equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
+    later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
+    return Correction("", VisibleMessage("assistant", reply["content"]), later, None)

@@ -1,0 +1,239 @@
+"""Defines `durable_tools`, the wrapper that makes each tool call of a LangGraph ToolNode a durable step.
+
+A user writes `ToolNode(tools, awrap_tool_call=durable_tools())`. That leaves two problems, and LangGraph has no hook
+for either. The wrapper does not learn which tools the node has, so it cannot notice a typo in `no_repeat`. And the
+node's synchronous `invoke` ignores async wrappers. So this module monkey-patches the constructor of ToolNode. The patch
+changes only nodes that have `durable_tools`, and these behave as before outside a run.
+
+The interrupts of parallel tool calls are raised together, so that a person sees them at once. The limits for users:
+
+- An unhandled exception of one call fails the run.
+- A call that has not begun may run or raise its interrupt only in the next run. This happens if your own wrapper waits
+  or raises an interrupt before `durable_tools`, with `batch`, and in a synchronous subclass of `ToolNode`.
+- In an async `ToolNode`, a `Command.PARENT` from a tool's inner graph drops the interrupts of the other calls.
+- If your node awaits a `ToolNode` with `handle_tool_errors=True`, the node gets the interrupt as an error result. The
+  run pauses when the node returns.
+- If a host dies in a tool of `no_repeat` before its interrupt is stored, the call ends as interrupted.
+"""
+
+import functools
+import types
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from contextlib import suppress
+from contextvars import ContextVar
+from typing import Any
+
+from langchain_core.messages import ToolMessage
+from langchain_core.runnables import RunnableConfig
+from langchain_core.tools import BaseTool
+from langgraph.errors import GraphInterrupt, ParentCommand
+from langgraph.prebuilt import ToolNode
+from langgraph.prebuilt.tool_node import ToolCallRequest
+from langgraph.pregel import Pregel
+
+from .._option_names import with_checked_options
+from .._runtime._agent_tasks import current_run
+from .._runtime._threads import in_thread
+from .._warnings import warn_once
+from ._checkpointer import Saver
+from ._durable_tools import Execute, Result, calls_of
+from ._event_loop_bridge import require_thread, wait_for
+from ._private_api import checkpointer_of, set_blocking_wrapper, wrappers_of
+
+# How many nested functions are searched for `durable_tools`. create_agent adds a few for each middleware.
+_SEARCH_DEPTH = 100
+_OPTIONS_ATTRIBUTE = "_runlog_protections"  # of a patched ToolNode: the list of its `_WrapperOptions`
+
+_deferred_interrupts: ContextVar[list[GraphInterrupt]] = ContextVar("runlog_deferred")
+"""Collects the interrupts of a synchronous ToolNode. Raising one at once would cancel its queued tool calls."""
+
+
+@with_checked_options
+def durable_tools(
+    *, no_repeat: Collection[str | BaseTool] = ()
+) -> Callable[[ToolCallRequest, Execute], Awaitable[Result]]:
+    """Returns the `awrap_tool_call` of a ToolNode. It makes each tool call a step while `invoke` runs the graph.
+
+    `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. A name that no
+    ToolNode with this wrapper has makes the run fail.
+    """
+    options = _WrapperOptions(no_repeat)
+
+    async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
+        config, name = request.runtime.config, request.tool_call["name"]
+        if (calls := calls_of(config)) is None:  # the graph was not started by `invoke`
+            if name in options.no_repeat and isinstance(checkpointer_of(config), Saver):
+                raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
+            if current_run.get():
+                warn_once("durable_tools protects the tool %s only if runlog.langgraph.invoke runs its graph", name)
+            return await execute(request)
+        with calls.fatal():
+            options.check()
+        return await calls.perform(request, execute, options.no_repeat)
+
+    return wrap
+
+
+def check_names(graph: Pregel[Any, Any, Any, Any]) -> None:
+    """Raises ValueError if the `no_repeat` of one of the graph's ToolNodes has an unknown name."""
+    for node in graph.nodes.values():
+        for options in getattr(node.bound, _OPTIONS_ATTRIBUTE, ()):
+            options.check()
+
+
+def check_durable(graph: Pregel[Any, Any, Any, Any]) -> None:
+    """Raises ValueError if a ToolNode of the graph has no async wrapper, because `tool_timeout` needs one."""
+    for name, node in graph.nodes.items():
+        if not isinstance(node.bound, ToolNode):
+            continue
+        _, async_wrapper = wrappers_of(node.bound)
+        if async_wrapper is None:
+            raise ValueError(f"tool_timeout needs awrap_tool_call=durable_tools() in the ToolNode {name}")
+
+
+class _WrapperOptions:
+    """The options of one `durable_tools`. Several ToolNodes can share it."""
+
+    def __init__(self, no_repeat: Collection[str | BaseTool]) -> None:
+        if isinstance(no_repeat, str | BaseTool) or not all(isinstance(tool, str | BaseTool) for tool in no_repeat):
+            raise TypeError("no_repeat takes a list of names or tools")
+        self.no_repeat = {tool if isinstance(tool, str) else tool.name for tool in no_repeat}
+        self._given_as_strings = {tool for tool in no_repeat if isinstance(tool, str)}  # only these can have typos
+        self.tools: set[str] | None = None
+        """The names of the tools of all ToolNodes with this wrapper. It is None until such a node is constructed."""
+
+    def check(self) -> None:
+        """Raises ValueError if `no_repeat` names a tool that none of the ToolNodes has."""
+        if self.tools is not None and (unknown := self._given_as_strings - self.tools):
+            raise ValueError(f"no_repeat has the unknown names {sorted(unknown)}. The tools are {sorted(self.tools)}")
+
+
+def _patch_node(node: Any) -> None:
+    """If a new ToolNode has `durable_tools`, tells it the node's tools, and enables it for synchronous calls."""
+    _, async_wrapper = wrappers_of(node)
+    all_options = [*_find_options(async_wrapper)]
+    if not all_options:
+        return
+    for options in all_options:
+        options.tools = {*(options.tools or ()), *node.tools_by_name}
+    # This is a partial, because LangGraph searches the closure of a node's function for subgraphs. A closure would lead
+    # that search back to this node, in an endless loop.
+    node.func = functools.partial(_run_sync_node, node.func)
+    set_blocking_wrapper(node, _make_sync_wrapper(node))
+    setattr(node, _OPTIONS_ATTRIBUTE, all_options)
+
+
+def _make_sync_wrapper(node: ToolNode) -> Callable[..., Any]:
+    """Returns a `wrap_tool_call` that sends each synchronous tool call through the node's async wrapper.
+
+    A call passes three threads: the node's thread waits, the async wrapper runs in the run's event loop, and the tool
+    runs in another thread. So the node's thread can continue when the wrapper abandons a tool after a timeout.
+    """
+    original_sync_wrapper, async_wrapper = wrappers_of(node)
+    # create_agent puts each middleware into both wrappers. Its synchronous wrapper is skipped, or the middleware would
+    # run twice. A synchronous wrapper that the user has written must still run.
+    is_from_create_agent = str(getattr(original_sync_wrapper, "__module__", "")).startswith("langchain.agents.")
+
+    def sync_wrapper(request: ToolCallRequest, execute: Callable[[ToolCallRequest], Result]) -> Any:
+        def execute_as_unpatched(tool_request: ToolCallRequest) -> Any:
+            if original_sync_wrapper:
+                return original_sync_wrapper(tool_request, execute)
+            return execute(tool_request)
+
+        if (calls := calls_of(request.runtime.config)) is None:  # the graph was not started by `invoke`
+            return execute_as_unpatched(request)
+        run_tool = execute if is_from_create_agent else execute_as_unpatched
+
+        def run_tool_in_thread(tool_request: ToolCallRequest) -> Awaitable[Any]:
+            return in_thread(lambda: run_tool(tool_request))
+
+        async def call_async_wrapper() -> Any:
+            try:
+                return await async_wrapper(request, run_tool_in_thread)
+            except GraphInterrupt as interrupt:
+                tool_interrupts = calls.interrupts_of(request.runtime.config["configurable"]["checkpoint_ns"])
+                # A subclass gets no placeholder, because it may read the results, or run its calls in order.
+                if not tool_interrupts or type(node) is not ToolNode:
+                    raise
+                _deferred_interrupts.get().append(interrupt)
+                return ToolMessage("", tool_call_id="")  # a placeholder: `_run_sync_node` raises, and so drops it
+
+        return wait_for(calls.loop, call_async_wrapper)
+
+    return sync_wrapper
+
+
+def _run_sync_node(run: Callable[..., Any], input: Any, config: RunnableConfig, **arguments: Any) -> Any:
+    """Calls `run`, the original function of a ToolNode. Then it raises the interrupts of all tool calls together."""
+    if (calls := calls_of(config)) is None:
+        return run(input, config, **arguments)
+    require_thread(calls.loop)
+    deferred: list[GraphInterrupt] = []
+    token = _deferred_interrupts.set(deferred)
+    try:
+        results = run(input, config, **arguments)
+    except GraphInterrupt as interrupt:
+        deferred.append(interrupt)
+    except ParentCommand:
+        # Interrupts come first. The tool that has sent the command runs again when they are resumed.
+        if not deferred:
+            raise
+    finally:
+        _deferred_interrupts.reset(token)
+    if deferred:
+        raise calls.interrupts_of(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
+    return results
+
+
+def _find_options(wrapper: object) -> Iterator[_WrapperOptions]:
+    """Yields the options of each `durable_tools` that a wrapper uses.
+
+    Middleware and user functions can be nested around `durable_tools`. So this is a breadth-first search through
+    everything that the wrapper refers to.
+    """
+    seen: dict[int, object] = {}
+    level = [wrapper]
+    for _ in range(_SEARCH_DEPTH):
+        unseen = []
+        for value in level:
+            if id(value) not in seen:
+                seen[id(value)] = value  # keeps the object alive, so that no other object gets its id
+                unseen.append(value)
+        level = unseen
+        yield from (value for value in level if isinstance(value, _WrapperOptions))
+        level = [inner for value in level for inner in _referenced_by(value) if _is_searchable(inner)]
+
+
+def _is_searchable(value: object) -> bool:
+    """Reports whether the search must visit a value."""
+    kinds = _WrapperOptions, types.FunctionType, types.MethodType, functools.partial
+    return issubclass(type(value), kinds)  # isinstance reads `__class__`, which would initialize a lazy proxy
+
+
+def _referenced_by(value: object) -> Iterator[object]:
+    """Yields the values to which a callable refers."""
+    if isinstance(value, types.FunctionType):
+        for cell in value.__closure__ or ():
+            with suppress(ValueError):  # the variable has no value yet
+                yield cell.cell_contents
+        # Only a user's function can reach `durable_tools` through a global variable.
+        if not str(value.__module__).startswith(("langchain", "langgraph.", "langsmith", "runlog.")):
+            yield from (value.__globals__.get(name) for name in value.__code__.co_names)
+    elif isinstance(value, types.MethodType):
+        yield from (value.__func__, *getattr(value.__self__, "__dict__", {}).values())
+    elif isinstance(value, functools.partial):
+        yield from (value.func, *value.args, *value.keywords.values())
+    elif callable(value):
+        yield from (type(value).__call__, *getattr(value, "__dict__", {}).values())
+
+
+_original_init = ToolNode.__init__
+
+
+@functools.wraps(_original_init)
+def _patched_init(node: ToolNode, *arguments: Any, **options: Any) -> None:
+    _original_init(node, *arguments, **options)
+    _patch_node(node)
+
+
+ToolNode.__init__ = _patched_init  # type: ignore[method-assign, assignment]

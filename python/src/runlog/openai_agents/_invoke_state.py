@@ -1,0 +1,140 @@
+"""The state that the models, tools, handoffs and guardrails of one `Runner` call share, and how they run steps.
+
+`invoke` makes one `Invocation` for the top-level agent. A tool, a handoff or a guardrail can call `Runner` again. That
+agent is an "inner agent": it gets its own `Invocation`, and finds the code that has started it in `current_caller`.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
+from dataclasses import dataclass, field, replace
+from typing import Any, TypeVar
+
+from agents import Agent, RunConfig
+
+from .._api_types import JsonObject
+from .._call_ids import logged_id
+from .._context._change_tracker import change_tracker_of
+from .._errors import StepFailed
+from .._runtime._user_functions import in_loop
+from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_step import StepOptions, perform
+from ._delayed_events import LiveEvents
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_OWNER = "_runlog_invocation"
+
+
+@dataclass
+class Caller:
+    """The code that runs an agent: `invoke`, or a running tool, handoff or guardrail.
+
+    It has the options of `invoke`.
+    """
+
+    execution: Execution
+    no_repeat: frozenset[str]
+    tool_timeout: float | None
+    stores_instructions: bool
+    may_repeat: bool = True
+    """Whether a new host can run it again. That is not so inside a tool of `no_repeat`."""
+    ended: bool = False
+    """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
+
+
+current_caller: ContextVar[Caller | None] = ContextVar("runlog_openai_caller", default=None)
+
+
+@dataclass
+class Invocation:
+    """One run of an agent, and of the agents to which it hands off."""
+
+    caller: Caller
+    config: RunConfig
+    """As the user has given it."""
+    agent: Agent[Any]
+    """The agent that has the turn, as the user has given it."""
+    prefix: str = ""
+    """The beginning of the names of its steps."""
+    live_events: LiveEvents | None = None
+    """Readers do not see inner agents, so these have none."""
+    calls: list[Any] = field(default_factory=list)
+    """The function calls in the newest reply of a model."""
+
+    @property
+    def execution(self) -> Execution:
+        """The run to which the steps belong."""
+        return self.caller.execution
+
+    @property
+    def has_output_guardrails(self) -> bool:
+        """Whether a guardrail can reject the final output of the agent that has the turn."""
+        return bool(self.agent.output_guardrails or self.config.output_guardrails)
+
+    def own(self, function: F) -> F:
+        """Marks a wrapper function as durable for this invocation, so that it is not wrapped a second time."""
+        setattr(function, _OWNER, self)
+        return function
+
+    def owns(self, function: object) -> bool:
+        """Returns whether `own` has marked a function, or the one that it wraps with `functools.wraps`."""
+        return getattr(function, _OWNER, None) is self
+
+    def id_of_step(self, call_id: str) -> str:
+        """Returns the id of a tool call for its step's name.
+
+        It is shortened for events, which inner agents do not have.
+        """
+        return logged_id(call_id) if self.live_events else call_id
+
+    async def step(
+        self,
+        name: str,
+        work: Callable[[Attempt], Coroutine[Any, Any, Any]],
+        *,
+        label: str = "",
+        context: object = None,
+        repeat: bool = True,
+        call_id: str | None = None,
+        timeout: float | None = None,
+        recall: Callable[[JsonObject], None] = lambda _: None,
+    ) -> Any:
+        """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
+
+        `label` names that code in errors. The caller can have an event loop of its own: a tool in a thread may run an
+        agent.
+        """
+        execution, loop = self.execution, asyncio.get_running_loop()
+        tracker = change_tracker_of(execution, context)
+
+        async def call(step: Step) -> Any:
+            running = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
+            token, cancelled = current_caller.set(running), False
+            try:
+                with tracker.watching(step._work, label):
+                    return await in_loop(loop, work(step._work))
+            except asyncio.CancelledError:
+                # A tool in a thread cannot be cancelled. Do not mark it as ended: its inner agent must keep using
+                # steps, because a step is what stops that agent after the run has stopped.
+                cancelled = True
+                raise
+            finally:
+                running.ended = not cancelled and not step._work.is_given_up
+                current_caller.reset(token)
+
+        def restore(record: JsonObject) -> None:
+            tracker.restore(record)
+            recall(record)
+
+        options = StepOptions(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
+        try:
+            return await in_loop(execution.held_run.loop, perform(execution, self.prefix + name, call, options))
+        except StepFailed as failure:
+            raise for_the_sdk(failure) from None
+
+
+def for_the_sdk(failure: StepFailed) -> Exception:
+    """Returns the exception that a step's function has raised. The SDK and the code around it decide by its class."""
+    return failure.__cause__ if isinstance(failure.__cause__, Exception) and not failure.code else failure

@@ -1,0 +1,70 @@
+// Loads the error of each failed run in a list, with extra requests. The API's lists have no errors, because a list
+// never waits for the archive. Also, the error of a run has the same message for every exception of an agent. The
+// exception itself is only in the run's steps.
+import { get, isArchiveError, isTemporary, runPath } from "./api/request.js";
+import { causeOf, headline, stepsOf } from "./run/step-data.js";
+import { stripControls } from "./text/markup.js";
+
+/** @import { Run } from "./types.d.ts" */
+
+/** The errors are read for this many runs of a list. */
+const maxRuns = 100;
+
+/**
+ * @param {Run} listed
+ * @returns {Promise<string>}
+ */
+async function readCause(listed) {
+  try {
+    const { error } = /** @type {Run} */ (await get(runPath(listed.runId)));
+    const cause = error?.code === "agent_failed" ? causeOf(await stepsOf(listed)) : undefined;
+    const text = (cause && headline(cause)) || error?.message || error?.code || "";
+    return stripControls(text.slice(0, 400));
+  } catch (e) {
+    if (isTemporary(e) && !isArchiveError(e)) throw e;
+    return "";
+  }
+}
+
+export class FailureCauses {
+  /** @type {Map<string, string>} by the id of the run. It is "" if the error cannot be read */
+  #causes = new Map();
+  /** @type {Run[]} */
+  #wanted = [];
+  #busy = false;
+
+  /** @param {() => void} changed */
+  constructor(changed) {
+    this.changed = changed;
+  }
+
+  /**
+   * The error of a run in one line, or "".
+   * @param {Run} run
+   */
+  of({ runId }) {
+    return this.#causes.get(runId) ?? "";
+  }
+
+  /**
+   * Reads the causes of the first failed runs, one after the other.
+   * @param {Run[]} runs
+   */
+  async read(runs) {
+    this.#wanted = runs.filter((r) => r.status === "failed" || r.status === "lost").slice(0, maxRuns);
+    if (this.#busy) return;
+    this.#busy = true;
+    try {
+      for (;;) {
+        // Another call can replace the wanted runs during the await.
+        const run = this.#wanted.find((r) => !this.#causes.has(r.runId));
+        if (!run) break;
+        this.#causes.set(run.runId, await readCause(run));
+        this.changed();
+      }
+    } catch {
+      /* read is called again when the list changes */
+    }
+    this.#busy = false;
+  }
+}

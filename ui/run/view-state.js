@@ -1,0 +1,420 @@
+// The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
+// navigation. view-markup.js has the markup.
+import { get, getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
+import { LatestRequest, paced } from "../api/latest-request.js";
+import { InterruptCards } from "../interrupts/cards.js";
+import { AutoScroll } from "../auto-scroll.js";
+import { lastField } from "../text/json.js";
+import { count } from "../text/format.js";
+import { EventList } from "./event-list.js";
+import { childrenOf, tokensWithChildren } from "./related-runs.js";
+import { messagesNeededFor, reveal } from "./search-hit.js";
+import { recordedMoment, recordedOutline, recordedTimes } from "./imported-times.js";
+import { inputOf } from "./input-and-result.js";
+import { listenForShortcuts } from "./keyboard-shortcuts.js";
+import { LiveState } from "./live-state.js";
+import { momentAt } from "./at-offset.js";
+import { Outline } from "./timeline-data.js";
+import { runPage } from "./view-markup.js";
+import { RetryButton } from "./retry-button.js";
+import { earlierCalls, noSteps, stepsOf } from "./step-data.js";
+import { StepTree } from "./step-tree.js";
+
+/** @import { Frame, Interrupt, Run, StepsResponse } from "../types.d.ts" */
+/** @import { Moment } from "./at-offset.js" */
+
+/** How many messages the web UI has at first, and how many each click adds. */
+const initialMessages = 40;
+const messagesPerClick = 200;
+const allMessages = 1_000_000;
+
+const interruptPollMs = 5000;
+const runPollMs = 3000;
+
+/** From this width on, the transcript stands beside the other views and scrolls by itself. */
+const wide = matchMedia("(min-width: 901px)");
+
+/** @param {Frame} frame */
+export async function open(frame) {
+  const { id } = frame;
+  const run = /** @type {Run} */ (await getExact(runPath(id)));
+  const at = offsetOf(frame.query);
+  if (at !== null && at > run.tail)
+    throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
+  const [moment, steps] = await Promise.all([
+    momentWith(id, at ?? run.tail, frame.query.get("message")),
+    stepsOf(run).catch(() => undefined),
+  ]);
+  const view = new RunView(frame, run, moment, at, steps);
+  await view.follow(at === null ? moment : undefined);
+}
+
+/**
+ * Returns a moment with the newest messages, and older ones back to a wanted one.
+ * @param {string} id
+ * @param {number} offset
+ * @param {string | null} wanted
+ */
+async function momentWith(id, offset, wanted) {
+  for (let maxMessages = initialMessages; ; maxMessages = Math.min(allMessages, 8 * maxMessages)) {
+    const moment = await momentAt(id, offset, maxMessages);
+    const needed = wanted === null ? 0 : messagesNeededFor(moment, wanted);
+    if (needed === undefined && maxMessages < allMessages) continue;
+    // Some earlier messages stay, for the context.
+    const surplus = moment.messages.length - (needed ?? 0) - initialMessages;
+    moment.omitted += moment.messages.splice(0, surplus).length;
+    return moment;
+  }
+}
+
+/**
+ * Loads the interrupts of a run from its thread.
+ * @param {Run} run
+ * @returns {Promise<Interrupt[]>}
+ */
+async function interruptsOf({ runId, threadId }) {
+  try {
+    const thread = await getExact(`${threadPath(threadId)}?messages=false&limit=1`);
+    return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === runId);
+  } catch (e) {
+    if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
+    throw e;
+  }
+}
+
+/**
+ * Handles the failure of a request that the view can do without.
+ * @param {unknown} error
+ */
+const logOnly = (error) => console.info(error);
+
+/** @param {URLSearchParams} query */
+function offsetOf(query) {
+  const at = query.get("at");
+  return at !== null && /^\d+$/.test(at) ? Number(at) : null;
+}
+
+export class RunView {
+  /** @type {Outline | undefined} the whole run in time */
+  outline;
+  /** @type {LiveState | undefined} the present moment */
+  live;
+  /** @type {number[] | undefined} the time of each event of an imported run */
+  times;
+  /** @type {WeakMap<Moment, Moment>} moments with those times */
+  #recorded = new WeakMap();
+  /** The text to find. */
+  find = "";
+  #maxMessages;
+  /** The id of the message that the next drawing scrolls to. */
+  #hit;
+  /** Whether the next drawing scrolls to the open step. */
+  #toStep;
+  #steps;
+  #earlierCalls;
+
+  /**
+   * @param {Frame} frame
+   * @param {Run} run
+   * @param {Moment} moment
+   * @param {number | null} at the chosen offset; null: the end
+   * @param {StepsResponse} [steps] absent if they could not be read
+   */
+  constructor(frame, run, moment, at, steps) {
+    this.frame = frame;
+    this.id = run.runId;
+    this.run = run;
+    this.at = at;
+    this.tab = frame.query.get("tab") ?? "";
+    /** The name of the step that is open. */
+    this.step = frame.query.get("step");
+    this.#toStep = this.step !== null;
+    // A failure is only logged, because a temporary one is retried.
+    this.#steps = new LatestRequest(
+      paced(() => stepsOf(run)),
+      frame.draw,
+      logOnly,
+    );
+    if (steps) Object.assign(this.#steps, { value: steps, key: this.#stepsVersion });
+    // If this fails, the steps show the ids of their calls instead of the names.
+    this.#earlierCalls = new LatestRequest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
+    this.tree = new StepTree(frame.draw);
+    this.retry = new RetryButton(frame, run);
+    this.cards = new InterruptCards(frame, () => this.interrupts.reload());
+    this.#maxMessages = Math.max(initialMessages, moment.messages.length);
+    this.#hit = frame.query.get("message");
+    this.past = new LatestRequest(
+      (/** @type {string} */ key) => momentAt(this.id, ...split(key)),
+      frame.draw,
+      frame.fail,
+    );
+    this.past.value = moment;
+    // The present moment still grows, so it must not be cached as a past moment.
+    if (at !== null) this.past.key = `${moment.offset} ${this.#maxMessages}`;
+    const path = runPath(this.id);
+    this.state = new LatestRequest(
+      async (/** @type {number} */ offset) => lastField(await getText(`${path}/state?at=${offset}`), "state"),
+      frame.draw,
+      frame.fail,
+    );
+    this.record = new LatestRequest(
+      (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
+      frame.draw,
+      frame.fail,
+    );
+    this.interrupts = new LatestRequest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
+    setInterval(() => {
+      if (document.hidden) return;
+      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.reload();
+    }, interruptPollMs);
+    this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
+    // This can fail for a retry, whose first run may have been deleted.
+    this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
+    // This fails on an older node, which does not have the route.
+    this.familyTokens = new LatestRequest(
+      paced(() => tokensWithChildren(this.id)),
+      frame.draw,
+      logOnly,
+    );
+    this.events = new EventList(frame, this.id);
+    this.scroll = new AutoScroll(
+      () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
+      frame.draw,
+    );
+    this.scroll.atEnd = wide.matches;
+    wide.addEventListener("change", frame.draw);
+    addEventListener("resize", frame.draw);
+    addEventListener("popstate", () => this.#readAddress());
+    document.addEventListener("click", (e) => this.#clicked(e));
+    listenForShortcuts({
+      offset: () => this.offset,
+      tail: () => this.tail,
+      go: (to) => this.go(to),
+      open: (tab) => this.open(tab),
+      beyondDeltas: (step) => this.#beyondDeltas(step),
+    });
+    frame.show(
+      this.id,
+      () => runPage(this),
+      () => this.#drawn(),
+    );
+  }
+
+  #drawn() {
+    this.scroll.drawn();
+    if (this.#toStep && this.live) {
+      document.querySelector(".steps li:has(.details)")?.scrollIntoView({ block: "nearest" });
+      this.#toStep = false;
+    }
+    if (this.#hit === null || !this.live) return; // the timeline and the notes between messages still move the text
+    if (reveal(this.#hit, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
+    else this.frame.notice("This run no longer shows the message that the link names.");
+    this.#hit = null;
+  }
+
+  get tail() {
+    return this.live?.moment.offset ?? this.run.tail;
+  }
+
+  /** The chosen offset. While it loads, moment is still another one. */
+  get offset() {
+    return this.at ?? this.tail;
+  }
+
+  /** @returns {Moment} the shown moment */
+  get moment() {
+    if (this.at === null && this.live) return this.#timed(this.live.moment);
+    return this.#timed(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#maxMessages}`)));
+  }
+
+  /** The steps of the whole run. */
+  get steps() {
+    return this.#steps.want(this.#stepsVersion) ?? noSteps;
+  }
+
+  /** A text that changes whenever the steps can have changed. */
+  get #stepsVersion() {
+    const { ended, epoch, lease, wait } = this.run;
+    return [this.live?.stepRecords ?? 0, ended, epoch, lease?.state, wait?.for].join();
+  }
+
+  /** The calls of the earlier runs, if a step belongs to one of them. */
+  get earlierCalls() {
+    const callIds = new Set(this.tools.map((t) => t.toolCallId));
+    return this.live && this.steps.steps.some((s) => s.toolCallId !== undefined && !callIds.has(s.toolCallId))
+      ? this.#earlierCalls.want("")
+      : undefined;
+  }
+
+  /** The tool calls of the whole run. */
+  get tools() {
+    if (this.live) return this.#timed(this.live.moment).tools;
+    return this.at === null ? this.moment.tools : [];
+  }
+
+  /** @param {Moment} moment */
+  #timed(moment) {
+    if (this.times && !this.#recorded.has(moment)) this.#recorded.set(moment, recordedMoment(moment, this.times));
+    return this.#recorded.get(moment) ?? moment;
+  }
+
+  /** Whether there is one column. */
+  get narrow() {
+    return !wide.matches;
+  }
+
+  /**
+   * Loads what the timeline needs, then follows the run.
+   * @param {Moment} [now] the present moment, if it is known
+   */
+  async follow(now) {
+    const tail = this.run.tail;
+    const path = runPath(this.id);
+    const [{ outline }, times] = await Promise.all([get(`${path}/outline?at=${tail}`), recordedTimes(this.run)]);
+    this.times = times;
+    this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
+    this.outline.name(this.run);
+    this.live = new LiveState(
+      this.frame,
+      this.id,
+      now ?? (await momentAt(this.id, tail, this.#maxMessages)),
+      this.outline,
+      this.#maxMessages,
+    );
+    this.frame.draw();
+    if (this.run.ended) return;
+    const poll = () => {
+      this.#poll().catch(() => {
+        /* the stream says that it reconnects */
+      });
+    };
+    const timer = setInterval(poll, runPollMs);
+    const clock = setInterval(() => {
+      if (!document.hidden) this.frame.draw(); // durations count up
+    }, 1000);
+    await this.live.follow(poll);
+    clearInterval(timer);
+    clearInterval(clock);
+    await this.#poll();
+  }
+
+  /** Polls what no event reports: the lease, what the run waits for, its children, and whether the run was stopped. */
+  async #poll() {
+    if (document.hidden) return;
+    const run = await getExact(runPath(this.id));
+    const live = /** @type {LiveState} */ (this.live);
+    this.run = run;
+    const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
+    Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
+    live.outline.name(run);
+    this.children.reload();
+    this.familyTokens.reload();
+    this.frame.draw();
+  }
+
+  /**
+   * Shows the run at an offset, or its end.
+   * @param {number | null} offset
+   * @param {boolean} [link] the browser's back button returns from there
+   */
+  go(offset, link) {
+    this.at = offset === null || offset >= this.tail ? null : Math.max(0, offset);
+    this.scroll.atEnd = wide.matches;
+    this.#writeAddress(link);
+    this.frame.draw();
+  }
+
+  /** @param {1 | -1} step */
+  async #beyondDeltas(step) {
+    try {
+      this.go(await this.events.beyondDeltas(this.offset, step, this.tail));
+    } catch (e) {
+      this.frame.fail(e);
+    }
+  }
+
+  /** @param {string} tab */
+  open(tab) {
+    this.tab = tab;
+    this.#writeAddress();
+    this.frame.draw();
+  }
+
+  /**
+   * Opens a step in the view "Steps", or closes it.
+   * @param {string | null} name
+   */
+  openStep(name) {
+    this.step = name;
+    this.#toStep = true;
+    this.open("steps");
+  }
+
+  /**
+   * Searches all messages.
+   * @param {string} text
+   */
+  search(text) {
+    const maxMessages = text ? allMessages : initialMessages;
+    const startsOrEndsSearch = Boolean(text) !== Boolean(this.find);
+    if (startsOrEndsSearch) this.#resize(maxMessages);
+    this.find = text;
+    this.frame.draw();
+  }
+
+  /** Adds older messages above the present ones. */
+  async earlier() {
+    await this.#resize(this.#maxMessages + messagesPerClick);
+    this.scroll.keepPosition();
+    this.frame.draw();
+  }
+
+  /**
+   * Changes how many of the newest messages the web UI has.
+   * @param {number} maxMessages
+   */
+  async #resize(maxMessages) {
+    this.#maxMessages = maxMessages;
+    if (!this.live) return;
+    this.live.maxMessages = maxMessages;
+    await this.live.refresh();
+  }
+
+  #writeAddress(link = false) {
+    const query = new URLSearchParams(location.search);
+    if (this.at === null) query.delete("at");
+    else query.set("at", String(this.at));
+    if (this.tab) query.set("tab", this.tab);
+    else query.delete("tab");
+    if (this.step === null) query.delete("step");
+    else query.set("step", this.step);
+    const url = location.pathname + (query.size > 0 ? `?${query}` : "");
+    if (link) history.pushState(null, "", url);
+    else history.replaceState(null, "", url);
+  }
+
+  #readAddress() {
+    const query = new URLSearchParams(location.search);
+    this.tab = query.get("tab") ?? "";
+    this.step = query.get("step");
+    this.at = offsetOf(query);
+    this.frame.draw();
+  }
+
+  /**
+   * Handles a link to another moment of this run without a reload.
+   * @param {MouseEvent} e
+   */
+  #clicked(e) {
+    const link = /** @type {Element} */ (e.target).closest?.('a[href^="?at="]');
+    if (!link || e.ctrlKey || e.metaKey || e.shiftKey || e.button !== 0) return;
+    e.preventDefault();
+    this.go(Number(new URLSearchParams(link.getAttribute("href") ?? "").get("at")), true);
+  }
+}
+
+/**
+ * @param {string} key an offset and a number of messages
+ * @returns {[number, number]}
+ */
+const split = (key) => /** @type {[number, number]} */ (key.split(" ").map(Number));
