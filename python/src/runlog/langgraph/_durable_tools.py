@@ -1,4 +1,4 @@
-"""Runs each tool call of a ToolNode as a durable step. `_tool_node_wrapper` has the wrapper that calls `ToolCalls.perform`.
+"""Runs each tool call of a ToolNode as a step. `_tool_node_wrapper` has the wrapper that calls this module.
 
 LangGraph saves a node's results only when the whole node has ended. If one of two parallel tool calls raises an
 interrupt, or its host dies, the node runs again and would repeat the finished call. So each call's result is stored at
