@@ -13,7 +13,8 @@ const (
 	InterruptCancelled InterruptStatus = "cancelled"
 	// InterruptExpired is how readers see a pending interrupt after its expiresAt. It can still be cancelled.
 	InterruptExpired InterruptStatus = "expired"
-	// InterruptReplaced is only in an [InterruptNotPending]: a later run has used the id of the interrupt or of its call.
+	// InterruptReplaced occurs only in the refusal [InterruptNotPending]. A later run has used the id of the interrupt or of
+	// its tool call again. So a decision with that id could apply to something that its sender has not seen.
 	InterruptReplaced InterruptStatus = "replaced"
 )
 
@@ -28,7 +29,8 @@ type Interrupt struct {
 	ByRunID     RunID           `json:"byRunId,omitempty"`  // the run that resumed it; absent while pending
 	// AnsweredBy is the credential that has sent the decision, in a secure cluster.
 	AnsweredBy Creator `json:"answeredBy,omitzero"`
-	// ToolCall is the call as the approver saw it, without any edit. A thread has it while the run that has resolved the interrupt is open.
+	// ToolCall is the call as the approver saw it, without any edit. The view of a thread has this field only while the
+	// run that has resolved the interrupt is open.
 	ToolCall *AskedCall `json:"toolCall,omitempty"`
 }
 
@@ -40,8 +42,10 @@ const NeedsKey = "runlog.needs"
 // a payload whose field approved is a boolean. It needs [LevelLifetimes].
 const ExpectsKey = "runlog.expects"
 
-// IndependentKey is a field of the metadata of RUN_STARTED. A node sets it to true for a run with newBranch whose request does not
-// come from an edit or a regeneration through the packages. In a thread of jobs, such a run replaces no interrupt.
+// IndependentKey is a field of the metadata of RUN_STARTED. One thread can hold several independent jobs, each of which
+// begins with newBranch. An edit of a chat's first message also has newBranch, and replaces the interrupts of the old
+// branch. A job must not do that. So a node sets this field to true for a run with newBranch, unless the request comes
+// from an edit or a regeneration in the JavaScript or Python package.
 const IndependentKey = "runlog.independent"
 
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.

@@ -3,7 +3,7 @@
 //
 // A reply is a list of content blocks. A stream sends each block as a start event, many deltas and a stop event. These
 // are stored as one "block frame", `{ index, content_block, deltas }`, with the deltas concatenated. The other events,
-// such as `message_start`, are stored as they came. A block frame is the only frame without a `type`.
+// such as `message_start`, are stored as they came, except `ping`. A block frame is the only frame without a `type`.
 import { tryParseJson } from "../json.js";
 import { isBuiltInBlock } from "./built-in-tools-and-citations.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";

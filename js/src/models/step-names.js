@@ -3,8 +3,9 @@
 // change the prompt. So the name has up to four digests of the request, from coarse to exact: `model:A:B:C:D`.
 //
 // A request that equals a recorded one gets that name. A changed request gets the name of the recorded call that it
-// fits best. If that is ambiguous, the run fails with `steps_diverged`, so that no call gets a wrong reply. Each scope
-// (the agent, or the function of one step) matches its own calls.
+// fits best. If that is ambiguous, the request is sent anew if the recorded call can be dropped. Otherwise the run
+// fails with `steps_diverged`, so that no call gets a wrong reply. Each scope (the agent, or the function of one step)
+// matches its own calls.
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";

@@ -1,9 +1,10 @@
-// The durable fetch makes each request to a model a step, whose name has hashes of the request. After a deploy changes
-// a prompt, a new host therefore calls a step with another name, and never calls the recorded one. Normally, the run
-// would then diverge. But if nothing has used the old reply, the host can *drop* the recorded call, and continue.
+// The durable fetch makes each request to a model a step, whose name has hashes of the request. A deploy can change a
+// request so that it fits no recorded one, for example in its last user message. A new host then calls a step with
+// another name, and never calls the recorded one. Normally, the run would then diverge. But if nothing has used the
+// old reply, the host can *drop* the recorded call, and continue.
 //
-// This file decides that for one scope, which is the agent or the function of one step. The names of the dropped calls
-// are stored in the field `dropped` of the next start record (`begin`), so that later hosts drop them, too.
+// This file decides that for the function of one step. The agent's own scope drops nothing. The names of the dropped
+// calls are stored in the field `dropped` of the next start record (`begin`), so that later hosts drop them, too.
 
 /**
  * Reports whether a step is a request of the durable fetch, such as `chat#1/model:0a1b2c3d:4e5f6a7b:8c9d0e1f#1`.

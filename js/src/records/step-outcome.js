@@ -1,6 +1,7 @@
 // When an attempt of a step ends, one append stores its step record together with the events for readers: the END of
 // its messages, the events that it has emitted, and the TOOL_CALL_RESULT of a tool. After a failure, the append
-// withdraws the streamed messages instead. So a crash never separates a record from its events.
+// withdraws the streamed messages and omits the emitted events, and a tool gets its error as its result. So a crash
+// never separates a record from its events.
 //
 // This file builds that append for each kind of outcome, and turns a record back into a value or an error.
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";

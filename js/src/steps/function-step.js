@@ -1,6 +1,7 @@
 // When the agent calls a step, this file decides what happens:
 // - If this run has an outcome for the step, that outcome is replayed.
-// - If an *earlier run* has one, it is copied. An earlier run has resumed the same interrupt, and did not finish.
+// - If the step is a tool or has `repeat: false`, and an *earlier run* has its outcome, that is copied. An earlier run
+//   has resumed the same interrupt, and did not finish.
 // - If a step with `repeat: false` was cut off by a crash, it ends as interrupted.
 // - Otherwise step-runner.js runs its function, or wait-steps.js performs its wait.
 import { firstRunOf } from "../cluster/history.js";

@@ -2,8 +2,8 @@
 // run. The cluster wakes the run when a wait is over, and a host then replays its steps.
 //
 // Each open step is busy, replaying or waiting. After each change, `review` checks whether all of them wait. A replay
-// has a cost, and the agent may be in code outside steps, so the host releases the run only for a long wait, and only
-// some time after the last result.
+// has a cost, and the agent may be in code outside steps. So the host releases the run only for a long wait or during
+// a drain, and only some time after the last result.
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";

@@ -3,7 +3,8 @@
 A step ends with an outcome: a record with its value or its error. `StepCall.finish` chooses where that comes from:
 
 1. An earlier host has stored the outcome. The call replays it, in the recorded order.
-2. An earlier run, which resumed the same interrupts and did not complete, has the outcome. The call copies it.
+2. The step is a tool or must not repeat, and an earlier run has its outcome. That run resumed the same interrupts, and
+   did not complete. The call copies the outcome.
 3. A crash has cut the step off, and the step must not repeat. The call stores that it was interrupted.
 4. Otherwise the subclass produces a new outcome.
 """

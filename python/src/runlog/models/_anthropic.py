@@ -2,7 +2,7 @@
 
 A streamed reply has a start event, many deltas and a stop event for each content block. For the step record, these
 become one entry `{"index", "content_block", "deltas"}`, in which deltas of the same type are concatenated. All other
-events are stored as they are. `replay` turns the entries into events again.
+events are stored as they are, except `ping`. `replay` turns the entries into events again.
 """
 
 import contextlib

@@ -7,7 +7,8 @@ without words that have digits, the request without times, and the whole request
 TIMELESS.
 
 The "fit" of two requests is the number of leading hashes that agree. A "changed" request equals no recorded step. It
-takes the name, and so the reply, of the recorded step with the best fit. If that would be a guess, the run fails.
+takes the name, and so the reply, of the recorded step with the best fit. If that would be a guess, the request is
+sent anew if the recorded call can be dropped. Otherwise the run fails.
 """
 
 import asyncio

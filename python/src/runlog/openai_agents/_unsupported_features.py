@@ -1,7 +1,8 @@
 """Rejects, before the first model call, the features of the OpenAI Agents SDK that cannot be durable.
 
 Some features keep state that a new host would lack, such as a sandbox. Others run tools without a step. An inner agent,
-which runs inside a tool, may use them if that tool is in `no_repeat`, because no new host runs such a tool again.
+which runs inside a tool, may always have tools without a step. It may keep such state only if that tool is in
+`no_repeat`, because no new host runs such a tool again.
 """
 
 from collections import Counter
