@@ -41,9 +41,9 @@ class Anthropic(WireFormat):
     deltas = DeltaPatterns(grows=r"^\.delta\.(text|thinking|partial_json)$", model_output=r"^\.delta\.")
 
     def __post_init__(self) -> None:
-        self._entries: list[JsonObject] = []
-        self._blocks: dict[int, JsonObject] = {}  # the entries of the blocks
-        self._message: JsonObject = {}
+        self._entries: list[JsonObject] = []  # what is stored: the blocks and all other events, in their order
+        self._blocks: dict[int, JsonObject] = {}  # those of `_entries` that are blocks, by their index
+        self._message: JsonObject = {}  # the message of the start event, or the whole reply without a stream
         self._usage: JsonObject = {}
 
     def continued(self) -> list[str]:
@@ -58,12 +58,13 @@ class Anthropic(WireFormat):
             if message.get("role") == "assistant":
                 uses = [block for block in blocks if block.get("type") == "tool_use"]
                 yield SentReply([SentCall(id_in(use, "id"), use.get("name"), use.get("input")) for use in uses])
+            # Tool results also have the role "user". Such a message is not one that the user has written.
             if message.get("role") == "user" and not results:
                 yield texts_of(message.get("content"))
 
     def read_frame(self, frame: JsonObject) -> None:
         match frame.get("type"):
-            case "ping" | "content_block_stop":
+            case "ping" | "content_block_stop":  # a ping has no content, and `replay` adds the stop events again
                 pass
             case "content_block_start":
                 index, block = frame["index"], frame["content_block"]
@@ -83,6 +84,7 @@ class Anthropic(WireFormat):
                 self.read_body({"content": []} | frame["message"])
             case kind:
                 self._entries.append(frame)
+                # `message_delta` has the final token counts.
                 self._usage |= {name: count for name, count in (frame.get("usage") or {}).items() if count is not None}
                 self.is_over |= kind == "message_stop"
 
@@ -109,6 +111,7 @@ class Anthropic(WireFormat):
             yield {"type": "content_block_stop", "index": index}
 
     def calls(self) -> list[Call]:
+        # Pair each block with its deltas. The blocks of the message itself are complete, and have none.
         blocks: list[tuple[JsonObject, list[JsonObject]]] = [(block, []) for block in self._message["content"] or ()]
         blocks += [(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
         return [_call_of(block, deltas) for block, deltas in blocks if block.get("type") == "tool_use"]

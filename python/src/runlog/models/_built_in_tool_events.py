@@ -52,23 +52,27 @@ class ExtraEvents:
         characters = count = 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
             position: JsonObject = {"at": at}
-            if extra.activity:
+            if extra.activity:  # a source or a file
                 position["messageId"] = live_events.next_id()
-            elif extra.name:
+            elif extra.name:  # a tool call, with or without its result
                 id = extra.id
                 # A usable id has 1 to 200 printable ASCII characters.
                 is_valid = isinstance(id, str) and re.fullmatch("[!-~]{1,200}", id)
                 if not is_valid or id in taken:
+                    # The number continues after those of the reply's ordinary tool calls.
                     id = f"call_{attempt.step.key[:16]}_{len(calls_in(request, stored)) + at}"
                 taken.add(id)
+                # `parents` has the message in which each built-in tool call appeared while the reply was streamed.
                 parent_id = live_events.parents.pop(0) if live_events.parents else attempt.text.id
                 position |= {"callId": id, "messageId": parent_id}
                 if extra.result is None:
                     stored.setdefault("openCalls", []).append([extra.id, id])
-            else:
+            else:  # only a result, whose tool call is in an earlier reply
                 position["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
+
             events = _events_of(extra, position)
-            characters, count = characters + len(to_text(events)), count + len(events)
+            characters += len(to_text(events))
+            count += len(events)
             # Also defer a result whose tool call is elsewhere. The log may reject it, which must not lose the reply.
             if characters > _MAX_CHARACTERS or count > _MAX_EVENTS or "messageId" not in position:
                 deferred = stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})
@@ -79,7 +83,9 @@ class ExtraEvents:
     async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
         """Writes the deferred extras that the log lacks. Each host calls this before the SDK gets the reply."""
         self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
-        held_run, published = self._execution.held_run, self._execution.journal.published_keys
+        held_run = self._execution.held_run
+        published = self._execution.journal.published_keys  # the keys that any host has appended as `shown`
+        # There is nothing to write if no extra was deferred, or if the step was stored by another run.
         if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
             return
         extras = extras_of(wire_of(request, stored))
@@ -89,6 +95,7 @@ class ExtraEvents:
                 try:
                     await self._execution.commit(_events_of(extras[position["at"]], position), {"shown": key})
                 except RunlogError as error:
+                    # The log can reject an extra. The SDK still gets the reply.
                     if error.code not in ("invalid_event", "too_large"):
                         raise
 

@@ -60,16 +60,20 @@ def is_built_in_part(part: JsonObject) -> bool:
 def extras_of(wire: WireFormat) -> list[Extra]:
     """Returns the extras of a complete reply. Each result joins its call, and each source is listed once."""
     read = {"chat": _of_chat, "responses": _of_responses, "anthropic": _of_anthropic, "gemini": _of_gemini}[wire.name]
-    extras, sources = list[Extra](), set[str]()
+    extras: list[Extra] = []
+    source_ids: set[str] = set()
     for extra in read(wire):
+        is_result = not (extra.activity or extra.name)
+        # A result belongs to the first call that has none yet, and that has the same id if the result has an id.
         open_calls = (one for one in extras if one.name and one.result is None and (not extra.id or one.id == extra.id))
-        if source := (extra.activity or {}).get("sourceId"):
-            if source not in sources:
+        if source_id := (extra.activity or {}).get("sourceId"):
+            if source_id not in source_ids:
                 extras.append(extra)
-            sources.add(source)
-        elif not (extra.activity or extra.name) and (call := next(open_calls, None)):
-            call.result, call.has_failed = extra.result, extra.has_failed
-        elif extra.activity or extra.name or extra.id:
+            source_ids.add(source_id)
+        elif is_result and (call := next(open_calls, None)):
+            call.result = extra.result
+            call.has_failed = extra.has_failed
+        elif not is_result or extra.id:  # a result with neither a call nor an id is dropped
             extras.append(extra)
     return extras
 
@@ -81,6 +85,8 @@ def _of_chat(wire: WireFormat) -> Iterator[Extra]:
     tools = {str(tool.get("index", id(tool))): tool for tool in objects_in(message.get("executed_tools"))}
     for tool in tools.values():
         yield Extra(None, str(tool.get("name") or tool.get("type")), tool.get("arguments"), tool.get("output") or "")
+
+    # Generated pictures and audio.
     for part in dicts_in(message.get("images"), message.get("content")):
         if image := part.get("image_url"):
             yield _file(_object_at(part, "image_url").get("url", image), "image/*")
@@ -90,6 +96,8 @@ def _of_chat(wire: WireFormat) -> Iterator[Extra]:
         media_type = f"audio/{_object_at(wire.request, 'audio').get('format', 'wav')}"
         # Padding in the middle means that the chunks of a stream were encoded separately. That is not valid base64.
         yield _unknown_part("openai", "audio") if re.search("=[^=]", str(data)) else _inline(media_type, data)
+
+    # Sources, for which providers use three different fields.
     yield from (_source(_object_at(one, str(one.get("type"))) or one) for one in objects_in(message.get("annotations")))
     yield from map(_source, objects_in(body.get("search_results")))
     if isinstance(urls := body.get("citations"), list):
@@ -163,6 +171,8 @@ def _of_gemini(wire: WireFormat) -> Iterator[Extra]:
             names = [name for name in part if not name.startswith("thought")]
             if names:
                 yield _unknown_part("google", names[0])
+
+    # Sources: the results of a search ("grounding"), citations, and the URLs that the model has read.
     chunks = objects_in(_object_at(candidate, "groundingMetadata").get("groundingChunks"))
     cited = _object_at(candidate, "citationMetadata")
     urls = _object_at(candidate, "urlContextMetadata").get("urlMetadata")

@@ -67,7 +67,8 @@ class EarlierCalls:
                 try:
                     self._calls = await self._read()
                 except RunlogError as error:
-                    if error.code != "forbidden":  # a ticket can be for one run
+                    # A ticket can be limited to this run. The host then cannot read earlier runs, and ignores them.
+                    if error.code != "forbidden":
                         raise
                     self._calls = []
             return self._calls
@@ -77,6 +78,7 @@ class EarlierCalls:
         with_result = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
         async with self._lock:
             interrupts = await self._read_interrupts([call_id]) if call_id in with_result else []
+        # Take the newest interrupt about the tool call. Interrupts about anything else have the id None.
         state = next((state for id, state in interrupts if id), None)
         return state if state in ("pending", "expired", "closed") else None
 
@@ -87,8 +89,11 @@ class EarlierCalls:
         earlier tool calls. It is None if there can be no such results. Reading the offset is a step, because a new host
         would otherwise read a later offset, and build another prompt.
         """
-        execution, run_id, calls = self._execution, self._execution.held_run.run_id, await self.all()
+        execution = self._execution
+        run_id = execution.held_run.run_id
+        calls = await self.all()
         for call in calls:
+            # A tool that has begun may have had its effect, so its step gives the result instead.
             if call.interrupt_state in ("denied", "cancelled") and not call.has_begun:
                 await self._deny(call.id)
 
@@ -105,6 +110,7 @@ class EarlierCalls:
             return  # an older host did not treat this decision as a denial
 
         async def deny(step: Step) -> None:
+            # Skip the denial if this run has already published something for the tool call, or has begun its tool.
             if call_id not in execution.calls and call_id not in execution.begun_calls:
                 step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
 
@@ -112,7 +118,10 @@ class EarlierCalls:
             await perform(execution, escape(f"denial:{call_id}"), deny)
 
     async def _read(self) -> list[EarlierCall]:
-        journal, messages = self._execution.journal, objects_in(self._execution.branch["messages"])
+        """Lists the tool calls of the branch that have no result, or whose tool an earlier run has left unfinished."""
+        journal = self._execution.journal
+        messages = objects_in(self._execution.branch["messages"])
+        # A stored denial does not count as a result, so its tool call stays in the list.
         with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
         begun = {tool.call_id for tool in journal.earlier.tools}
         replies = [one for one in reversed(messages) if one.get("role") == "assistant"]
@@ -122,6 +131,7 @@ class EarlierCalls:
             for call in objects_in(reply.get("toolCalls")):
                 all_calls[call.get("id", "")] = age, call
         open_ids = [id for id in all_calls if id in begun or id not in with_result]
+
         interrupts = await self._read_interrupts([*all_calls]) if open_ids else []
         calls = []
         for id in open_ids:
@@ -134,12 +144,18 @@ class EarlierCalls:
         return calls
 
     async def _read_interrupts(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
-        """Returns the call and the state of each interrupt, the newest first. A reused id names its newest call."""
-        decisions, before = await read_decisions(self._execution)
-        by_interrupt, found = {one.id: one for one in decisions}, []
-        for entry in reversed(before):
+        """Returns the tool call's id and the state for each interrupt, the newest first.
+
+        The id is None if the interrupt is about none of `call_ids`. A provider can reuse an id. An interrupt with
+        that id is then taken to mean the first match in `call_ids`, which is the newest tool call.
+        """
+        decisions, earlier_interrupts = await read_decisions(self._execution)
+        by_interrupt = {one.id: one for one in decisions}
+        found = []
+        for entry in reversed(earlier_interrupts):
             named = logged_id(entry["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, without_suffix(id))), None)
+            # If several interrupts have the same id, only the newest one gets the decision.
             decision = by_interrupt.pop(entry["interruptId"], None)
             found.append((call_id, self._record_decision(call_id or "", entry, decision)))
         return found

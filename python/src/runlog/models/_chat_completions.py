@@ -62,11 +62,12 @@ class Chat(WireFormat):
         for choice in objects_in(frame.get("choices")):
             index, delta = choice.get("index") or 0, choice.get("delta") or {}
             joined = self._choices.setdefault(index, _Choice(index))
-            if index == 0:
+            if index == 0:  # of several choices, only the first goes into the conversation
                 self._publish(delta, has_text=any(texts_of(joined.delta.get("content"))))
             joined.add(choice, delta)
 
     def read_body(self, body: JsonObject) -> None:
+        """Reads a reply without a stream, by converting it to a single chunk."""
         choices = []
         for index, choice in enumerate(objects_in([*body["choices"]])):
             message = choice.get("message") or {}  # a content filter can leave it out
@@ -83,6 +84,7 @@ class Chat(WireFormat):
         has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
         if all(choice.has_ended() for choice in self._choices.values()):
             return bool(self._choices) and (has_usage or self.is_over)
+        # Without a `finish_reason`, arguments that are not valid JSON show that the stream was cut off.
         functions = [call.get("function") or {} for choice in self._choices.values() for call in choice.calls]
         is_cut = any(parse_object(text_of(one.get("arguments")) or "{}") is None for one in functions)
         return has_usage and self.is_over and not is_cut
@@ -116,6 +118,7 @@ class Chat(WireFormat):
         return any(options.get("include_usage") for options in objects_in(self.request.get("stream_options")))
 
     def _publish(self, delta: JsonObject, *, has_text: bool) -> None:
+        """Sends the reasoning and the text of a delta to readers. Each provider has its own field for reasoning."""
         content = delta.get("content")
         thoughts = [text for part in objects_in(content) for text in texts_of(part.get("thinking"))]  # of Mistral
         details = [one.get("text") or one.get("summary") for one in objects_in(delta.get("reasoning_details"))]
@@ -145,6 +148,7 @@ class _Choice:
             _add(self._call_for(call), without(call, "index"))
 
     def has_ended(self) -> bool:
+        """Returns whether the choice is complete. An audio reply can end with only an `expires_at`."""
         return bool(self.fields.get("finish_reason") or (self.delta.get("audio") or {}).get("expires_at"))
 
     def joined(self) -> JsonObject:
@@ -186,7 +190,7 @@ def _add(joined: JsonObject, delta: JsonObject) -> None:
             is_repeated = value == before if name == "name" else bool(before)
             if not (name in _LABELS and is_repeated):
                 joined[name] = before + value
-        elif before is None or (value is not None and value != ""):
+        elif before is None or (value is not None and value != ""):  # an empty value never overwrites an earlier one
             joined[name] = value
 
 
@@ -198,6 +202,7 @@ def _as_parts(content: Any) -> list[Any]:
 
 
 def _extend(joined: list[Any], entries: list[Any]) -> None:
+    """Adds the entries of a delta's list. An entry that continues the last one is merged into it."""
     for entry in entries:
         if not isinstance(entry, dict):
             joined.append(entry)
@@ -220,6 +225,8 @@ def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
     Programs expect one kind of delta in a chunk, and at most one call.
     """
     delta = choice["delta"]
+    # The order of the chunks: the role, other fields such as reasoning, the text, each tool call, and the finish
+    # reason.
     rest = {name: value for name, value in without(delta, "role", "content", "tool_calls").items() if value}
     deltas = [without(delta, "tool_calls", *rest) | ({"content": ""} if delta.get("content") else {})]
     if rest:
@@ -230,6 +237,7 @@ def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
         kind = _kind_of(call)
         field = _ARGUMENTS[kind]
         if (arguments := (call.get(kind) or {}).get(field)) and isinstance(arguments, str):
+            # As in a real stream, the first chunk has the id and the name, and the arguments follow.
             deltas.append({"tool_calls": [call | {kind: call[kind] | {field: ""}}]})
             deltas.append({"tool_calls": [{"index": call["index"], kind: {field: arguments}}]})
         else:

@@ -128,6 +128,7 @@ class _Tool:
         It does not validate them, so the function raises its own error.
         """
         positional = dict(zip(self._signature.parameters, arguments, strict=False))
+        # A function with `*args` can get more arguments than it has parameters. Keep them all under one name.
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
         return ToolUse(self._name, positional | rest | named)
 
@@ -139,12 +140,14 @@ class _Tool:
             return await work(step)
 
         name, call_id = await match_call(execution, use)
+        # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
         repeat = self._options.repeat and call_id not in execution.shared(EarlierCalls).denied
         options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
         try:
             return await perform(execution, name, function, options)
         except StepFailed as failure:
             raised = failure.__cause__
+            # A failure with a code, such as a timeout, comes from runlog and not from the tool. It stays a StepFailed.
             if failure.code or not isinstance(raised, Exception):
                 raise
         raise raised  # unwrapped, because libraries handle a tool's error by its class

@@ -60,6 +60,7 @@ def request_ids_in(headers: Mapping[str, str]) -> dict[str, str]:
 
 def status_error(request: ModelRequest, status: int, headers: Mapping[str, str], body: str) -> ModelError:
     """Returns the error for a response with an error status."""
+    # A 429 is worth a retry unless the account's quota is used up. The header `x-should-retry` overrides the status.
     is_transient = status in (408, 409) or status >= 500 or (status == 429 and "insufficient_quota" not in body)
     is_transient = {"true": True, "false": False}.get(headers.get("x-should-retry", ""), is_transient)
     body = request.without_secrets(body)
@@ -75,6 +76,7 @@ def reported_error(request: ModelRequest, headers: Mapping[str, str], error: Any
     if re.fullmatch(r"[45]\d\d", code):
         status = int(code)
     else:
+        # The error has no HTTP status, so derive one from its code or its type.
         kind = str(details.get("type"))
         otherwise = 400 if _PERMANENT_ERROR.search(f"{kind} {code}") else 502
         status = _STATUS_OF_ERROR.get(code) or _STATUS_OF_ERROR.get(kind, otherwise)

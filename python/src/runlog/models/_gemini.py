@@ -47,8 +47,8 @@ class Gemini(WireFormat):
     )
 
     def __post_init__(self) -> None:
-        self._head: JsonObject = {}
-        self._candidates: dict[int, JsonObject] = {}
+        self._head: JsonObject = {}  # the top-level fields of the chunks, such as `usageMetadata`
+        self._candidates: dict[int, JsonObject] = {}  # the alternative replies, joined, by their index
         self._texts = 0  # counts text parts, so that reasoning after a text begins a new message
 
     def inputs(self) -> Iterator[Input]:
@@ -66,15 +66,17 @@ class Gemini(WireFormat):
         for candidate in frame.get("candidates") or ():
             index = candidate.get("index") or 0
             _add(self._candidates.setdefault(index, {}), candidate)
-            for part in _parts_of(candidate) if index == 0 else ():
-                self._publish(part)
+            if index == 0:  # only the first candidate goes into the conversation
+                for part in _parts_of(candidate):
+                    self._publish(part)
 
     def read_body(self, body: JsonObject) -> None:
         if not body.keys() & {"candidates", "promptFeedback", "usageMetadata"}:
-            raise KeyError("candidates")
+            raise KeyError("candidates")  # the caller reports this as a body that is not in Gemini's format
         self.read_frame(body)
 
     def is_complete(self) -> bool:
+        # The response to a blocked prompt has no candidates.
         if (self._head.get("promptFeedback") or {}).get("blockReason"):
             return True
         return bool(self._candidates) and all(one.get("finishReason") for one in self._candidates.values())
@@ -95,8 +97,9 @@ class Gemini(WireFormat):
             return
         candidate = candidates[0]
         parts = _parts_of(candidate)
-        head, content = without(response, "usageMetadata"), candidate["content"]
-        index = {name: candidate[name] for name in candidate.keys() & {"index"}}
+        head = without(response, "usageMetadata")  # only the last chunk has the usage
+        content = candidate["content"]
+        index = {name: candidate[name] for name in candidate.keys() & {"index"}}  # empty if the candidate has none
         leading = [*itertools.takewhile(lambda part: not part.get("functionCall"), parts[:-1])]
         for part in leading:
             yield head | {"candidates": [index | {"content": content | {"parts": [part]}}]}
@@ -161,6 +164,7 @@ def _add(joined: JsonObject, candidate: JsonObject) -> None:
 def _add_call(parts: list[JsonObject], part: JsonObject) -> None:
     """Adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths."""
     given = part["functionCall"]
+    # Only the first piece of a call has its name.
     if given.get("name"):
         parts.append({"functionCall": without(given, "partialArgs", "willContinue")})
     if last := next((one for one in reversed(parts) if one.get("functionCall")), None):
@@ -178,6 +182,7 @@ def _set(arguments: JsonObject, partial: JsonObject) -> None:
     """Puts a value at its path. A string can come in several pieces."""
     path = [int(index) if index else name or quoted for name, index, quoted in _PATH_STEP.findall(partial["jsonPath"])]
     owner: Any = arguments
+    # Walk down the path, and create the missing lists and objects. `next_key` is None at the last segment.
     for key, next_key in itertools.zip_longest(path, path[1:]):
         if isinstance(key, int):
             missing = 1 if key == len(owner) else 0  # the list grows if the index is just past its end
@@ -204,5 +209,6 @@ def _result_of(result: JsonObject) -> Result:
 
 
 def _functions_in(content: JsonObject, kind: str) -> list[JsonObject]:
+    """Returns the `functionCall` or `functionResponse` objects of a message. A request can use snake case, too."""
     parts = objects_in(content.get("parts"))
     return objects_in([part.get(f"function{kind}", part.get(f"function_{kind.lower()}")) for part in parts])

@@ -54,17 +54,21 @@ async def history_for(
         raise TypeError(f"history_for takes the argument of an agent, not {type(run).__name__}")
     if model is not None and not (isinstance(model, str) and model):
         raise TypeError(f"model must be the name of a model, not {model!r}")
+
     query = {"format": format, "maxChars": max_chars, "model": model}
     conversation = run._execution.branch["messages"]
     prompt = await run._on_host(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
+    # If messages were left out and only instructions remain, not even the newest message has fitted.
     if prompt["omitted"] and all(one.get("role") in ("system", "developer") for one in messages):
         raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
     if format == "gemini":
         return _for_gemini(messages, system)
     if format == "anthropic" and not (thinking and is_as_signed(messages, conversation)):
+        # The caller wants no thinking, or Anthropic would reject it because the messages before it have changed.
         messages = without_thinking(messages)
     elif format == "anthropic":
+        # Keep the thinking. The transport later checks it against the request's system prompt and tools.
         run._execution.shared(EarlierThinking).expect(conversation)
     return {"input" if format == "responses" else "messages": messages} | ({"system": system} if system else {})
 
@@ -72,6 +76,7 @@ async def history_for(
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with placeholders for the attachments that the model has rejected."""
     nodes, held_run = execution.nodes, execution.held_run
+    # `end` is the offset up to which the prompt includes the results that this run has given to earlier tool calls.
     end = await execution.shared(EarlierCalls).store_denials() or {}
     query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     # While the prompt is read, prefetch the data that `read_rejected` needs.
@@ -82,9 +87,12 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     finally:
         ahead.cancel()
         await asyncio.gather(ahead, return_exceptions=True)
+
+    # The prompt shows a model's own pictures as attachments of user messages, so a provider can reject them, too.
     visible = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
     rejected = await read_rejected(execution, visible if files_in(prompt["messages"]) else [], query["model"])
     if references := [_reference_to(visible[file.index], file.part) for file in rejected.files if file.rejection]:
+        # Read the prompt again. The node then puts placeholders at these parts.
         left_out = {"leftOut": ",".join(references)}
         return await read_prompt(nodes, held_run.thread_id, query | left_out, conversation, held_run.retry_timeout)
     return prompt

@@ -25,10 +25,10 @@ class LiveEvents:
     def __init__(self, attempt: Attempt | None = None) -> None:
         self._attempt = attempt
         self._reasoning_messages: dict[Hashable, LiveMessage] = {}
-        self._text_part: Hashable = None
+        self._text_part: Hashable = None  # the part to which the current text message belongs
         self._first_id = attempt.text.id if attempt else ""
-        self._message_count = 1
-        self._tools: set[str] = set()
+        self._message_count = 1  # the ids of later messages are `_first_id` with this number
+        self._tools: set[str] = set()  # the parts for which `tool` has reserved a parent
         self.parents: list[str] = []
         """The ids of the messages that have the calls of built-in tools, in their order."""
 

@@ -39,7 +39,7 @@ from ._scope_state import ExpectedCall, Scopes
 from ._signed_thinking import EarlierThinking, setup_of
 from ._tool_call_matching import let_equal_calls_begin
 from ._tool_result_pairing import ResultPairing, position_of
-from ._tool_results_in_requests import results_in
+from ._tool_results_in_requests import SentResult, results_in
 from ._unused_transport_warning import TransportUse
 from ._wire import Call, objects_in
 
@@ -86,8 +86,9 @@ def run_for_request() -> Run | None:
         return None
     run._execution.shared(TransportUse).has_request = True
     context = context_of_caller()
-    around = context.run(list, run._execution.scopes.enclosing())
-    if current_framework in context or any(one.is_model_call for one in around):
+    # `enclosing` is a generator that reads context variables, so it must be consumed in the caller's context.
+    enclosing_attempts = context.run(list, run._execution.scopes.enclosing())
+    if current_framework in context or any(attempt.is_model_call for attempt in enclosing_attempts):
         return None  # an adapter or another transport stores the reply, and counts its tokens
     return run
 
@@ -95,64 +96,105 @@ def run_for_request() -> Run | None:
 async def respond(run: Run, request: ModelRequest, settings: Settings, send: Send) -> SdkResponse:
     """Returns the response to a request, from a stored step or a new one. Call this in the host's event loop."""
     execution = run._execution
-    if isinstance(execution.open_steps.rejection(None), RunlogError):  # a worker can outlive its run
-        await asyncio.sleep(_REJECTION_DELAY)
-        raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
+    await _reject_if_ended(execution)
     scopes = execution.shared(Scopes)
-    scope, extras = scopes.current(), execution.shared(ExtraEvents)
+    scope = scopes.current()
+    built_in_tools = execution.shared(ExtraEvents)
     is_silent = _is_silent(request, settings, scopes)
-    # Stop expecting the tool calls that the request mentions: they have a result, even if no tool has run.
-    scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
-    pairing, results = execution.shared(ResultPairing), results_in(request.wire(request.body).inputs())
-    # A tool that sends the conversation to a model must fill in dummy results for open tool calls. Do not store those.
-    if not scopes.is_in_tool():
-        await pairing.store_results(results, is_silent=is_silent)
+    results = await _store_tool_results(execution, request, is_silent=is_silent)
     # Anthropic's thinking is valid only with the same "setup": the system prompt and the tools.
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def call_model(step: Step) -> StoredReply:
         attempt = step._work
         attempt.is_model_call = True
-        await _store_results(execution, await extras.results_in(request.body))
-        prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
-        if not request.retrieves:
-            attempt.prompt_mark = prompt_mark_of(execution, prompt, request.model) or {"textOnly": True}
-        if settings.stores_instructions and not request.retrieves:
-            execution.store_instructions(attempt.name, {"model": request.model, **request.body})
-        stored = await _fetch_reply(execution, request, attempt, send, is_silent=is_silent) | attempt.prompt_mark
-        if results and "messageId" in stored and calls_in(request, stored):
+        await _store_built_in_results(execution, await built_in_tools.results_in(request.body))
+        if not request.retrieves:  # a retrieval has no prompt
+            _describe_prompt(execution, request, settings, attempt)
+        reply = await _fetch_reply(execution, request, attempt, send, is_silent=is_silent)
+        stored = reply | attempt.prompt_mark
+        is_published = "messageId" in stored
+        if results and is_published and calls_in(request, stored):
+            # Store how far the conversation had advanced. A later host then knows that the tool results in this
+            # request are older than the reply's tool calls, and so cannot belong to them.
             stored["askedAt"] = position_of(results)
         return stored | {"signedWith": setup} if setup else stored
 
+    # Get the reply. If an earlier host has stored the step, `perform` returns its value and skips `call_model`.
     try:
         name = await scope.names.name_for(request.digests)
     except RunlogError as error:
         raise execution.fail(error) from None
     stored = await perform(execution, name, call_model, StepOptions(backoff=settings.backoff, timeout=settings.timeout))
     if stored.get("signedWith") != setup:
+        # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
         execution.shared(EarlierThinking).expect_stale(stored)
-    await extras.finish(request, stored)
-    is_new_reply = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
-    if is_new_reply and (calls := {str(call.id): call for call in calls_in(request, stored)}):
-        scopes.call_ids.update(calls)
-        pairing.expect(request.wire(request.body), stored, position_of(results))
-        await let_equal_calls_begin(scopes, calls.values())
-        _expect_tool_calls(scopes, request, stored, calls, is_silent=is_silent)
+    await built_in_tools.finish(request, stored)
+
+    await _register_tool_calls(execution, request, stored, results, is_silent=is_silent)
     return response_of(request, stored)
 
 
-def _expect_tool_calls(
-    scopes: Scopes, request: ModelRequest, stored: StoredReply, calls: dict[str, Call], *, is_silent: bool
+async def _reject_if_ended(execution: Execution) -> None:
+    """Raises `run_ended` if the run has ended. The worker of a shared queue can outlive the run that started it."""
+    reason_against_new_steps = execution.open_steps.rejection(None)
+    if isinstance(reason_against_new_steps, RunlogError):
+        await asyncio.sleep(_REJECTION_DELAY)
+        raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
+
+
+async def _store_tool_results(execution: Execution, request: ModelRequest, *, is_silent: bool) -> list[SentResult]:
+    """Stores the tool results of a request that the conversation lacks. Returns all tool results of the request."""
+    scopes = execution.shared(Scopes)
+    scope = scopes.current()
+    # Stop expecting the tool calls that the request mentions: they have a result, even if no tool has run.
+    scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
+    pairing = execution.shared(ResultPairing)
+    results = results_in(request.wire(request.body).inputs())
+    # A tool that sends the conversation to a model must fill in dummy results for open tool calls. Do not store those.
+    if not scopes.is_in_tool():
+        await pairing.store_results(results, is_silent=is_silent)
+    return results
+
+
+def _describe_prompt(execution: Execution, request: ModelRequest, settings: Settings, attempt: Attempt) -> None:
+    """Records the attachments of the prompt and, if the option is set, its instructions."""
+    prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
+    # The "mark" names the attachments in the step record. Later runs read it to find those that the model rejects.
+    attempt.prompt_mark = prompt_mark_of(execution, prompt, request.model) or {"textOnly": True}
+    if settings.stores_instructions:
+        execution.store_instructions(attempt.name, {"model": request.model, **request.body})
+
+
+async def _register_tool_calls(
+    execution: Execution, request: ModelRequest, stored: StoredReply, results: list[SentResult], *, is_silent: bool
 ) -> None:
-    """Registers a reply's tool calls for the durable tools. `calls` has them by their ids in the log."""
-    with_provider_ids = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
+    """Registers a reply's tool calls, so that durable tools and the results in later requests can find them."""
+    is_new_reply = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
+    if not is_new_reply:
+        return  # the background response is unfinished, or an earlier retrieval has registered its tool calls
+    calls_by_log_id = {str(call.id): call for call in calls_in(request, stored)}
+    if not calls_by_log_id:
+        return
+    scopes = execution.shared(Scopes)
+    scopes.call_ids.update(calls_by_log_id)
+    execution.shared(ResultPairing).expect(request.wire(request.body), stored, position_of(results))
+    await let_equal_calls_begin(scopes, calls_by_log_id.values())
+    scopes.expect(_expected_calls(request, stored, calls_by_log_id, is_silent=is_silent))
+
+
+def _expected_calls(
+    request: ModelRequest, stored: StoredReply, calls_by_log_id: dict[str, Call], *, is_silent: bool
+) -> list[ExpectedCall]:
+    """Returns a reply's tool calls, each with its id in the log and with the provider's id, which the library sees."""
+    # `callIds` overrides the provider's ids. So reading the reply without that field gives the original ids.
+    sent_calls = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls_by_log_id.values()
     now = time.monotonic()
     reply_identity = object()  # shared by the tool calls of this reply, and by no others
-    expected = [
-        ExpectedCall(id, call.id, call.name, call.arguments, is_silent, reply_identity, now)
-        for id, call in zip(calls, with_provider_ids, strict=True)
+    return [
+        ExpectedCall(log_id, sent.id, sent.name, sent.arguments, is_silent, reply_identity, now)
+        for log_id, sent in zip(calls_by_log_id, sent_calls, strict=True)
     ]
-    scopes.expect(expected)
 
 
 def _is_silent(request: ModelRequest, settings: Settings, scopes: Scopes) -> bool:
@@ -178,21 +220,19 @@ async def _fetch_reply(
     finally:  # the tokens of a reply that breaks off count, too
         for tokens in exchange.reader.tokens() if exchange.reader else ():
             attempt.count(tokens)
+
     if not exchange.is_new_reply:
         if not request.retrieves:
-            # The provider has only queued the request. Record its id for the retrievals.
-            background: BackgroundResponse = {
-                "id": stored["body"].get("id"),
-                "model": request.model,
-                "isSilent": is_silent,
-            }
-            stored["background"] = background
-            execution.shared(BackgroundResponses).by_id[background["id"]] = background.copy()
+            _record_queued_request(execution, request, stored, is_silent=is_silent)
         return stored
     if request.retrieves:
         stored["background"] = request.retrieves
+
+    # Make the ids of the tool calls unique: first those that the SDK gets, then those in the log.
     _replace_repeated_ids(request.body, stored, attempt.step.key, await execution.shared(EarlierCalls).all())
     _assign_log_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
+
+    # Publish the calls of built-in tools and the other tool calls. `live_events` has published the text already.
     if is_silent:
         return stored
     execution.shared(ExtraEvents).emit(attempt, exchange.live_events, request, stored)
@@ -201,10 +241,24 @@ async def _fetch_reply(
     return stored | origin
 
 
-async def _store_results(execution: Execution, results: list[JsonObject]) -> None:
+def _record_queued_request(
+    execution: Execution, request: ModelRequest, stored: StoredReply, *, is_silent: bool
+) -> None:
+    """Records the id of a response that the provider has only queued, so that its retrievals are recognized."""
+    background: BackgroundResponse = {
+        "id": stored["body"].get("id"),
+        "model": request.model,
+        "isSilent": is_silent,
+    }
+    stored["background"] = background
+    execution.shared(BackgroundResponses).by_id[background["id"]] = background.copy()
+
+
+async def _store_built_in_results(execution: Execution, results: list[JsonObject]) -> None:
     """Appends the result events of built-in tools, except for tool calls that have a result."""
     for result in results:
-        if not execution.calls.get(result["toolCallId"]):
+        has_result = execution.calls.get(result["toolCallId"])
+        if not has_result:
             with suppress(RunlogError):  # a parallel request has stored it, or it is too large
                 await execution.commit([result])
 
@@ -215,14 +269,17 @@ def _replace_repeated_ids(body: JsonObject, stored: JsonObject, step_key: str, e
     A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
     Nothing changes if the provider keeps the conversation, because it then needs its own ids.
     """
-    if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
+    provider_keeps_conversation = any(map(body.get, ("previous_response_id", "conversation", "thread")))
+    has_several_choices = body.get("n") not in (None, 1)
+    if provider_keeps_conversation or has_several_choices:
         return
     used = [call.get(name) for call, name in _ids_in(body.get("messages") or body.get("input"))]
-    used += [without_suffix(call.id) for call in earlier]  # they can still get a result, also if the prompt lacks them
+    # The open tool calls of earlier runs can still get a result, so their ids are in use even if the prompt lacks them.
+    used += [without_suffix(call.id) for call in earlier]
     for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
         if call.get(name) and call[name] in used:
             call[name] = f"call_{step_key[:16]}_{index}"
-            stored.pop("sent", None)  # the original frames have the old id
+            stored.pop("sent", None)  # this copy of the original stream has the old id
         used.append(call.get(name))
 
 
@@ -241,10 +298,11 @@ def _assign_log_ids(request: ModelRequest, stored: JsonObject, used: set[str], s
 
     Gemini sends no ids, and parallel replies can have equal ones. The SDK does not see the new ids.
     """
-    given, ids = [call.id for call in calls_in(request, stored)], []
-    for index, id in enumerate(given):
-        short = logged_id(id) if isinstance(id, str) else None
-        ids.append(short if short and short not in used else f"call_{step_key[:16]}_{index}")
+    provider_ids = [call.id for call in calls_in(request, stored)]
+    ids = []
+    for index, provider_id in enumerate(provider_ids):
+        preferred = logged_id(provider_id) if isinstance(provider_id, str) else None  # this shortens a long id
+        ids.append(preferred if preferred and preferred not in used else f"call_{step_key[:16]}_{index}")
         used.add(ids[-1])
-    if ids != given:
+    if ids != provider_ids:
         stored["callIds"] = ids

@@ -52,11 +52,12 @@ class Responses(WireFormat):
     )
 
     def __post_init__(self) -> None:
-        self._end = ""
-        self._response: JsonObject = {}
-        self._items: dict[int, JsonObject] = {}
-        self._indexes: dict[str, int] = {}  # by the id of an item
-        self._published_types: dict[int, object] = {}  # the type of each item, by its index
+        self._end = ""  # the type of the last event
+        self._response: JsonObject = {}  # the newest `response` object of any event
+        # An item's index is its position in the reply's output.
+        self._items: dict[int, JsonObject] = {}  # the finished items, by their index
+        self._indexes: dict[str, int] = {}  # indexes by item id, for servers whose events have no index
+        self._published_types: dict[int, object] = {}  # the type of each item that readers have got, by its index
 
     def continued(self) -> list[str]:
         return texts_of(self.request.get("previous_response_id"))
@@ -75,7 +76,8 @@ class Responses(WireFormat):
                 yield SentReply([])
 
     def read_frame(self, frame: JsonObject) -> None:
-        kind, index = frame.get("type"), frame.get("output_index")
+        kind = frame.get("type")
+        index = frame.get("output_index")
         if index is None:  # llama.cpp sends none
             id = frame.get("item_id") or (frame.get("item") or {}).get("id")
             index = self._indexes.setdefault(id, len(self._indexes)) if id else 0
@@ -92,14 +94,21 @@ class Responses(WireFormat):
         elif is_built_in_item(frame.get("item") or {}):
             self._publish(index, frame["item"])
         elif kind in _ENDS:
-            self._end, self.is_over = kind, True
-            if not self._response.get("output") and (self._items or self._response.get("usage")):
-                self._response = self._response | {"output": [item for _, item in sorted(self._items.items())]}
-            # Publish the items that were not streamed. Compare them by type, because some gateways change the indexes.
-            streamed = [*self._published_types.values()]
-            for index, item in enumerate(self._response["output"], max(self._published_types, default=0) + 1):
-                if item.get("type") not in streamed:
-                    self._publish(index, item)
+            self._read_end(kind)
+
+    def _read_end(self, kind: str) -> None:
+        """Handles the last event of a stream, whose `response` is the whole reply."""
+        self._end = kind
+        self.is_over = True
+        # Some servers leave the output of this event empty. Then use the items that were streamed.
+        if not self._response.get("output") and (self._items or self._response.get("usage")):
+            self._response = self._response | {"output": [item for _, item in sorted(self._items.items())]}
+        # Publish the items that were not streamed. Compare them by type, because some gateways change the indexes.
+        streamed = [*self._published_types.values()]
+        first_unused_index = max(self._published_types, default=0) + 1
+        for index, item in enumerate(self._response["output"], first_unused_index):
+            if item.get("type") not in streamed:
+                self._publish(index, item)
 
     def read_body(self, body: JsonObject) -> None:
         self.read_frame({"type": _ENDS[0], "response": body})
@@ -131,6 +140,7 @@ class Responses(WireFormat):
         return frame.get("error") or (frame if frame.get("type") == "error" else None)
 
     def _publish(self, index: int, item: JsonObject) -> None:
+        """Sends a whole item to readers, unless they have got it already, for example as deltas."""
         if index in self._published_types:
             return
         self._published_types[index] = item.get("type")
@@ -147,6 +157,7 @@ class Responses(WireFormat):
 def _frames_of_item(item: JsonObject) -> Iterator[JsonObject]:
     """Rebuilds the events with which an output item streams."""
     kind = item.get("type", "")
+    # The fields that make the item look unfinished in its first event.
     empty: JsonObject = {"status": "in_progress"} if item.get("status") else {}
     frames: list[JsonObject] = []
     if field := _ARGUMENTS.get(kind):

@@ -36,6 +36,8 @@ StoredReply = JsonObject
 - `echoed`: the fields that the reply has repeated from the request. They are not stored.
 - `messageId`: the reply's message in the conversation. It is missing if the reply is kept out of the conversation.
 - `callIds`: the ids of the calls in the log, if they differ from those of the provider.
+- `askedAt`: how far the conversation had advanced in the request, as a hash of its tool results.
+- `signedWith`: for Anthropic, a digest of the request's system prompt and tools.
 - `background`: a `BackgroundResponse`.
 """
 
@@ -65,7 +67,8 @@ class ResponseReader:
             if self._content[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{[":
                 return
             self._begin(has_end=True)
-            self._events, piece = EventParser(), bytes(self._content)
+            self._events = EventParser()
+            piece = bytes(self._content)  # the parser must also get the bytes that were buffered until now
         with self._reading():
             self._read_events(self._events.feed(piece))
 
@@ -103,11 +106,14 @@ class ResponseReader:
         return {"provider": self.wire.provider, "model": model, **counts} if counts else {}
 
     def _begin(self, *, has_end: bool) -> None:
-        """Decides whether the reply is new. Readers get nothing of one that is not."""
+        """Decides whether the reply is new. Readers get nothing of one that is not.
+
+        `has_end` is False for a background response that the provider is still computing.
+        """
         background = self._request.retrieves
         self.is_new_reply = has_end and not (background and background.get("hasEnded"))
         if not self.is_new_reply:
-            self.wire.live_events = LiveEvents()
+            self.wire.live_events = LiveEvents()  # without an attempt, it publishes nothing
         elif background:
             background["hasEnded"] = True
 
@@ -117,6 +123,7 @@ class ResponseReader:
             if not self.wire.is_over:  # a server can leave out the empty line after the last event
                 self._read_events(self._events.feed(b"\n\n"))
         elif isinstance(body := json.loads(self._content.decode("utf-8-sig", "replace")), list):
+            # Without `alt=sse`, Gemini sends the frames of its stream as one JSON array.
             for frame in body:
                 self._read_frame(frame)
         else:
@@ -139,10 +146,12 @@ class ResponseReader:
     def _read_events(self, events: Iterable[ServerSentEvent]) -> None:
         for name, data in events:
             if data.startswith("[DONE]"):  # some servers keep the stream open after that
+                # `[DONE]` completes the reply only in a format that ends with such an event.
                 self.wire.is_over |= self.wire.last_event is not None
                 self.wants_more = False
             elif self.wants_more and name != "ping" and data.strip():
                 frame = json.loads(data)
+                # Give an error event the form `{"error": …}`, in which `_checked` recognizes it.
                 if name == "error" and not (isinstance(frame, dict) and frame.get("error")):
                     frame = {"error": frame}
                 if not isinstance(frame, dict):
@@ -156,6 +165,7 @@ class ResponseReader:
         self.wire.read_frame(frame)
 
     def _checked(self, frame: JsonObject) -> JsonObject:
+        """Returns the frame, or raises if the provider reports an error in it."""
         if error := self.wire.error_in(frame):
             raise reported_error(self._request, self._headers, error)
         return frame
@@ -179,8 +189,10 @@ class ResponseReader:
 
 def response_of(request: ModelRequest, stored: StoredReply) -> SdkResponse:
     """Returns the HTTP response for the value of a step."""
-    wire, stored = request.wire(request.body), copy.deepcopy(stored)
-    joined, sent = stored.get("frames"), stored.get("sent")
+    wire = request.wire(request.body)
+    stored = copy.deepcopy(stored)  # `_set_echoes` changes it
+    joined = stored.get("frames")
+    sent = stored.get("sent")
     stream: list[JsonObject] = []
     if joined:
         stream = unpacked(sent, joined) if sent else [*wire.replay(joined)]

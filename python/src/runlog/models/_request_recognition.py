@@ -87,7 +87,7 @@ class ModelRequest:
 def may_call_model(request: Any) -> bool:
     """Returns whether the body of a request of httpx or httpx2 is worth reading."""
     path = str(request.url.path).rstrip("/")
-    if path.endswith("/count-tokens:rawPredict"):
+    if path.endswith("/count-tokens:rawPredict"):  # on Vertex AI, counting tokens has the ending of a model call
         return False
     if retrieved_id(request):
         return True
@@ -123,6 +123,7 @@ def model_request(request: Any, content: bytes) -> ModelRequest | None:
     body = parse_object(content) or {}
     if not body.keys() & fields:
         return None
+    # Other APIs also have paths that end with `/messages`, so Anthropic's format needs more evidence.
     if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
         return None
     return ModelRequest(wire, request.url, body, _secrets_of(request, body))
@@ -144,6 +145,7 @@ def _secrets_of(request: Any, body: JsonObject) -> set[str]:
     query = [(name, value) for name, _, value in parts]  # still percent-encoded
     named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_strings_in(body)]
     values = [request.url.password, *(value for name, value in named if _SECRET_NAME.search(name))]
+    # Split into words, so that the key in "Bearer KEY" is also found alone.
     words = {word for value in values for word in value.split() if len(word) >= _SHORTEST_SECRET}
     return words | {word.replace("/", r"\/") for word in words}
 

@@ -92,6 +92,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
     """
     context = context_of_caller() if place is _CALLERS_SCOPE else _context_of(place)
     if run := context.get(run_of_agent):
+        # Record on the run that the program binds its jobs, and in the context to which run or step this job belongs.
         run._execution.held_run.is_bound = True
         context.run(bound_to.set, run if place is _CALLERS_SCOPE else place)
     elif place is _CALLERS_SCOPE:
@@ -99,6 +100,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
     if isinstance(job, DurableTransport):
         if run:
             run._execution.shared(TransportUse)  # creating it registers the warning about an unused transport
+        # Bind a copy, so that the given transport can still be bound to other runs.
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):
             setattr(transport, name, _bound(getattr(job, name), context, _reject_request))
@@ -116,9 +118,11 @@ def _context_of(scope: Run[Any] | Step | None) -> Context:
     if isinstance(scope, Run):
         context = scope._execution.held_run.context.copy()
     elif isinstance(scope, Step):
-        own, agent = scope._work.context, scope._work.writer.held_run.context
-        is_in_own_run = own.get(run_of_agent) is agent[run_of_agent]  # a shared worker can have called the step
-        context = (own if is_in_own_run else agent).copy()
+        step_context = scope._work.context
+        agent_context = scope._work.writer.held_run.context
+        # If the worker of a shared queue has called the step, the step's context can be that of another run.
+        is_in_own_run = step_context.get(run_of_agent) is agent_context[run_of_agent]
+        context = (step_context if is_in_own_run else agent_context).copy()
         context.run(current_attempt.set, scope._work)
     else:
         raise TypeError(f"the scope of a transport or a function is a run or a step, not {type(scope).__name__}")
@@ -147,6 +151,11 @@ def _bound(job: Callable[..., Any], context: Context, reject: Callable[..., Any]
 
 
 async def _awaited_in(context: Context, work: Awaitable[Any], reject: Callable[[], Any]) -> Any:
+    """Awaits `work` in a task with the given context.
+
+    If the caller is cancelled, so is the task. If only the task is cancelled, because its run has stopped, this
+    returns the result of `reject`.
+    """
     task = context.run(lambda: asyncio.ensure_future(work))
     try:
         await asyncio.wait([task])

@@ -57,7 +57,7 @@ class Scopes:
         self.call_ids = {*execution.calls}
         """The ids that calls have in this run."""
         self._execution = execution
-        self._scope_of_step: dict[str, str] = {}
+        self._scope_of_step: dict[str, str] = {}  # for each begun step, by its bare name, the prefix of its scope
         self.record_begun_steps()
         self._agent = self._new("", execution.scopes.agent.replies, is_tool=False)
         self._inner: weakref.WeakKeyDictionary[Attempt, Scope] = weakref.WeakKeyDictionary()
@@ -70,6 +70,8 @@ class Scopes:
         """Yields the scopes around the caller, from the innermost up to a tool, which has its own conversation."""
         for attempt in self._execution.scopes.enclosing():
             if attempt not in self._inner:
+                # The step of a tool is named `tool:…`, or `call:…` if it gives no tool call in the conversation a
+                # result.
                 is_tool = attempt.name.rpartition("/")[2].startswith(("tool:", "call:", SUMMARY_STEP))
                 replies = attempt.order.replies if attempt.order else Replies()
                 self._inner[attempt] = self._new(f"{attempt.name}/", replies, is_tool=is_tool)

@@ -36,6 +36,7 @@ class EarlierThinking:
 
     def expect_stale(self, stored: JsonObject) -> None:
         """Marks the thinking of a replayed reply as stale, because the setup has changed since it was stored."""
+        # The signature is in the `content` of a plain reply. In a stream, it is in a block's start or in its deltas.
         streamed = [[frame.get("content_block"), *frame.get("deltas", ())] for frame in stored.get("frames", ())]
         parts = objects_in([*stored.get("body", {}).get("content", ()), *(part for one in streamed for part in one)])
         # "stale" equals the digest of no setup.
@@ -91,15 +92,18 @@ def without_thinking(
 
 
 def _signature_in(block: JsonObject) -> str:
+    """Returns the signature of a block in Anthropic's format. A redacted block has `data` instead."""
     return str(block.get("signature") or block.get("data"))
 
 
 def _signature_of(message: JsonObject) -> Any:
+    """Returns the signature of a reasoning message in the log. The AI SDK keeps a redacted one in the metadata."""
     of_provider = functools.reduce(object_in, ("metadata", "ai-sdk", "providerMetadata", "anthropic"), message)
     return message.get("encryptedValue") or of_provider.get("redactedData")
 
 
 def _blocks_of(messages: Any) -> Iterator[JsonObject]:
+    """Yields the content blocks of all messages, each with the role of its message."""
     for message in objects_in(messages):
         content = message.get("content")
         for block in [{"type": "text", "text": content}] if isinstance(content, str) else objects_in(content):

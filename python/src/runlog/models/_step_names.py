@@ -71,7 +71,8 @@ class StepNames:
 
         It raises `steps_diverged` where it would have to guess.
         """
-        if not any(step.digests == request for step in self._open):
+        is_changed = not any(step.digests == request for step in self._open)
+        if is_changed:
             await self._let_siblings_choose(request)
             self._check_reassigned(request)
         if candidates := self._candidates(request):
@@ -86,7 +87,8 @@ class StepNames:
         """
         best = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
         for recorded, changed in self._reassigned:
-            changed_fit, likeness = _fit(changed, recorded), _fit(request, changed)
+            changed_fit = _fit(changed, recorded)
+            likeness = _fit(request, changed)
             # The request competes for the reply if it has no better step of its own, and resembles the changed request
             # at least as much as the recorded one does.
             competes = best <= changed_fit <= likeness
@@ -105,6 +107,7 @@ class StepNames:
         try:
             while candidates := self._candidates(request):
                 fit = _fit(request, candidates[0].digests)
+                # If another request has already changed as much, a better fit is unlikely to come. So wait less.
                 is_usual = any(_fit(other, recorded) <= fit for recorded, other in self._reassigned)
                 if time.monotonic() - began >= (_SHORT_WAIT if is_usual else MAX_SIBLING_WAIT):
                     return
@@ -141,9 +144,12 @@ class StepNames:
         is_changed = first.digests != request
         # Without a finished candidate, there is no stored reply to mix up.
         if is_changed and any(step.ended_at < math.inf for step in candidates):
+            # The choice is a guess if another candidate began before the first had ended, so that their order is
+            # arbitrary, or if another waiting request wants the same step.
             was_parallel = any(step.digests != first.digests and step.called_at < first.ended_at for step in candidates)
             competitors = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in competitors):
+                # A reply that may be discarded needs no guess: the request becomes a new step with its own name.
                 if first.name in self._replies.droppable | self._replies.dropped:
                     return request
                 raise RunlogError("steps_diverged", _AMBIGUOUS)

@@ -59,9 +59,11 @@ class SentFrames:
 
     def add(self, given: JsonObject) -> None:
         """Takes a copy of the next frame."""
-        frame, delta = json.loads(json.dumps(given)), _Delta(self._form)
+        frame = json.loads(json.dumps(given))
+        delta = _Delta(self._form)
         is_delta = _fits(self._form.types, str(frame.get("type"))) and delta.read(frame, "") and delta.grown
         if not is_delta:
+            # No later delta may be merged into a frame before this one, because that would change the order.
             self._open.clear()
             self.frames.append(frame)
             return
@@ -96,6 +98,8 @@ class _Delta:
         self.kind.append(value)
         if _fits(self._form.substreams, path):
             self.substream += f" {value}"
+        # A scalar is harmless if it is empty, outside the model's output, or a label. Other output is of an unknown
+        # form.
         return value in (None, "") or not _fits(self._form.model_output, path) or _fits(_LABELS, path)
 
     def append(self, later: "_Delta") -> None:
@@ -107,12 +111,14 @@ class _Delta:
                 holder[name] = other[name]
 
     def _read_field(self, holder: JsonObject, name: str, path: str) -> bool:
+        """Like `read`, for one field of an object. The value of a growing or counting field is left out of `kind`."""
         value = holder[name]
         kind = list if ".logprobs" in path else str
         grows = bool(value) and isinstance(value, kind) and _fits(self._form.grows, path)
         self.kind.append((name, grows))
         if not grows and not _fits(self._form.counts, path):
             return self.read(value, path)
+        # A frame with several texts at one path, in a list, is not merged.
         if path in self.grown:
             return False
         self._variable_fields.append((holder, name, grows))

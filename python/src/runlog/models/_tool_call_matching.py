@@ -57,6 +57,14 @@ class _Distance(NamedTuple):
     extra: int
 
 
+class _Rank(NamedTuple):
+    """How badly a call fits a use. The lowest rank wins: the id counts most, then the name, then the arguments."""
+
+    id_differs: bool
+    name_differs: bool
+    distance: _Distance
+
+
 class ToolUse:
     """One call of a tool's function."""
 
@@ -105,44 +113,74 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
     It raises `not_approved` if the call lacks its approval. Otherwise the tool would run now, and again in the run that
     gets the approval.
     """
-    scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
+    scopes = execution.shared(Scopes)
+    earlier = execution.shared(EarlierCalls)
+    # A tool has its own conversation, so a use inside another tool cannot belong to the thread's earlier calls.
     earlier_calls = [] if scopes.is_in_tool() else await earlier.all()
     id = logged_id(use.call_id or "")
-    call_with_id = next((call for call in earlier_calls if id and id in (call.id, without_suffix(call.id))), None)
-    # An id that is not open in any run can belong to a call that already has its result.
-    may_have_result = id and not call_with_id and id not in scopes.call_ids and not scopes.is_in_tool()
+    # The transcript adds a suffix to an id that the provider has reused. The library's id lacks that suffix.
+    earlier_by_id = next((call for call in earlier_calls if id and id in (call.id, without_suffix(call.id))), None)
+
+    # An id that is not open in any run can belong to a call that already has its result. If that call needed an
+    # approval, another run got the approval and ran the tool. This run must not run the tool again.
+    may_have_result = id and not earlier_by_id and id not in scopes.call_ids and not scopes.is_in_tool()
     if may_have_result and (state := await earlier.undecided_interrupt_about(id)):
-        raise _not_approved(id, state)  # the run with the approval has had the effect
-    if earlier_calls:
-        scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
-    free = [call for call in earlier_calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
-    # The calls of this run come first.
-    if best := _calls_of_this_run(execution, use, needs_id=call_with_id is not None):
+        raise _not_approved(id, state)
+    free_earlier_calls = _free_among(execution, earlier_calls)
+
+    # The calls of this run come first. But if an earlier call has the use's id, only the same id can compete with it.
+    if best := _calls_of_this_run(execution, use, needs_id=earlier_by_id is not None):
         return _take_from_this_run(execution, use, best)
-    if not call_with_id and use.call_id in execution.calls:
+    if earlier_by_id:
+        return _take_earlier(execution, use, [earlier_by_id], free_earlier_calls)
+    if _is_published(execution, use.call_id):
+        # The id names a call of this run that is not available, for example because the tool has run for it already.
+        # The use must not take an unrelated earlier call that only has the same arguments.
         return Choice(use.standalone_step, None)
-    # Then the calls of earlier runs.
-    fitting = [call_with_id] if call_with_id else _likeliest([call for call in free if call.name == use.name], use)
+    return _match_earlier_by_arguments(execution, use, free_earlier_calls)
+
+
+def _free_among(execution: Execution, calls: list[EarlierCall]) -> list[EarlierCall]:
+    """Returns the calls of earlier runs whose steps no use has taken, and that this host has not called otherwise."""
+    scopes = execution.shared(Scopes)
+    if calls:
+        scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
+    return [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
+
+
+def _match_earlier_by_arguments(execution: Execution, use: ToolUse, free: list[EarlierCall]) -> Choice:
+    """Takes the call of an earlier run that has the name and the arguments of a use, if there is one."""
+    fitting = _likeliest([call for call in free if call.name == use.name], use)
+    if not fitting:
+        return Choice(use.standalone_step, None)
+    # If only some of these calls have begun, a wrong guess would repeat the tool's effect or skip it.
     if len({call.has_begun for call in fitting}) > 1:
         reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
         raise execution.fail(RunlogError("ambiguous_call", reason))
-    return _take_earlier(execution, use, fitting, free) if fitting else Choice(use.standalone_step, None)
+    return _take_earlier(execution, use, fitting, free)
 
 
 def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
     """Takes the call of an earlier run, unless the match is ambiguous or the tool has already run without it."""
-    call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
+    call = best[0]
+    scopes = execution.shared(Scopes)
+    journal = execution.journal
     # A call is new if its step has begun neither in an earlier run nor on an earlier host.
     is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
     # If an older version of this package ran the tool as a standalone step, keep that step and its idempotency key.
     standalone = _next_name(execution, use.standalone_step)
-    if is_new and (standalone in journal.begun or standalone in journal.earlier.others):
+    steps_of_earlier_runs = journal.earlier.others  # those that belong to no tool call, by name
+    if is_new and (standalone in journal.begun or standalone in steps_of_earlier_runs):
         return Choice(use.standalone_step, None)
+
+    # A call that was found by its id can be taken already, or can lack its approval.
     if call not in free:
         advice = "To try again, use the option retry"
         raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
     if not call.has_begun and call.interrupt_state not in (None, "approved"):
         raise _not_approved(call.id, call.interrupt_state)
+
+    # Different calls fit equally well, so the result could go to the wrong one.
     if is_new and _differ(best):
         return Choice(use.standalone_step, None)
     if is_new and call.id in execution.shared(EarlierCalls).unclear:
@@ -154,33 +192,56 @@ def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], f
 
 
 def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) -> list[ExpectedCall]:
-    """Returns the free calls of this run that fit best."""
-    scopes, id = execution.shared(Scopes), use.call_id
+    """Returns the free calls of this run that fit best. With `needs_id`, a call must have the id of the use."""
+    scopes = execution.shared(Scopes)
+    id = use.call_id
     calls = [call for scope in scopes.enclosing() for call in scope.calls]
-    may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().scope())
-    if id and id in execution.calls and may_look_further and all(call.sent_id != id for call in calls):
-        # The id is in the conversation, but not in an enclosing scope: the model was called in another step.
-        other = ExpectedCall(id, id, use.name, arguments="", is_silent=False, reply=None, given_at=0)
-        has_result = execution.calls[id]
-        if not has_result or _is_recorded(execution, other.step):
-            calls.append(other)
+    if not needs_id and (other := _call_from_other_step(execution, use, calls)):
+        calls.append(other)
+
     matches = [call for call in calls if (id and call.sent_id == id) or (call.name == use.name and not needs_id)]
     if calls and not matches and not needs_id:
         warn_once("the model has not called a tool %s. If it knows it by another name, set `name`", use.name)
     free = [call for call in matches if scopes.is_free(call.step)]
-    # The same id counts most, then the same name, and then the arguments.
-    ranks = [(not id or call.sent_id != id, call.name != use.name, use.distance_to(call)) for call in free]
+    ranks = [
+        _Rank(
+            id_differs=not id or call.sent_id != id, name_differs=call.name != use.name, distance=use.distance_to(call)
+        )
+        for call in free
+    ]
     return [call for call, rank in zip(free, ranks, strict=True) if rank == min(ranks)]
+
+
+def _call_from_other_step(execution: Execution, use: ToolUse, in_scope: list[ExpectedCall]) -> ExpectedCall | None:
+    """Returns the call with a use's id if the conversation has it, but the enclosing scopes (`in_scope`) do not.
+
+    That happens when a program calls the model in one step, and runs the tool outside that step.
+    """
+    # A tool has its own conversation, so it takes no such call. Neither does code in a scope of a framework's adapter.
+    if execution.shared(Scopes).is_in_tool() or current_framework.get().scope():
+        return None
+    id = use.call_id
+    if not id or not _is_published(execution, id) or any(call.sent_id == id for call in in_scope):
+        return None
+    call = ExpectedCall(id, id, use.name, arguments="", is_silent=False, reply=None, given_at=0)
+    # A call with a result is available only to replay the step that has stored this result.
+    return call if not _has_result(execution, id) or _is_recorded(execution, call.step) else None
 
 
 def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> Choice:
     """Takes one of the best calls. If the match is ambiguous, the step gives no call its result."""
     # Prefer a call whose step an earlier host has begun, and then one that no ambiguous use may have served.
     call = min(best, key=lambda one: (not _is_recorded(execution, one.step), one.may_have_run))
-    unsure = f"{use.standalone_step}:unsure"
-    steps = [call.step, unsure] if _identifies_call(execution, use, best) else [unsure, call.step]
+    unsure = f"{use.standalone_step}:unsure"  # the step of an ambiguous use
+    if _identifies_call(execution, use, best):
+        preferred, alternative = call.step, unsure
+    else:
+        preferred, alternative = unsure, call.step
     # If an earlier host has begun one of the possible steps, this host must choose the same one.
-    step = next((one for one in (*steps, use.standalone_step) if _is_recorded(execution, one)), steps[0])
+    possible_steps = (preferred, alternative, use.standalone_step)
+    step = next((one for one in possible_steps if _is_recorded(execution, one)), preferred)
+
+    # `notes` has the interrupts that this run has raised. Only a later run can have the approval for one of them.
     if any(note.get("interrupt", {}).get("toolCallId") == (call.sent_id or call.id) for note in execution.notes):
         raise _not_approved(call.id, "pending")
     if step == unsure:
@@ -193,16 +254,20 @@ def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedC
 
 def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> bool:
     """Returns whether a use fits only one call. Taken calls compete, too, because a program can run a tool twice."""
-    call, scopes = best[0], execution.shared(Scopes)
-    if use.call_id and (use.call_id == call.sent_id or use.call_id in execution.calls):
+    call = best[0]
+    scopes = execution.shared(Scopes)
+    # An id that is known to belong to a call decides alone. Any other id may be the library's invention.
+    if use.call_id and (use.call_id == call.sent_id or _is_published(execution, use.call_id)):
         return use.call_id == call.sent_id and len(best) == 1
     distance = use.distance_to(call)
 
     def fits_as_well(other: ExpectedCall) -> bool:
+        # After an inexact match, any call competes that explains as many of the use's leaves.
         if distance.lacking or distance.extra:
             return use.distance_to(other).extra <= distance.extra
         return use.distance_to(other) == (0, 0)
 
+    # The competitors are the calls of the same reply, and the free calls of other replies in the same scope.
     in_scope = next(scope.calls for scope in scopes.enclosing() if call in scope.calls)
     competitors = [
         one
@@ -210,8 +275,19 @@ def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall
         if one.name == call.name and (one.reply is call.reply or scopes.is_free(one.step)) and fits_as_well(one)
     ]
     # The call is paired if its result was copied from a model request, and so has no step.
-    is_paired = execution.calls.get(call.id) and not _is_recorded(execution, call.step)
+    is_paired = _has_result(execution, call.id) and not _is_recorded(execution, call.step)
+    # Equal calls of one reply are interchangeable, so the use may take any of them.
     return not is_paired and not _differ(competitors) and all(one.reply is call.reply for one in competitors)
+
+
+def _is_published(execution: Execution, call_id: str | None) -> bool:
+    """Returns whether this run's part of the conversation has a call with this id."""
+    return call_id in execution.calls
+
+
+def _has_result(execution: Execution, call_id: str) -> bool:
+    """Returns whether this run has stored a result for a call."""
+    return bool(execution.calls.get(call_id))
 
 
 def _differ(calls: Iterable[ExpectedCall | EarlierCall]) -> bool:
@@ -240,14 +316,16 @@ def _likeliest(calls: list[EarlierCall], use: ToolUse) -> list[EarlierCall]:
     The use must have all arguments of the call, because a program can also run a tool without a model. Approved calls
     come first, then calls that need no approval, and last the calls with an unapproved interrupt.
     """
-    given, distances = use.leaves, {call: use.distance_to(call) for call in calls}
+    distances = {call: use.distance_to(call) for call in calls}
     fitting = [call for call in calls if distances[call].lacking == 0]
     approved = [call for call in fitting if call.interrupt_state == "approved"]
+    # A call without an interrupt counts only if this run is expected to execute it (`is_due`), or to continue it.
     without_interrupt = [call for call in fitting if not call.interrupt_state and (call.is_due or call.has_begun)]
     group = approved or without_interrupt
     if not group:
         with_interrupt = [call for call in fitting if call.interrupt_state not in (None, "closed")]
-        group = [call for call in with_interrupt if _leaves(call.arguments) or not given]
+        # A call without arguments lacks nothing in any use. So it counts only if the use has no arguments either.
+        group = [call for call in with_interrupt if _leaves(call.arguments) or not use.leaves]
     if not group and any(call.interrupt_state == "approved" for call in calls):
         warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)
     return [call for call in group if distances[call] == min(distances[other] for other in group)]

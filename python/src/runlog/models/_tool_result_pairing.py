@@ -81,7 +81,8 @@ class ResultPairing:
         """Registers the tool calls of a stored reply that the library is about to receive."""
         for call in _calls_in(wire, stored):
             known = self._add(call)
-            known.request_position, known.is_delivered = request_position, True
+            known.request_position = request_position
+            known.is_delivered = True
 
     async def store_results(self, results: list[SentResult], *, is_silent: bool) -> None:
         """Stores those tool results of a request that the conversation lacks."""
@@ -92,7 +93,7 @@ class ResultPairing:
         position = position_of(results)
         open_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
         for sent in results:
-            if sent.is_newest:
+            if sent.is_newest:  # no reply follows it in the request
                 call = self._match_new_result(sent, position, is_silent)
             elif sent.id in open_ids:
                 call = self._match_old_result(sent)
@@ -119,6 +120,7 @@ class ResultPairing:
             if "background" in stored and not stored["background"].get("hasEnded"):
                 continue  # the provider had only queued the request, so there is no reply
             for call in _calls_in(wire_named(stored["format"])({}), stored):
+                # `execution.calls` says for each published tool call whether it has a result.
                 call.is_paired = bool(call.reply_id and self._execution.calls.get(call.id))
                 self._add(call)
         self._earlier_replies = []
@@ -161,15 +163,20 @@ class ResultPairing:
 
     async def _pair(self, call: _Call, sent: SentResult) -> None:
         """Stores a result for its call, unless an interrupt is open or a step will give the result."""
-        execution, content = self._execution, content_of(sent.result)
+        execution = self._execution
+        content = content_of(sent.result)
         if call.earlier and self._is_from_history({call.id, sent.id or call.id}, content):
             return
         call.is_paired = True
-        if call.reply_id is None or self._has_open_interrupt(call) or self._has_working_step(call):
+        is_silent = call.reply_id is None  # then the conversation has no tool call that could get the result
+        if is_silent or self._has_open_interrupt(call) or self._has_working_step(call):
             return
+
         is_denied = bool(call.earlier and call.earlier.interrupt_state in ("denied", "cancelled"))
+        # `published_keys` has this key if any host has copied the result from a request.
         result_key = f"result {call.id}"
-        if not execution.calls.get(call.id) and not execution.held_run.is_read_only:
+        has_result = execution.calls.get(call.id)
+        if not has_result and not execution.held_run.is_read_only:
             metadata = None
             if is_denied:
                 metadata = {"denied": True}
@@ -177,7 +184,9 @@ class ResultPairing:
                 metadata = {"failed": True}
             execution.journal.published_keys.add(result_key)
             await self._store(result_event(call.id, content, metadata), result_key)
-        # A durable tool also gets here if the program has declined to run the tool call. That needs no warning.
+
+        # Warn if the tool ran without a step. A durable tool also gets here if the program has declined to run the
+        # tool call. That needs no warning.
         is_durable = call.name in durable_names or call.id in execution.begun_calls
         if result_key in execution.journal.published_keys and not is_denied and not is_durable:
             advice = "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool"
@@ -191,6 +200,7 @@ class ResultPairing:
         try:
             await self._execution.commit([result], {"shown": key})
         except RunlogError as error:
+            # If the log rejects the event, the tool call stays as it is, and the model request still goes out.
             if error.code not in REJECTIONS:
                 raise
             if error.code == "too_large":
@@ -212,8 +222,10 @@ class ResultPairing:
 
     def _has_working_step(self, call: _Call) -> bool:
         """Returns whether a tool's step will store the result. A step that the library has cancelled will not."""
-        execution, step = self._execution, f"/tool:{escape(call.id)}#"
-        if execution.calls.get(call.id):
+        execution = self._execution
+        step = f"/tool:{escape(call.id)}#"  # a part of the step's full name, which is `SCOPE/tool:ID#NUMBER`
+        has_result = execution.calls.get(call.id)
+        if has_result:
             return False
         # The step began in an earlier run, or code on this host is waiting for it.
         if (call.earlier and call.earlier.has_begun) or any(step in f"/{name}" for name in execution.callers):
@@ -225,9 +237,10 @@ class ResultPairing:
 
 def _calls_in(wire: WireFormat, stored: JsonObject) -> list[_Call]:
     """Returns the tool calls of a stored reply."""
-    reply, request_position = stored.get("messageId"), stored.get("askedAt")
+    reply_id = stored.get("messageId")  # a silent reply has none
+    request_position = stored.get("askedAt")
     return [
-        _Call(id, call.id, call.name, key_of(call.name, call.arguments), reply, request_position)
+        _Call(id, call.id, call.name, key_of(call.name, call.arguments), reply_id, request_position)
         for id, call in sent_calls_in(wire, stored)
     ]
 

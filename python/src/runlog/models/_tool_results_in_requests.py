@@ -39,8 +39,9 @@ class SentResult(NamedTuple):
 def results_in(inputs: Iterable[Input]) -> list[SentResult]:
     """Gives each result of a request its call. Results without ids have the order of their calls."""
     found: list[tuple[Result, SentCall | None]] = []
-    open_calls: list[SentCall] = []
-    first_newest, is_same_reply = 0, False
+    open_calls: list[SentCall] = []  # the tool calls of the latest reply that have no result yet
+    first_newest = 0  # the index in `found` of the first result after the latest reply
+    is_same_reply = False
     for input in inputs:
         if isinstance(input, SentReply):
             open_calls = [*open_calls, *input.calls] if is_same_reply else [*input.calls]
@@ -50,7 +51,8 @@ def results_in(inputs: Iterable[Input]) -> list[SentResult]:
             if call:
                 open_calls.remove(call)
             found.append((input, call))
-        is_same_reply = isinstance(input, SentReply)  # Responses has an item for each call
+        # The Responses API has one item for each tool call, so consecutive items form one reply.
+        is_same_reply = isinstance(input, SentReply)
     return [SentResult(result, call, at >= first_newest) for at, (result, call) in enumerate(found)]
 
 
@@ -89,6 +91,7 @@ def _file_in(part: Any) -> JsonObject | None:
         case "image" | "document" as kind if (source := object_in(part, "source")).get("type") != "text":
             sources = {"data": source.get("data"), "url": source.get("url"), "id": source.get("file_id")}
             return _file(kind, source.get("media_type"), provider="anthropic", **sources)
+    # The parts of Gemini have no `type`, and their fields can be in camel case or snake case.
     for file in objects_in([part.get(name) for name in ("inlineData", "inline_data", "fileData", "file_data")]):
         mime_type = file.get("mimeType") or file.get("mime_type")
         kind = next((one for one in ("image", "audio", "video") if str(mime_type).startswith(f"{one}/")), "document")

@@ -70,11 +70,13 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         can_send = hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
         if transport is not None and not can_send:
             raise TypeError(f"DurableTransport takes a transport of httpx or httpx2, not {type(transport).__name__}")
+        # A dict overrides single fields of the default. Any other form of the option replaces the default.
         given = Backoff.of(_RETRY | retry if isinstance(retry, dict) else retry or _RETRY)
         backoff = Backoff(given.attempts, given.delay, given.when or _is_transient)
         stores = flag_of(store_instructions, "store_instructions")
         self._settings = Settings(backoff, timeout_of(timeout), silent, stores)
-        self._clients, self._owns_clients = HttpClients(transport), True
+        self._clients = HttpClients(transport)
+        self._owns_clients = True  # whether `close` closes the clients. `transport_for` turns this off
 
     async def handle_async_request(self, request: Any) -> Any:
         """An asynchronous client calls this."""
@@ -130,7 +132,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
                 with contextlib.closing(response):
                     reader, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
                     while reader.wants_more and (piece := next(pieces, None)) is not None:
-                        if exchange.attempt.returned:  # no cancel reaches a thread
+                        # A cancel cannot reach a thread. So stop reading if the attempt has already ended.
+                        if exchange.attempt.returned:
                             raise asyncio.CancelledError
                         reader.feed(piece)
             return reader.stored()
@@ -184,20 +187,23 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     Thinking blocks that Anthropic would reject, because the system prompt or the tools have changed, are removed.
     """
     if id := retrieved_id(request):
+        # The request polls for a background response. It passes through unless this run has started that response.
         background = run._execution.shared(BackgroundResponses).by_id.get(id)
         return request, retrieval(request, background) if background else None
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
     if not (parsed := model_request(request, content)):
-        if is_unsupported_bedrock_call(request, content) and not context_of_caller().run(run._execution.scopes.attempt):
+        if is_unsupported_bedrock_call(request, content) and not _is_in_step(run):
             raise RunlogError(
                 "bad_request",
                 "the transport cannot store this API of Bedrock, so a new host would get another reply. "
                 "Call it inside run.step with transport_for(step), or use Anthropic's Messages without a stream.",
             )
         return request, None
-    is_signed = request.headers.get("authorization", "").startswith("AWS4-")  # that signature covers the body
+
+    # Remove stale thinking. A request with an AWS signature must stay as it is, because the signature covers the body.
+    is_signed = request.headers.get("authorization", "").startswith("AWS4-")
     if is_signed or not (body := run._execution.shared(EarlierThinking).without_stale(parsed.body)):
         return request, parsed
     outdated = ("content-length", "content-encoding", "transfer-encoding")
@@ -216,10 +222,16 @@ def _is_plain_poll(run: Run[Any], request: Any, parsed: ModelRequest) -> bool:
     may_be_unfinished = (
         parsed.retrieves and not parsed.retrieves.get("hasEnded") and request.url.params.get("stream") != "true"
     )
-    return bool(may_be_unfinished and context_of_caller().run(run._execution.scopes.attempt))
+    return bool(may_be_unfinished) and _is_in_step(run)
+
+
+def _is_in_step(run: Run[Any]) -> bool:
+    """Returns whether the code that sends the request runs inside a step."""
+    return bool(context_of_caller().run(run._execution.scopes.attempt))
 
 
 def _has_end(parsed: ModelRequest, response: Any) -> bool:
+    """Returns whether a poll has found the background response finished."""
     return response.is_success and not is_unfinished(parsed.body, parse_object(response.content) or {})
 
 
@@ -237,8 +249,10 @@ def _as_model_errors(request: Any, exchange: Exchange) -> Iterator[None]:
     except ModelError:
         raise
     except Exception as error:
+        # A connection that breaks after the whole reply, or after an error status, has lost nothing that matters.
         if exchange.reader and exchange.reader.has_enough():
             return
+        # These errors come from a wrong URL or header, so a retry would fail again.
         is_mistake = isinstance(error, http.UnsupportedProtocol | http.LocalProtocolError | http.TooManyRedirects)
         raise no_reply_error(
             exchange.request,
