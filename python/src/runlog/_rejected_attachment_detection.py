@@ -106,17 +106,20 @@ def model_call_of(record: JsonObject) -> ModelCall:
     cause = _object(record.get("cause"))
     status = cause.get("status") or _object(cause.get("members")).get("statusCode")
     text = str(cause.get("message", record.get("error")))[:2000]
+    # The "mark" is what the record says about the prompt. A finished step has it in its value, a failed one at the top.
     value = record.get("value") or record
-    # The mark is what the record says about the prompt.
     mark = _object(value[0] if isinstance(value, list) else value)  # a list has the chunks of TanStack AI
+
     blamed = _blamed_by(text, status)
     is_rejection = status in REJECTION_STATUSES or (status in (403, 404) and blamed == "attachment")
-    if cause.get("name") == "AI_DownloadError":  # it has the mark of the call before
+    if cause.get("name") == "AI_DownloadError":
+        # The AI SDK could not download an attachment, and made no request. So the mark is that of the call before.
         is_final = status in (400, 401, 403, 404, 410) or re.search("not allowed|exceed", text)
         mark = {}
         blamed = "attachment" if is_final else "setting"
     elif not (is_rejection if status else _UNSUPPORTED.search(text)):
-        blamed = ""
+        blamed = ""  # the prompt was not rejected: the call has succeeded, or has failed for another reason
+
     names = [] if mark.get("textOnly") else mark.get("attachments")
     reason = re.sub(r"\b\w*\d\w*", "", text)
     has_succeeded = "error" not in record and not record.get("interrupted")
@@ -151,14 +154,28 @@ class Verdicts:
         """
         turn = next((index for index in range(end, -1, -1) if self._messages[index]["role"] == "user"), -1)
         attachments = [attachment for attachment in self.attachments if attachment.index <= end]
-        # A retry of the same turn has sent it again.
+        # The run has sent the attachments without a placeholder. A retry of a turn gets the prompt of the failed run,
+        # so it has also sent those that were rejected in the same turn.
         sent = [
             attachment for attachment in attachments if not attachment.rejection or attachment.rejection.turn == turn
         ]
+        failed = self._record_outcomes(sent, all_calls, calls, end)
+        suspects = self._suspects(failed)
+        left_out = [attachment for attachment in attachments if attachment not in sent]
+        self._restore_attachments(calls, left_out, suspects)
+        for attachment, call in suspects:
+            has_worked = attachment.has_succeeded and self._has_reply(attachment.index, end)
+            self._blame(attachment, call, turn, has_worked=has_worked)
+
+    def _record_outcomes(
+        self, sent: list[Attachment], all_calls: list[ModelCall], calls: list[ModelCall], end: int
+    ) -> list[tuple[Attachment, ModelCall]]:
+        """Records a run's successes on the attachments that it has sent. Returns each failed one with its call."""
         had_file = _matcher_of(all_calls, sent)
         failed: list[tuple[Attachment, ModelCall]] = []
         for attachment in sent:
             has_reply = self._has_reply(attachment.index, end)
+            # Once the model has replied to the attachment, the failure of another step does not count against it.
             calls_with_file = [one for one in calls if had_file(one, attachment) and not (one.is_other and has_reply)]
             # If the run got a reply after the attachment, only its last call can count against it.
             deciding_calls = calls_with_file[-1:] if has_reply else calls_with_file
@@ -166,21 +183,16 @@ class Verdicts:
             has_succeeded = any(one.has_succeeded for one in calls_with_file)
             attachment.is_readable |= any(one.has_succeeded and had_file(one, attachment) for one in all_calls)
             attachment.has_succeeded |= has_succeeded
-            if rejected_call and not (
-                has_succeeded and attachment.is_accepted and rejected_call.blamed != "attachment"
-            ):
+            # An accepted attachment that has just worked again is not the cause, unless the error blames an attachment.
+            is_proven = has_succeeded and attachment.is_accepted
+            if rejected_call and (not is_proven or rejected_call.blamed == "attachment"):
                 failed.append((attachment, rejected_call))
             elif has_succeeded:
                 attachment.is_accepted = True
                 attachment.is_last_try = False
                 attachment.rejection = None
                 attachment.failures = 0
-        suspects = self._suspects(failed)
-        self._restore_attachments(calls, [attachment for attachment in attachments if attachment not in sent], suspects)
-        for attachment, call in suspects:
-            self._blame(
-                attachment, call, turn, has_worked=attachment.has_succeeded and self._has_reply(attachment.index, end)
-            )
+        return failed
 
     def _suspects(self, failed: list[tuple[Attachment, ModelCall]]) -> list[tuple[Attachment, ModelCall]]:
         """Returns the most likely causes. Each sign narrows them down, unless none of them has it."""
@@ -207,9 +219,12 @@ class Verdicts:
 
     def _blame(self, attachment: Attachment, call: ModelCall, turn: int, *, has_worked: bool) -> None:
         """Counts a rejection against an attachment, by rule 1."""
+        # A prompt without attachments has failed with the same error.
         is_unrelated = call.reason in self._unrelated_reasons
+        # The error blames an attachment, or the size of a prompt with an attachment that has never led to a reply.
         is_sure = not is_unrelated and (call.blamed == "attachment" or (call.blamed == "size" and not has_worked))
         is_unlikely = not is_sure and (is_unrelated or call.blamed == "setting" or attachment.is_accepted)
+        # `allowed` is how many rejections the attachment survives.
         if is_unlikely:
             allowed = _MAX_UNLIKELY_FAILURES
         elif has_worked and not attachment.is_quoted(call):
@@ -227,6 +242,7 @@ class Verdicts:
         """Takes placeholders back, by the rules 2 and 3."""
         has_success = any(one.has_succeeded for one in calls)
         reasons = {one.reason for one in calls if one.blamed}
+        # If no attachment is a suspect, the run's errors are unrelated to attachments. A success clears those errors.
         if calls and not suspects:
             self._unrelated_reasons = set() if has_success else reasons
         for attachment in left_out:
@@ -234,11 +250,13 @@ class Verdicts:
             if not rejection:
                 continue
             if rejection.reason not in reasons:
+                # Rule 2: the error has gone without the attachment.
                 rejection.successes += has_success
                 if rejection.successes == _SUCCESSES_BEFORE_LAST_TRY and not rejection.is_final:
                     attachment.rejection = None
                     attachment.is_last_try = True
             elif rejection.successes == 0:
+                # Rule 3: the same error came without the attachment, and no run has succeeded since the placeholder.
                 if self._unrelated_reasons and not suspects:
                     attachment.rejection = None
                     attachment.is_last_try = False
@@ -247,6 +265,7 @@ class Verdicts:
                     rejection.is_final = False  # no new attachment explains the error
 
     def _has_reply(self, after: int, end: int) -> bool:
+        """Reports whether an assistant message follows the index `after`, up to the index `end`."""
         return any(self._messages[index]["role"] == "assistant" for index in range(after + 1, end + 1))
 
 
@@ -267,7 +286,9 @@ def _matcher_of(calls: list[ModelCall], attachments: list[Attachment]) -> Callab
         attachment.sent_as = name or attachment.sent_as
 
     def had_file(call: ModelCall, attachment: Attachment) -> bool:
-        if call.names is None:  # an earlier version, or a call before the first attachment came by steering
+        if call.names is None:
+            # The record names no attachments. It is from an earlier version, and then counts as having had them all.
+            # But if other calls of the run have names, a successful one came before a steering message added the first.
             return not (call.has_succeeded and named)
         if found[attachment]:
             return found[attachment] in call.names

@@ -63,11 +63,13 @@ class RejectedMessages(set[str]):
         """
         unmatched = [*self.files]
         originals: dict[int, Attachment] = {}  # by the `id` of a part
+        # First match the parts that are unchanged, from the newest to the oldest.
         for part in reversed([part for one in prompt for part in attachments_of(one)]):
             name = attachment_name(part)
             if file := next((one for one in reversed(unmatched) if one.name == name), None):
                 originals[id(part)] = file
                 unmatched.remove(file)
+        # A rejected file without a match may have been converted. Look at the unmatched parts of its message.
         for rejected in (file for file in unmatched if file.rejection):
             copy = _copy_of(self.conversation[rejected.index], self.conversation, prompt)
             converted = [id(part) for part in attachments_of(copy) if id(part) not in originals]
@@ -85,10 +87,11 @@ def _copy_of(message: JsonObject, conversation: Sequence[JsonObject], prompt: li
     text = _whole_text_of(message)
     logged_alike = [one for one in logged if _whole_text_of(one) == text]
     prompted_alike = [one for one in prompted if _whole_text_of(one) == text]
+    # Pair messages with the same text from the end. As a fallback, pair all by position if none was added or removed.
     pairs = [*zip(reversed(logged_alike), reversed(prompted_alike), strict=False)]
     if len(logged) == len(prompted):
         pairs += zip(logged, prompted, strict=True)
-    # The last message of the prompt is that of this run.
+    # The last user message of the prompt belongs to this run, so it cannot be the copy of an earlier message.
     return next((copy for one, copy in pairs if one is message and copy is not prompted[-1]), None)
 
 
@@ -128,9 +131,11 @@ def is_attachment(part: object) -> bool:
 def attachment_name(part: JsonObject) -> str:
     """Returns a digest that is the same for all spellings of base64. Of a large file it takes only samples."""
     text = _content_of(part) or str(part.get("id", ""))
+    # Base64 can be wrapped in lines, and can have a prefix such as `data:image/png;base64,`. Both are ignored.
     if "\n" in text or " " in text:
         text = "".join(text.split())
     start = text.find(",") + 1 if text.startswith("data:") else 0  # a slice would copy the file
+    # A URL or a provider's file id is short, so it is hashed whole.
     is_link = re.match(r"\w{2,5}:|file", text[start : start + 6])
     text = text[start:] if is_link else _samples_of(text, start)
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
@@ -181,6 +186,7 @@ def prompt_mark_of(execution: Execution, prompt: object, model: str | None) -> J
             "attachments": [*map(attachment_name, parts[-MAX_NAMES:])],
             "promptFor": [model, *others] if model else [],
         }
+    # A prompt without attachments is worth recording only if the conversation has some.
     return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
 
 
@@ -194,8 +200,10 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
         for index, one in enumerate(messages)
         for part in attachments_of(one)
     ]
+    # Only an attachment from before the newest user message can have been rejected in an earlier run.
     if files and files[0].index < newest:
         await _judge_earlier_runs(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
+    # Warn only until a run has succeeded with the placeholder.
     if any(file.rejection and file.rejection.successes == 0 for file in files):
         run_id = execution.held_run.run_id
         logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
@@ -222,6 +230,8 @@ async def _judge_earlier_runs(
     last_reply_index = {
         run_of_message(one["id"], known): index for index, one in enumerate(messages) if one["role"] == "assistant"
     }
+
+    # Collect the runs from the newest to the oldest. The rules are then applied in the opposite order.
     runs = []
     for run_id in reversed(run_ids):
         all_calls = [ModelCall(*call) for call in await earlier.cached(_calls_of, run_id)]
@@ -232,10 +242,13 @@ async def _judge_earlier_runs(
             end = max(end, index_by_id.get(await earlier.cached(_last_id_of, run_id), -1))
         if end < 0 and has_summary(messages):
             break  # the summary covers this run and the older ones
+        # Skip a run without messages in this conversation. Also skip a run of the current user message: this run is
+        # its retry, and gets the same prompt.
         if not 0 <= end < newest:
-            continue  # a retry gets the prompt of the run that has failed
+            continue
         runs.append((all_calls, calls, end))
         names = [file.name for file in verdicts.attachments if file.index <= end]
+        # Older runs do not matter if this one had no attachments yet, or has succeeded with all of them.
         if not names or (has_succeeded and any(call.names == names for call in calls)):
             break
     for run in reversed(runs):
@@ -253,15 +266,20 @@ async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[ModelCall]:
             calls.append(model_call_of(record))
         elif cause := record.get("failure") or record.get("cause"):
             others.append(model_call_of({"error": "", "cause": cause})._replace(is_other=True))
-    # A model that has replied keeps its attachments, unless another one has failed the run with them.
+
+    # `call.models` has the called model first, and then the other models for which the call counts. Remove from those
+    # the models that have replied in this run, so that they keep their attachments. A failed run gets no such
+    # exception.
     served = {call.models[0] for call in calls if call.models and call.has_succeeded and not has_failed}
     for call in calls:
         call.models[1:] = [model for model in call.models[1:] if model not in served]
+    # If no model step has failed, other code may have called a model. Its error counts if it blames an attachment.
     if all(call.has_succeeded for call in calls):
         calls += [call for call in others if call.status in REJECTION_STATUSES and call.blamed == "attachment"]
     return [call for call in calls if call.has_succeeded or call.blamed]
 
 
 async def _last_id_of(earlier: EarlierRecords, run_id: str) -> str:
+    """Returns the id of the last message at the end of a run, or "" if there is none."""
     last = (await earlier.read(run_id, "/transcript", scope="branch", messages=1)).get("messages")
     return str(last[-1]["id"]) if last else ""

@@ -53,6 +53,7 @@ def reachable(start: object, *, into_agents: bool = True) -> list[object]:
 
 
 def _references_of(value: object) -> Iterator[object]:
+    """Yields the objects to which a value refers directly, as far as they can lead to an agent."""
     if isinstance(value, Agent):
         yield from (*value.tools, *value.handoffs)
     elif isinstance(value, FunctionTool):
@@ -78,6 +79,7 @@ def _used_by(function: types.FunctionType) -> Iterator[object]:
     for cell in function.__closure__ or ():
         with contextlib.suppress(ValueError):  # the variable has no value yet
             used.append(cell.cell_contents)
+    # Search globals only for the user's functions. The wrappers of the SDK and of runlog have agents in their closures.
     if str(function.__module__).partition(".")[0] not in ("agents", "runlog"):
         used += [function.__globals__[name] for name in names if name in function.__globals__]
     for value in used:
@@ -91,6 +93,7 @@ def _attributes(holder: object, names: set[str]) -> list[object]:
 
 
 def _names_in(code: object) -> set[str]:
+    """Returns the names of the globals and attributes that some code uses, also in its nested functions."""
     if not isinstance(code, types.CodeType):
         return set()
     return set(code.co_names).union(*map(_names_in, code.co_consts))

@@ -94,18 +94,26 @@ class Approvals:
             return None
         if not context_lasts:
             self._restore(turn.value)
-        self._steering.inserted, self._decisions = turn.value["late"], turn.decisions
+        self._steering.inserted = turn.value["late"]
+        self._decisions = turn.decisions
         self.call_id = next(iter(turn.decisions.values())).call_id
         state = await load_state(turn.value["state"], self._agent, self._context)
         requests = [*_requests_of(state)]
         for id, call_id, item in requests:
             if (decision := turn.decisions.get(id)) and decision.approves:
                 check_edit(self._execution, decision, item)
-                if id == call_id:
+                if id == call_id:  # the request is not from an inner agent
                     await check_reviewed(self._execution, decision, item)
         self.open_calls = {request.call_id for request in requests}
-        # Older SDK versions identify an approval only by tool name and call id, which two inner agents can share. So
-        # decide on such a group together: one rejection rejects all, and an approval must be unanimous.
+        self._apply_decisions(state, requests)
+        return state
+
+    def _apply_decisions(self, state: RunState[Any], requests: list[_ApprovalRequest]) -> None:
+        """Approves or rejects the requests in the SDK's state. A request without a decision stays open.
+
+        Older SDK versions identify an approval only by tool name and call id, which two inner agents can share. So such
+        a group is decided together: one rejection rejects all, and an approval must be unanimous.
+        """
         alike: defaultdict[object, list[_ApprovalRequest]] = defaultdict(list)
         for request in requests:
             alike[request.item.name, request.item.call_id].append(request)
@@ -118,7 +126,6 @@ class Approvals:
             elif all(approvals):
                 for request in group:
                     state.approve(request.item, always_approve=all(one and one.always for one in approvals))
-        return state
 
     def must_go_back(self) -> bool:
         """Returns whether an approved call needs the stored state, although the model has replied since then."""
@@ -162,6 +169,7 @@ class Approvals:
         if not (own := [turn for turn in turns if turn.value["agent"] == self._agent.name]):
             return None
         for turn in own:
+            # `own[0]` is the newest turn. Only the turns of other runs are older.
             if turn.interrupted_run_id == own[0].interrupted_run_id:
                 continue
             for older in turn.decisions.values():
@@ -174,6 +182,7 @@ class Approvals:
 
     def _changes(self) -> JsonObject:
         try:
+            # The step's value gets the changes to the context, or the reason why they cannot be stored.
             return {"changes": changes_between([self._before], snapshot(self._context))}
         except Unstorable as error:
             return {"lost": str(error)}
@@ -196,6 +205,7 @@ def _requests_of(state: RunState[Any]) -> Iterator[_ApprovalRequest]:
         for call_id, result in paused_tools(state).items()
         for item in result.interruptions
     ]
+    # The SDK lists the requests of inner agents among the state's own, too. Do not yield them twice.
     known = {(item.agent.name, item.call_id) for _, _, item in inner}
     for item in state.get_interruptions():
         if item.call_id and (item.agent.name, item.call_id) not in known:

@@ -81,8 +81,10 @@ class LiveEvents:
         for value in self.held_replies:
             await self._publish_reply(value)
         last = result.new_items[-1] if result.new_items else None
-        if isinstance(last, MessageOutputItem) and not result.interruptions:  # an error handler can have made it
+        # An error handler can supply the final message instead of the model. No model step has published that message.
+        if isinstance(last, MessageOutputItem) and not result.interruptions:
             model_output: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
+            # `is_next` is False during the replay of a host that went on without this step. Adding it would diverge.
             if last.raw_item not in model_output and self._execution.scopes.is_next("%answer"):
                 await self._publish_reply(reply_value(None, "", [last.raw_item], None))
 
@@ -94,6 +96,7 @@ class LiveEvents:
 
     async def time_out(self) -> None:
         """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
+        # Store a timeout for each unfinished tool, except for those whose attempts have timed out on their own.
         running = {id: one for id, one in self.attempts.items() if one.is_given_up or not one.returned}
         await asyncio.gather(
             *(
@@ -112,10 +115,14 @@ class LiveEvents:
 
     async def _publish(self, outputs: dict[str, Any]) -> None:
         """Stores a result event for each tool call that lacks one. `outputs` has what the model gets, by call id."""
-        if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
-            return  # an earlier host has published them. A later reply can have open calls with the same ids
+        is_replaying = self._execution.scopes.order().behind
+        if is_replaying and self._execution.scopes.is_next("model"):
+            # An earlier host got as far as the next model call, so it has published these results. A later reply can
+            # have open tool calls with the same ids, which must not get them.
+            return
         for call_id, output in outputs.items():
-            # `calls` has only the tool calls of this run. One of an earlier run lacks its result only if it is awaited.
+            # `execution.calls` says for each tool call of this run whether it has a result. A tool call of an earlier
+            # run is not in there, and lacks its result only if it is in `_awaited`.
             has_result = self._execution.calls.get(call_id, call_id not in self._awaited)
             if has_result:
                 continue

@@ -42,7 +42,7 @@ class DurableCopies:
 
     def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
         self._invocation, self._wrap_model = invocation, wrap_model
-        self._agents: dict[int, Agent[Any]] = {}
+        self._agents: dict[int, Agent[Any]] = {}  # each copy, by the id of its original
         # Each copy and its original, by the id of the copy. The reference to the copy keeps that id in use.
         self._originals: dict[int, tuple[Agent[Any], Agent[Any]]] = {}
 
@@ -93,6 +93,8 @@ class DurableCopies:
             async def get_all_tools(self, run_context: RunContextWrapper[Any]) -> list[Any]:
                 return await copies._begin_turn(self, run_context)
 
+        # The subclass has the name of the user's class. Two attributes lead from an instance to its original: ours, and
+        # the one that the SDK reads.
         for name in ("__name__", "__qualname__", "__module__"):
             setattr(Durable, name, getattr(base, name))
         for name in (_ORIGINAL, PUBLIC_AGENT):
@@ -137,17 +139,23 @@ class DurableCopies:
 
     def _model(self, given: Any) -> Any:
         """Wraps a model object. A model's name is not wrapped, because the SDK derives default settings from it."""
+        # A model that another invocation has wrapped must be unwrapped first, or its steps would go to that invocation.
         if isinstance(given, ModelProxy):
             return given if given.belongs_to(self._invocation) else self._wrap_model(given.original)
         return self._wrap_model(given) if isinstance(given, Model) else given
 
     def _tool(self, given: Any) -> Any:
+        """Returns the durable copy of a function tool.
+
+        Other tools, and tools that are copies already, stay the same.
+        """
         if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
             return given
         original = original_of(given)
         return _link_to_original(original, durable_tool(self._invocation, original))
 
     def _handoff(self, given: Agent[Any] | Handoff[Any, Any]) -> Handoff[Any, Any]:
+        """Returns the durable copy of a handoff. An agent in `handoffs` is short for `handoff(agent)`."""
         if isinstance(given, Handoff) and self._invocation.owns(given.on_invoke_handoff):
             return given
         original = handoff(given) if isinstance(given, Agent) else original_of(given)

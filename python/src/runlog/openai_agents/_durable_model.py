@@ -57,18 +57,21 @@ async def model_step(
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _request_body_of(model, request))
         prompt = request.positional[1] if len(request.positional) > 1 else request.named.get("input")
+        # The "mark" names the prompt's attachments in the record. Later runs read it to find those that were rejected.
         step._work.prompt_mark = prompt_mark_of(execution, prompt, name_of_model(model))
         stream = ModelStream(model)
         streams.append(stream)
         try:
-            return await in_loop(caller, call_model(stream)) | step._work.prompt_mark
+            reply = await in_loop(caller, call_model(stream))
+            return reply | step._work.prompt_mark
         finally:
             if stream.usage:
                 step._work.count(stream.usage)
 
     def recall(record: JsonObject) -> None:
         """Counts the tokens of a step from an older version of this package, which has them only in its value."""
-        if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
+        is_from_older_version = not record.keys() & {"tookMs", "retried"}
+        if is_from_older_version and (value := record.get("value")) and value["usage"]:
             execution.add_note({"usage": usage_of_model(value["model"], value["usage"])})
 
     async def stored_reply() -> Any:
@@ -76,8 +79,10 @@ async def model_step(
             try:
                 return await perform(execution, name, call, StepOptions(backoff=backoff, recall=recall))
             except StepFailed as failure:
-                # If the failure is that of an earlier host, call the model again, unless that host continued otherwise.
-                if streams or not execution.scopes.is_next(name):
+                # Without a stream, this host has not called the model, and the failure is replayed. Then call the
+                # model again, unless the earlier host went on with other steps after that failure.
+                has_failed_here = bool(streams)
+                if has_failed_here or not execution.scopes.is_next(name):
                     raise for_the_sdk(failure) from None
 
     value: JsonObject = await in_loop(execution.held_run.loop, stored_reply())
@@ -163,9 +168,11 @@ class DurableModel(ModelProxy):
 
     async def _call_model(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: ModelStream) -> JsonObject:
         """Calls the model. Readers get nothing of its reply until the guardrails allow that."""
-        attempt, checked = current_attempt.get(), self._live_events.input_is_checked
+        attempt = current_attempt.get()
+        checked = self._live_events.input_is_checked
         assert attempt is not None
-        reply_events, guarded = ReplyEvents(attempt, self._invocation.execution), self._invocation.has_output_guardrails
+        reply_events = ReplyEvents(attempt, self._invocation.execution)
+        guarded = self._invocation.has_output_guardrails
         unpublished: list[Any] = []
 
         def publish(event: Any) -> None:
@@ -188,12 +195,17 @@ class DurableModel(ModelProxy):
             value = await first()
         except NotImplementedError:  # the model has only one of the two ways
             value = await second()
+
         ensure_call_ids(value["output"], attempt.step.key, _taken_ids(self._invocation.execution))
+        # If the model got the last tool results in another order than their calls, later prompts must repeat that
+        # order.
         if order := order_of_results(options.get("input", [])):
             value["results"] = order
+
         await checked.wait()
         has_calls = any(item["type"] == "function_call" for item in value["output"])
         # Output guardrails check only the final reply. Hold that reply back from readers until they have passed it.
+        # A reply is not final if it has tool calls, or if the model says that its turn continues.
         if guarded and not has_calls and value.get("turn", {}).get("end_turn") is not False:
             return value | {"held": True}
         reply_events.finish(value)

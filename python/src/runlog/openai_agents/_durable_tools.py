@@ -69,6 +69,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
 
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
         context.agent, context.run_config = invocation.agent, invocation.config  # the tool gets the user's objects
+        # An inner agent can outlive the tool that has started it. No step can begin there, so just call the tool.
         if invocation.caller.ended:
             return await sdk_tools.invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
         return await _Call(invocation, tool, context, arguments).perform()
@@ -132,6 +133,7 @@ class _Call:
             value = text if live_events else {"output": text}
             skip_output_schema(context)
         outcome = self._read_outcome(value)
+        # An error text does not match the tool's output schema, so the SDK must not validate it.
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
             skip_output_schema(context)
         return self._output if self._has_run_here else await self._restore(outcome)
@@ -140,10 +142,11 @@ class _Call:
         """Returns the outcome for the value of the step, and tells `live_events` whether readers have the result."""
         live_events = self._invocation.live_events
         outcome: _Outcome
-        if not live_events:
+        if not live_events:  # an inner agent
             outcome = value
         elif isinstance(value, dict) and HELD in value:
             outcome = value[HELD]
+            # A paused tool has no result yet that could be published later.
             if "paused" not in outcome:
                 live_events.held_results[self._id] = outcome
         else:
@@ -170,16 +173,19 @@ class _Call:
         context.usage = copy.deepcopy(shared_usage)
         earlier_requests = len(shared_usage.request_usage_entries)
         if waiting := self._paused_agent():
+            # The tool resumes a paused agent, which must count its tokens in the copy, too.
             set_usage(waiting.to_state(), context.usage)
         try:
             output = await self._invoke(_marking_failures(tool, attempt))
         finally:
             usage = [tokens_of(request) for request in context.usage.request_usage_entries[earlier_requests:]]
             context.usage = _with_added(shared_usage, usage)
+
         if attempt.is_given_up:
-            return None
+            return None  # the step no longer waits for this attempt, for example after a timeout
         if not self._has_run_here:
-            self._has_run_here, self._output = True, output
+            self._has_run_here = True
+            self._output = output
         attempt.has_output = True
 
         stored = storable(tool, output)
@@ -233,6 +239,8 @@ class _Call:
 
     def _may_be_replaced(self) -> bool:
         """Reports whether a guardrail can still replace or reject the output. Readers then get it later."""
+        # With any other behaviour, the tool's output can become the agent's final output, which output guardrails
+        # check.
         may_be_final = self._invocation.agent.tool_use_behavior != "run_llm_again"
         return bool(self._tool.tool_output_guardrails) or (may_be_final and self._invocation.has_output_guardrails)
 
@@ -242,6 +250,7 @@ class _Call:
         _with_added(context.usage, outcome.get(_INNER_USAGE) or outcome.get("usage", []))
         set_custom_data(context, outcome.get("customData"))
         if context.tool_call:
+            # The SDK keeps the result of an agent that is a tool in a registry. Make that registry match the outcome.
             tool_state.drop_agent_tool_run_result(context.tool_call, scope_id=self._scope)
             if "paused" in outcome:
                 paused: Any = Paused(await load_state(outcome["paused"], agent_of_tool(self._tool), context.context))
@@ -254,6 +263,7 @@ class _Call:
 
 
 def _with_added(usage: Usage, requests: list[JsonObject]) -> Usage:
+    """Adds the tokens of some model requests to `usage`, and returns that same object."""
     for tokens in requests:
         usage.add(usage_of(tokens))
     return usage

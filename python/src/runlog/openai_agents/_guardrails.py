@@ -32,7 +32,8 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
     """Returns a copy of a guardrail whose function runs as a step. Such a copy is returned as it is."""
     if invocation.owns(guardrail.guardrail_function):
         return guardrail
-    label, is_agent_guardrail = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
+    label = guardrail.get_name()
+    is_agent_guardrail = isinstance(guardrail, InputGuardrail | OutputGuardrail)
 
     async def check_once(*arguments: Any) -> Any:
         wrapper = arguments[0] if is_agent_guardrail else arguments[0].context
@@ -45,6 +46,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
             outcome = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
             return {"verdict": outcome, **encoded(output.output_info)}
 
+        # Run without a step if an inner agent has outlived its tool, or if the replayed history has no such step.
         if invocation.caller.ended or await in_loop(invocation.execution.held_run.loop, _was_no_step(invocation, name)):
             return await awaited(guardrail.guardrail_function(*arguments))
         value = await invocation.step(name, work, label=label, context=wrapper.context)
@@ -52,6 +54,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
         return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])
 
     async def check_input(*arguments: Any) -> Any:
+        """Also reports a pass to `live_events`, which hides the first reply until all input guardrails have passed."""
         output = await check_once(*arguments)
         if invocation.live_events and not output.tripwire_triggered:
             invocation.live_events.input_has_passed()

@@ -30,8 +30,9 @@ def durable_handoff(
     invocation: Invocation, handoff: Handoff[Any, Any], copy_of: Callable[[Agent[Any]], Agent[Any]]
 ) -> Handoff[Any, Any]:
     """Returns a copy of a handoff whose `on_handoff` runs once, and that leads to the copy of its agent."""
+    targets = targets_of(handoff)
     # A fixed handoff was made by the SDK's `handoff(agent)`, and so has exactly one target.
-    targets, is_fixed = targets_of(handoff), bool(agent_of_handoff(handoff))
+    is_fixed = bool(agent_of_handoff(handoff))
     describe_failure = getattr(handoff, "failure_error_function", None)
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
@@ -49,10 +50,13 @@ def durable_handoff(
                 record["declined"] = attempt.record_fields["declined"] = True
                 attempt.result_metadata = {"failed": True}
                 return text
-            attempt.record_fields["agent"], attempt.result_metadata = agent.name, {METADATA: {"handoff": agent.name}}
+            attempt.record_fields["agent"] = agent.name
+            attempt.result_metadata = {METADATA: {"handoff": agent.name}}
             return handoff.get_transfer_message(agent)
 
+        # An inner agent can outlive the tool that has started it. Its handoffs then run without a step, further below.
         if not invocation.caller.ended:
+            # The SDK does not pass the id of the tool call, so look it up in the model's newest reply.
             id = invocation.id_of_step(next(one.call_id for one in invocation.calls if one.name == handoff.tool_name))
             text = await invocation.step(
                 f"tool:{escape(id)}",
@@ -66,6 +70,8 @@ def durable_handoff(
                 invocation.live_events.record_result(id)
             if record.get("declined"):
                 raise _Declined(text)
+
+        # After a replay, find the agent by its stored name. A fixed handoff has only one target, whatever its name is.
         found = chosen or [agent for agent in targets if record.get("agent") == agent.name or (record and is_fixed)]
         # A custom handoff can create its agent when it runs. If no unique target is found, it must run again.
         return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))

@@ -55,13 +55,15 @@ def with_numbered_calls(items: list[Any]) -> list[Any]:
     uses: Counter[str] = Counter()
     newest: dict[str, str] = {}  # the numbered id of the newest call with each id
     numbered: list[Any] = []
-    item_ids: set[str] = set()  # the SDK drops an item that an input repeats
+    # An input can repeat a whole item, with the same item id. The SDK drops the repeat, so it gets no new number.
+    item_ids: set[str] = set()
     for item in items:
         kind, id = item.get("type"), item.get("call_id")
         if kind == "function_call" and item.get("id") not in item_ids:
             sent = without_suffix(id)
             uses[sent] += 1
             newest[id] = f"{sent}--{uses[sent]}" if uses[sent] > 1 else sent
+            # Chat Completions has no item ids, so the SDK gives all its items the same placeholder.
             item_ids |= {item.get("id")} - {None, FAKE_RESPONSES_ID}
         is_of_call = kind in ("function_call", "function_call_output") and id in newest
         numbered.append(item | {"call_id": newest[id]} if is_of_call else item)
@@ -76,6 +78,7 @@ def input_items(
     reasoning: defaultdict[str, list[JsonObject]] = defaultdict(list)  # by the id of the reply
     for message in messages:
         if message["role"] == "reasoning":
+            # The id of a reasoning message is `REPLY_ID-reasoning-NUMBER`.
             reasoning[message["id"].rpartition("-reasoning-")[0]].append(message)
 
     items: list[JsonObject] = []
@@ -126,6 +129,7 @@ def _plain_items(message: JsonObject, thoughts: list[JsonObject]) -> Iterator[Js
 
 
 def _result_item(call_id: str, result: JsonObject | None) -> JsonObject:
+    """Converts a tool's result. Its metadata says whether the stored text is content parts, other JSON, or plain."""
     output: Any = MISSING_RESULT
     if result and own_metadata(result).get("parts"):
         output = [{**part, "type": f"input_{part['type']}"} for part in json.loads(result["content"])]
@@ -141,6 +145,7 @@ def _content(content: str | list[JsonObject]) -> str | list[JsonObject]:
 
 
 def _part(part: JsonObject) -> JsonObject:
+    """Converts a content part of AG-UI: a text, an image or another file."""
     if part.get("type") == "text":
         return {"type": "input_text", "text": part["text"]}
     kind, source = source_of(part)

@@ -74,9 +74,12 @@ async def invoke(
 
     If the agent has something that cannot be made durable, this raises ValueError before the first model call.
     """
+    # Check the options.
     _check_options(options)
-    agent, config = original_of(agent), config_of(options.pop("run_config", None))
-    interrupt_metadata, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
+    agent = original_of(agent)
+    config = config_of(options.pop("run_config", None))
+    interrupt_metadata = needs_metadata(approvals_need)
+    timeout = timeout_of(tool_timeout, "tool_timeout")
     given = options.get("context")
     context = given.context if isinstance(given, RunContextWrapper) else given
     stores = flag_of(store_instructions, "store_instructions")
@@ -84,12 +87,16 @@ async def invoke(
         raise ValueError("start_with_last_context needs a context, such as context={}")
     caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout, stores)
     check_run(agent, config, options, caller.no_repeat)
-    live_events, outer = LiveEvents(run._execution), current_step()
+
+    # Make the durable copies of the agents.
+    live_events = LiveEvents(run._execution)
+    outer = current_step()
     invocation = Invocation(caller, config, agent, live_events=live_events)
     copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, live_events, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
     context_lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
 
+    # Choose the agent that replies first, and build its input.
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
     first = (
         _agent_named(agent, await read_last_handoff(run._execution, messages), agent)
@@ -107,14 +114,17 @@ async def invoke(
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
 
+    # If this run brings the decisions for an earlier run's approvals, continue where that run has paused.
     steering = SteeringMessages(invocation, run.messages, steer=steer)
     steering.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
     approvals = Approvals(run, agent, context, steering)
     if state := await approvals.resume(context_lasts=context_lasts):
         later = after_call(messages, approvals.call_id)
-        if any(message["role"] == "assistant" for message in later) and not approvals.must_go_back():
+        has_later_reply = any(message["role"] == "assistant" for message in later)
+        if has_later_reply and not approvals.must_go_back():
             # The model has replied since the interrupt, so the stored state is out of date. Start from the history.
-            first, input = _agent_named(agent, last_handoff(later), current_agent(state)), await history()
+            first = _agent_named(agent, last_handoff(later), current_agent(state))
+            input = await history()
             steering.inserted = []
         else:
             # Continue the stored state. The messages after the interrupt go into the next model call.
@@ -122,10 +132,12 @@ async def invoke(
             live_events.await_results(
                 approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied
             )
-            input, steering.waiting = state, later
+            input = state
+            steering.waiting = later
             steering.record_results(messages)
             options.pop("context", None)  # the state has it, together with the decisions
 
+    # Run the agent. The input of a stored state has passed its guardrails in the earlier run.
     guardrails = [] if isinstance(input, RunState) else [*first.input_guardrails, *(config.input_guardrails or ())]
     live_events.await_input_guardrails(len(guardrails))
     options["run_config"] = _preparing_input(copies.config(), live_events, steering)
@@ -133,6 +145,7 @@ async def invoke(
     await approvals.require_calls()
     if result.interruptions:
         await approvals.raise_interrupts(result, interrupt_metadata)
+    # If the host's agent returns `result`, which is not JSON, the run's result is the final output.
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
 
@@ -162,7 +175,9 @@ async def _run(
     try:
         result = await Runner.run(agent, input, **options)
     except asyncio.CancelledError:
-        if not execution.open_steps.rejection(execution.scopes.attempt()):
+        # If steps may still begin, the run has not stopped. So the cancel comes from a timeout around `invoke`.
+        may_begin_steps = not execution.open_steps.rejection(execution.scopes.attempt())
+        if may_begin_steps:
             await uninterrupted(live_events.time_out())
         raise
     except Exception:

@@ -111,7 +111,8 @@ class Invocation:
 
         async def call(step: Step) -> Any:
             running = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
-            token, cancelled = current_caller.set(running), False
+            token = current_caller.set(running)  # inner agents that `work` starts find their caller here
+            cancelled = False
             try:
                 with tracker.watching(step._work, label):
                     return await in_loop(loop, work(step._work))
@@ -125,6 +126,7 @@ class Invocation:
                 current_caller.reset(token)
 
         def restore(record: JsonObject) -> None:
+            """Applies the context changes of a step that an earlier host has stored."""
             tracker.restore(record)
             recall(record)
 

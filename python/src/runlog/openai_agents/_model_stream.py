@@ -31,8 +31,8 @@ class ModelStream:
         self.is_broken = False
         """Whether the stream has failed in such a way that a retry without a stream can succeed."""
         self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
-        self._has_begun = False
-        self._awaits_last_chunk = False
+        self._has_begun = False  # whether the stream has started
+        self._awaits_last_chunk = False  # whether a stream of Chat Completions has started, and not ended properly
 
     async def read(self, events: AsyncIterator[Any], on_event: Callable[[Any], None]) -> JsonObject:
         """Passes each event on, and returns the value of the step. It raises if the reply is not whole."""
@@ -63,6 +63,7 @@ class ModelStream:
         return reply_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
 
     def _add(self, event: Any) -> None:
+        """Records the usage, the items and the end of the reply from an event. It raises for an error event."""
         self._has_begun = True
         if event.type in ("response.completed", "response.incomplete", "response.failed"):
             model = getattr(event.response, "model", "") or self._name

@@ -83,9 +83,11 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
     caller = current_caller.get()
     if caller is None and context_of_caller().run(current_caller.get):
         warn_once("an agent in a thread without its tool's contextvars has no steps. Use asyncio.to_thread")
+    # Outside a caller, or after its step has ended, there is no step in which to nest the agent's steps.
     if caller is None or caller.ended:
         yield agent
     elif _began_without_inner_agents(caller.execution):
+        # New steps would make the replay diverge. So run this agent, and the agents inside it, without steps.
         token = current_caller.set(None)
         try:
             yield agent
@@ -116,6 +118,7 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
     The hash of the input keeps parallel runs of one agent from getting each other's results.
     """
     if isinstance(input, RunState):
+        # A resumed agent is identified by the tool calls that have waited for approvals.
         input = [[item.name, item.call_id, item.arguments] for item in input.get_interruptions()]
     content = input.encode(errors="surrogatepass") if isinstance(input, str) else to_json(input, fallback=repr)
     numbered = execution.scopes.next_name(f"{_PREFIX}{escape(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}")
@@ -141,8 +144,8 @@ class _InnerModel(ModelProxy):
 
     async def _stream(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
         """Passes the events on as they arrive, but the last one only when the reply is stored."""
-        events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()
-        ends: list[TResponseStreamEvent] = []
+        events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()  # None means that the step has ended
+        ends: list[TResponseStreamEvent] = []  # the final event of the stream, which is held back
 
         async def call_model(stream: ModelStream) -> JsonObject:
             def on_event(event: TResponseStreamEvent) -> None:
@@ -161,10 +164,12 @@ class _InnerModel(ModelProxy):
         finally:
             step.cancel()
         recorded = step.result()
+        # A replayed step had no stream, so its final events are rebuilt from the record.
         for event in ends[-1:] or last_events(recorded):
             yield event
 
     async def _step(self, request: ModelArguments, call_model: CallModel) -> JsonObject:
+        """Runs or replays a model step. It raises if a replayed reply has a tool call that would run without a step."""
         value, was_called = await model_step(self._invocation, self.original, request, call_model)
         if was_called:
             return value

@@ -43,12 +43,16 @@ class PausedTurns:
     async def _read(self) -> list[PausedTurn]:
         decisions, interrupts = await read_decisions(self._execution)
         for one in decisions:
+            # The approved tool call is not in this run's branch of the conversation, so it must not run here.
             if one.approves_replaced:
                 raise self._execution.fail(outdated_error(one.id))
         turns = []
         for interrupted_run_id in reversed(dict.fromkeys(one["runId"] for one in interrupts)):
             decided = {one.id: one for one in decisions if one.entry.get("runId") == interrupted_run_id}
-            for value in await self._values_of(interrupted_run_id) if decided else ():
+            if not decided:
+                continue  # this run decides on no interrupt of that run, so its records need not be read
+            for value in await self._values_of(interrupted_run_id):
+                # `ids` has the interrupts that the turn has raised.
                 if own := {id: decided[id] for id in value["ids"] if id in decided}:
                     turns.append(PausedTurn(interrupted_run_id, value, own))
         return turns

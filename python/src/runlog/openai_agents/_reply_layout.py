@@ -47,6 +47,10 @@ def layout_of(items: list[JsonObject], results: list[int] | None, run_id: str) -
 
 
 def _entry(item: JsonObject) -> JsonObject:
+    """Returns an item without what the transcript has.
+
+    Empty values stay, because the transcript cannot restore them.
+    """
     match item["type"]:
         case "reasoning":
             return {name: value for name, value in item.items() if name != "encrypted_content" or not value}
@@ -58,10 +62,12 @@ def _entry(item: JsonObject) -> JsonObject:
 
 
 def _reference(item: JsonObject) -> JsonObject:
+    """Returns the entry that points to an item in the step record. A tool call keeps its normal, small entry."""
     return _entry(item) if item["type"] == "function_call" else {"type": "stored", "id": item.get("id")}
 
 
 def _with_length(part: JsonObject) -> JsonObject:
+    """Replaces the text of a message's part by its length."""
     name = _TEXTS.get(part["type"])
     return part | {name: len(part.get(name) or "")} if name else part
 
@@ -75,7 +81,7 @@ def order_of_results(input: str | list[Any]) -> list[int] | None:
             calls.insert(0, item["call_id"])
         elif item.get("type") == "function_call_output":
             if calls:
-                break
+                break  # the loop goes backwards, so this result belongs to the reply before
             results.insert(0, item["call_id"])
     order = [calls.index(id) for id in results if id in calls]
     return None if order == sorted(order) else order
@@ -98,6 +104,7 @@ def in_order(results: list[JsonObject], layout: JsonObject) -> list[JsonObject]:
     """Sorts the results before a reply as the model has got them."""
     order = layout.get("results")
     positions = range(len(results))
+    # A frontend can have changed the messages. So use the order only if it is a permutation of the results.
     fits = isinstance(order, list) and len(order) == len(results) and all(at in order for at in positions)
     return [results[int(at)] for at in layout["results"]] if fits else results
 
@@ -105,6 +112,7 @@ def in_order(results: list[JsonObject], layout: JsonObject) -> list[JsonObject]:
 async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict[str, JsonObject]:
     """Returns the items to which the layouts of a conversation refer, by their ids."""
     replies = [(layout_in(one).get("run"), one) for one in messages if one["role"] == "assistant"]
+    # The newest reply of each run whose step records have such items.
     newest = {run_id: reply for run_id, reply in replies if isinstance(run_id, str)}
     if not newest:
         return {}
@@ -139,6 +147,7 @@ async def _read_records(execution: Execution, run_id: str) -> list[JsonObject]:
     )
     records = [*map(with_content, read.retried)]
     for offset, _, _, record in read.rows:
+        # `emitted` is the number of the step's events, which come directly before its record in the log.
         if count := record.get("emitted"):
             stored = read_events(nodes, run_id, offset - count, live=False, retry_timeout=retry_timeout)
             events = [event async for _, event in stored]
@@ -161,7 +170,10 @@ def _filled(
     entries: list[JsonObject], message: JsonObject, reasoning: list[JsonObject], stored: Mapping[str, JsonObject]
 ) -> Iterator[JsonObject]:
     """Fills the entries of a layout with the texts, signatures and calls of a message. It raises if they differ."""
-    text, calls, thoughts = message.get("content") or "", [*(message.get("toolCalls") or ())], [*reasoning]
+    # The loop consumes these three from the front.
+    text = message.get("content") or ""
+    calls = [*(message.get("toolCalls") or ())]
+    thoughts = [*reasoning]
     for entry in entries:
         match entry["type"]:
             case "reasoning":

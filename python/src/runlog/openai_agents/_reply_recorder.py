@@ -50,6 +50,7 @@ class ReplyEvents:
         elif event.type in _REASONING_DELTAS:
             index = self._reasoning_index(getattr(event, "output_index", 0))
             part = getattr(event, "summary_index", 0)
+            # A reasoning summary has several parts. An empty line separates them in the one message.
             separator = "\n\n" if self._last_summary_parts.get(index, part) != part else ""
             self._last_summary_parts[index] = part
             self._write(self._attempt.reasoning(index), separator + event.delta)

@@ -41,8 +41,11 @@ class SteeringMessages:
     async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
         """Returns the SDK's input with all these messages. It raises if a guardrail rejects new ones."""
         inbox = self.waiting + await self._read_inbox()
-        new, self.waiting = input_items(inbox), []
+        new = input_items(inbox)
+        self.waiting = []
         if new:
+            # Remember the position by the last item, and by how often the input has that item, because items can
+            # repeat.
             last = input[-1] if input else None
             self.inserted.append({"items": new, "after": last, "count": input.count(last)})
         result = [self._with_result(item) for item in input]
@@ -55,9 +58,11 @@ class SteeringMessages:
         return result
 
     def _with_result(self, item: JsonObject) -> JsonObject:
+        """Returns the real tool result if the item is a placeholder for one, and otherwise the item."""
         return self._results.get(item["call_id"], item) if item.get("output") == MISSING_RESULT else item
 
     async def _check(self, input: list[Any], context: Any) -> None:
+        """Runs the input guardrails on an input with new messages, after the first input has passed them."""
         assert self._invocation.live_events is not None
         await self._invocation.live_events.input_is_checked.wait()
         for guardrail in durable_guardrails(self._invocation, self.guardrails):
@@ -78,6 +83,8 @@ def _position_of(inserted: JsonObject, input: list[Any]) -> int:
 
     If a handoff's filter has removed its item, it follows the last user message.
     """
-    ends = [at + 1 for at, item in enumerate(input) if item == inserted["after"]][: inserted["count"]]
-    ends = ends or [at + 1 for at, item in enumerate(input) if item.get("role") == "user"]
-    return ends[-1] if ends else len(input)
+    after_item = [at + 1 for at, item in enumerate(input) if item == inserted["after"]][: inserted["count"]]
+    if after_item:
+        return after_item[-1]
+    after_user_message = [at + 1 for at, item in enumerate(input) if item.get("role") == "user"]
+    return after_user_message[-1] if after_user_message else len(input)

@@ -43,6 +43,7 @@ def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any], 
     reasons = [f"the history comes from the log, not from {name}" for name in _OTHER_HISTORIES if options.get(name)]
     team = team_of(agent)
     reasons += _unsupported_in(config)
+    # Only the SDK's sandbox agents have `default_manifest`. Those behind a tool of `no_repeat` are allowed.
     sandboxed = [one for one in team_of(agent, without=no_repeat) if hasattr(one, "default_manifest")]
     reasons += [f"a new host would lack the sandbox of the agent {one.name}. {_PROTECT}" for one in sandboxed]
     if any(_is_persistent(one.model_settings) for one in team) or _is_persistent(config.model_settings):
@@ -71,6 +72,8 @@ def check_agent(invocation: Invocation, agent: Agent[Any]) -> None:
     """Raises ValueError if an agent has a tool that the log could not show, or that `no_repeat` could not protect."""
     others = [tool for tool in agent.tools if not isinstance(tool, FunctionTool)]
     _check_protection(others, invocation.caller.no_repeat)
+    # Only the top-level agent has `live_events`. The tool calls of an inner agent are not shown, so it may have any
+    # tool.
     if invocation.live_events:
         _reject([f"the agent {agent.name} has a {_kind_of(tool)}" for tool in others if not _is_hosted(tool)])
 
@@ -88,6 +91,7 @@ async def checked_names(no_repeat: Collection[str | FunctionTool], agent: Agent[
     unknown = {one for one in no_repeat if isinstance(one, str)} - {tool.name for tool in tools}
     for one in agents:
         _check_protection(one.tools, names)
+        # Listing the tools of an MCP server needs a request, so do it only while a name is still unknown.
         if unknown and one.mcp_servers:
             unknown -= {tool.name for tool in await one.get_mcp_tools(RunContextWrapper(context))}
     if unknown:
@@ -119,6 +123,7 @@ def _may_interrupt(agent: Agent[Any]) -> bool:
 
 
 def _is_hosted(tool: object) -> bool:
+    """Returns whether the provider runs a tool entirely inside a model call, without waiting for an approval."""
     if isinstance(tool, HostedMCPTool):
         return tool.tool_config.get("require_approval") == "never"
     return isinstance(tool, _HOSTED_TOOLS)
