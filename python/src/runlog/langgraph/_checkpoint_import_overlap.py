@@ -59,7 +59,7 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
     repeats_id = end < len(old.messages)
     # Maps each possible cut to the number of logged messages before it.
     cuts = {_next_user_input(stored, one.stored): one.logged for one in _matches(stored, logged, old.is_complete)}
-    if repeats_id and (end in cuts or not cuts):
+    if repeats_id and (end in cuts or not cuts):  # the new message replaces the old one with its id, so cut there
         cuts = {end: cuts.get(end, 0)}
     if not cuts:
         # Nothing matches, so the branch has no imported message: it replaces all of them, or there was no import.
@@ -79,6 +79,7 @@ def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Over
     The graph gets the other user messages of that turn again.
     """
     turns = old.messages[cut].turn if cut < len(old.messages) else len(old.ends)
+    # These messages are before the cut, but in its turn. A state exists only for the end of a whole turn.
     undone = [one for one in old.messages[:cut] if one.turn == turns]
     if any(one.role == "assistant" for one in undone) or not (turns or old.is_complete):
         raise _error(_NO_STATE)
@@ -112,20 +113,27 @@ def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: 
 
 def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
     """Aligns at the last shared id, and extends that over equal texts. An app may keep the ids of only one role."""
-    positions, found = {one.id: at for at, one in enumerate(stored, 1)}, list[_Match]()
+    positions = {one.id: at for at, one in enumerate(stored, 1)}
+    found: list[_Match] = []  # it has at most one match
     for count, one in enumerate(logged, 1):
         if one.id in positions:
             found = [_Match(logged=count, stored=positions[one.id])]
-        elif found and not any(skipped.is_user_input for skipped in logged[found[0].logged : count - 1]):
-            start = found[0].stored
-            near = enumerate(stored[start : _next_user_input(stored, start) + 1], start + 1)
-            found = [_Match(logged=count, stored=at) for at, old in near if old.reads_like(one)][:1] or found
+            continue
+        if not found or any(skipped.is_user_input for skipped in logged[found[0].logged : count - 1]):
+            continue  # there is no match to extend, or an unmatched user message has ended it
+        # Look for an equal text in the old chat, from the end of the match up to the next user message.
+        start = found[0].stored
+        near = enumerate(stored[start : _next_user_input(stored, start) + 1], start + 1)
+        if equal_at := [at for at, old in near if old.reads_like(one)]:
+            found = [_Match(logged=count, stored=equal_at[0])]
     return found
 
 
 def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
     """Returns all best local alignments (Smith-Waterman). Only a skipped message of the user costs a point."""
-    no_match, best = _Match(), list[_Match]()
+    no_match = _Match()
+    best: list[_Match] = []
+    # The table has a row for each logged message, and a column for each stored one. `above` is the previous row.
     above = [no_match] * (len(stored) + 1)
     for count, one in enumerate(logged, 1):
         row = [no_match]
@@ -144,6 +152,7 @@ def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Mat
                     best = [paired]
                 elif paired.score == best[0].score:
                     best.append(paired)
+            # Matches compare by their score first. The options: pair both messages, or skip one of them.
             row.append(max(paired, _skipping(row[-1], old), _skipping(above[at], one)))
         above = row
     return best

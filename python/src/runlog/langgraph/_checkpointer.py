@@ -91,7 +91,9 @@ class Saver(BaseCheckpointSaver[int]):
 
     def load(self, stored: StoredValue) -> Any:
         """Returns a new copy of a stored value."""
-        return self.rejected.replace_in(plain_value(self.serde.loads_typed(self.store.format.join(stored))))
+        serialized = self.store.format.join(stored)
+        value = plain_value(self.serde.loads_typed(serialized))
+        return self.rejected.replace_in(value)
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the superstep at which this run has begun or resumed a graph, if an earlier host has stored one.
@@ -102,13 +104,14 @@ class Saver(BaseCheckpointSaver[int]):
         continues = held_run.lease_number > 1 or held_run.is_retry
         if not self._live_events or not continues:
             return None
+        # Go back through this run's checkpoints of the graph, to its last input, or else to the oldest one.
         step = None
         for change in reversed(self.store.history):
             if change.run_id != held_run.run_id:
                 continue
             for operation in reversed(change.operations):
                 if operation[:3] == ["checkpoint", held_run.thread_id, namespace]:
-                    body = operation[5]
+                    body = operation[5]  # see `aput` for the layout
                     _, metadata = self.load(body)
                     step = int(metadata["step"])
                     if metadata.get("source") == "input":
@@ -121,8 +124,11 @@ class Saver(BaseCheckpointSaver[int]):
         That is so if an outer graph has made a superstep since that checkpoint. `update_state` does not count as one.
         """
         thread, _ = _thread_and_namespace(config)
-        for namespace, id in config["configurable"].get("checkpoint_map", {}).items():
-            if newest.get("parents", {}).get(namespace, id) != id:
+        # Both map the namespace of an outer graph to its checkpoint: for this call, and for the stored call.
+        parents_now = config["configurable"].get("checkpoint_map", {})
+        parents_before = newest.get("parents", {})
+        for namespace, id in parents_now.items():
+            if parents_before.get(namespace, id) != id:
                 outer = self.store.state.checkpoints[thread, namespace].get(id)
                 if not outer:
                     return True
@@ -168,13 +174,13 @@ class Saver(BaseCheckpointSaver[int]):
             return None
         found = self._tuple(thread, namespace, id)
         if self._live_events and id == self.store.state.newest_checkpoint(thread, namespace):
+            # The graph continues here. Readers have the messages of this checkpoint and of its writes already.
             writes = [*self._without_new_decisions(id, found.pending_writes or [])]
             self._live_events.record_state(namespace, found.checkpoint["channel_values"])
             for _, channel, value in writes:
                 self._live_events.record_writes(namespace, [(channel, value)])
-            found = found._replace(
-                pending_writes=writes + (self.limit_counters.writes(namespace) if self.limit_counters else [])
-            )
+            counter_writes = self.limit_counters.writes(namespace) if self.limit_counters else []
+            found = found._replace(pending_writes=writes + counter_writes)
         return found
 
     async def alist(
@@ -206,6 +212,8 @@ class Saver(BaseCheckpointSaver[int]):
         checkpoint["channel_values"] = {name: plain_value(one) for name, one in checkpoint["channel_values"].items()}
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
+
+        # Add the messages that no node writes: those that a rollback has removed, and those of the run's inbox.
         restored = self._insert_taken_back(namespace, checkpoint) if self._live_events else []
         steering_ids: list[str] = []
         if self.steering and parent_id:
@@ -217,9 +225,10 @@ class Saver(BaseCheckpointSaver[int]):
         self._edited.discard(namespace)
         unchanged = parent.values.keys() - {*new_versions, *restored, *unversioned} if parent else set()
         changed = {name: value for name, value in checkpoint["channel_values"].items() if name not in unchanged}
-        update = self._update_for_checkpoint(
-            namespace, changed, may_be_cached=metadata.get("source") == "loop" and not restored
-        )
+        is_after_nodes = metadata.get("source") == "loop"  # and not after an input or `update_state`
+        update = self._update_for_checkpoint(namespace, changed, may_be_cached=is_after_nodes and not restored)
+
+        # Store the checkpoint.
         values = {
             channel: parent.values[channel] if parent and channel in unchanged else self.dump(value)
             for channel, value in checkpoint["channel_values"].items()
@@ -228,7 +237,7 @@ class Saver(BaseCheckpointSaver[int]):
         operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
         # `told` records that the rolled-back messages of a channel are in the state again.
         operations += [["told", namespace, channel] for channel in restored]
-        if steering_ids:
+        if steering_ids:  # record that the graph has got these messages of the conversation
             operations.append([*self.invocation, steering_ids])
         await self.store.commit(operations, update.events, corrections=update.corrections)
         return _config(thread, namespace, checkpoint["id"])
@@ -236,27 +245,31 @@ class Saver(BaseCheckpointSaver[int]):
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        namespace = _thread_and_namespace(config)[1]
+        thread, namespace = _thread_and_namespace(config)
+        # A checkpoint follows the input of a graph and the last node of a superstep. It can share their append.
         ends_step = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
         update = (
             self._live_events.of_writes(namespace, writes, task_id, task_path) if self._live_events else ReaderUpdate()
         )
+
+        # Each write has an index. LangGraph's special channels, such as that of errors, have fixed ones.
         dumped = [
             [WRITES_IDX_MAP.get(channel, index), channel, self.dump(value)]
             for index, (channel, value) in enumerate(writes)
         ]
-        operations: list[Operation] = [
-            ["writes", *_thread_and_namespace(config), get_checkpoint_id(config), task_id, dumped]
-        ]
+        operations: list[Operation] = [["writes", thread, namespace, get_checkpoint_id(config), task_id, dumped]]
         # `ask` records which interrupts the node has raised.
         for channel, value in writes:
             if channel == INTERRUPT and isinstance(value, list | tuple):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
+        # The state keeps the tool calls from before a rollback as `effects`, until a node writes their results.
         operations += settle_operations(writes, self.store.state.effects)
         if self.contexts:
             operations += self.contexts.end_node(task_id, writes)
+
+        # The tools of those calls have begun already, so a correction must not change the arguments that readers see.
         corrections = [one._replace(started_calls=frozenset(self.store.state.effects)) for one in update.corrections]
         counters = self.limit_counters.take_unstored(namespace, task_id) if self.limit_counters else []
         await self.store.commit(
@@ -324,7 +337,7 @@ class Saver(BaseCheckpointSaver[int]):
         for task_id, channel, value in writes:
             if channel != RESUME or (checkpoint_id, task_id) not in resume_values:
                 yield task_id, channel, value
-            elif stored := resume_values[checkpoint_id, task_id]:
+            elif stored := resume_values[checkpoint_id, task_id]:  # it is empty if the node had used none
                 yield task_id, channel, self.load(stored)
 
     def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
@@ -344,7 +357,7 @@ class Saver(BaseCheckpointSaver[int]):
             if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
                 continue
             ids = [*checkpoints]
-            if before:
+            if before:  # LangGraph's checkpoint ids sort by time, which helps if `before` is unknown here
                 ids = ids[: ids.index(before)] if before in checkpoints else [id for id in ids if id < before]
             yield from ((thread, namespace, id) for id in reversed(ids) if wanted.get("checkpoint_id") in (None, id))
 

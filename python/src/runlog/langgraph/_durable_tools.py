@@ -131,10 +131,17 @@ class ToolCalls(BaseCallbackHandler):
     ) -> None:
         self.interrupt_calls: dict[str, str | None] = {}
         """The id of the tool call for each interrupt."""
-        self._saver, self._live_events, self._decisions, self._timeout = saver, live_events, decisions, timeout
-        self._store, self._execution = saver.store, saver.store.execution
-        self._contexts, self._drain, self._earlier = contexts, drain, earlier
+        self._saver = saver
+        self._store = saver.store
+        self._execution = saver.store.execution
+        self._live_events = live_events
+        self._contexts = contexts
+        self._drain = drain
+        self._earlier = earlier
+        self._decisions = decisions
+        self._timeout = timeout
         self.loop = self._execution.held_run.loop
+        # Tells the steps inside nodes how to name themselves, which exceptions are pauses, and when a drain ends them.
         self._framework = Framework(
             self._current_namespace,
             pauses=(GraphBubbleUp,),
@@ -191,15 +198,19 @@ class ToolCalls(BaseCallbackHandler):
         edit = edit_of(request, self._store.resume_values())
         name = (edit or request.tool_call)["name"]
         repeat = name not in no_repeat and not _is_no_repeat_in_outer_agent(name)
+
+        # Without checkpoints, a new host would not recognize the call, unless an outer `no_repeat` tool protects it.
         with self.fatal():
-            if not repeat and _may_run_again() and not self._has_checkpoints(request.runtime.config):
+            if not repeat and _is_outside_no_repeat_tools() and not self._has_checkpoints(request.runtime.config):
                 raise ValueError(
                     f"no_repeat cannot protect the tool {name}, because its graph does not use "
                     "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
                 )
+        # No tool may begin after the run, or the step around this call, has stopped.
         open_steps, outer = self._execution.open_steps, self._execution.scopes.attempt()
         if rejection := open_steps.rejection(outer):
             await open_steps.reject(rejection)
+
         key = self._call_key(request.tool_call, edit, namespace)
         graph = namespace.rpartition("|")[0]
         is_hidden = self._live_events.is_call_hidden(graph, call_id)
@@ -209,6 +220,7 @@ class ToolCalls(BaseCallbackHandler):
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
                     result = await self._result(call)
         except GraphInterrupt as interrupt:
+            # Let the parallel calls of the node end first, so that a person gets all their interrupts together.
             await self._wait_for_calls(namespace)
             raise self.interrupts_of(namespace) or interrupt from None
         except Exception:
@@ -246,6 +258,7 @@ class ToolCalls(BaseCallbackHandler):
         if namespace := node_namespace(details):
             self.check()
             self._nodes[run_id] = namespace
+            # The node can be a retry, so forget what its last attempt has collected.
             self._interrupts.pop(namespace, None)
             self._identical_calls.pop(namespace, None)
 
@@ -263,6 +276,7 @@ class ToolCalls(BaseCallbackHandler):
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
+            # Warn if the node has called a step before its interrupt, because that step will run again.
             check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
@@ -270,15 +284,18 @@ class ToolCalls(BaseCallbackHandler):
 
         An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents.
         """
-        name, around = serialized.get("name", ""), _enclosing_calls.get()
-        if not _may_run_again() or not _is_no_repeat_in_outer_agent(name):
+        name = serialized.get("name", "")
+        if not _is_outside_no_repeat_tools() or not _is_no_repeat_in_outer_agent(name):
             return
-        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", around[-1].namespace)
-        if details.get("tool_call_id") and namespace != around[-1].namespace:
+        # With `durable_tools`, the innermost enclosing call is this tool's own call, so it has the same namespace.
+        enclosing = _enclosing_calls.get()[-1]
+        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", enclosing.namespace)
+        is_called_by_model = bool(details.get("tool_call_id"))
+        if is_called_by_model and namespace != enclosing.namespace:
             with self.fatal():
                 raise ValueError(
                     f"no_repeat cannot protect the tool {name} in the agent inside the tool "
-                    f"{around[-1].request.tool_call['name']}. Give that agent durable_tools, too"
+                    f"{enclosing.request.tool_call['name']}. Give that agent durable_tools, too"
                 )
 
     def _current_namespace(self) -> str:
@@ -305,14 +322,19 @@ class ToolCalls(BaseCallbackHandler):
         The id alone is not unique. A node can use it for other arguments (the checksum covers the tool's name and
         arguments), or twice for the same arguments (the count).
         """
-        state, prefix = self._store.state, f"{namespace} {tool_call['id'] and logged_id(tool_call['id'])}"
-        call = f"{prefix} {_checksum(tool_call)}"
-        # An edited call has the checksum of the edit, unless an older version has stored it under the original
-        # checksum.
-        if edit and f"{call} 1" not in {*state.tools_in_progress, *state.tool_results, *state.tool_resume_values}:
-            call = f"{prefix} {_checksum(edit)}"
-        self._identical_calls[namespace][call] += 1
-        return f"{call} {self._identical_calls[namespace][call]}"
+        state = self._store.state
+        call_id = tool_call["id"] and logged_id(tool_call["id"])
+        prefix = f"{namespace} {call_id}"
+        key_without_count = f"{prefix} {_checksum(tool_call)}"
+        if edit:
+            # An edited call has the checksum of the edit. But older versions have stored it under the original
+            # checksum, and such a call must keep its key.
+            stored_keys = {*state.tools_in_progress, *state.tool_results, *state.tool_resume_values}
+            if f"{key_without_count} 1" not in stored_keys:
+                key_without_count = f"{prefix} {_checksum(edit)}"
+        counts = self._identical_calls[namespace]
+        counts[key_without_count] += 1
+        return f"{key_without_count} {counts[key_without_count]}"
 
     async def _wait_for_calls(self, namespace: str) -> None:
         """Waits until the tool calls that are running in a node have ended."""
@@ -325,11 +347,14 @@ class ToolCalls(BaseCallbackHandler):
         state = self._store.state
         if call.key in state.tool_results:
             return call.replay(self._saver.load(state.tool_results[call.key]))
+
+        # A failed run can have begun this call before a person changed the decision. Then its outcome may still hold.
         graph_id = call.request.tool_call["id"] or ""
         result: Result | None = self._earlier.outcome(graph_id, call.key, repeat=call.repeat, is_edited=bool(call.edit))
         if result is not None:
             await self._store_result(call, result, self._result_events(call, result), None)
             return call.replay(result)
+
         name = self._step_name(call.id)
         failed_on_this_host = self._failures.pop(call.key, None)
         self._unfinished.pop(call.key, None)
@@ -341,6 +366,7 @@ class ToolCalls(BaseCallbackHandler):
             await self._store_result(call, result, self._result_events(call, result), record)
             return result
 
+        # Begin a new attempt. A draining host stops the node here, but lets a tool finish once it has begun.
         await self._execution.admit(lambda: self._drain.cut_off(call.namespace))
         self._drain.let_finish(call.namespace)
         self._earlier.continue_as(name, call.id)
@@ -358,7 +384,7 @@ class ToolCalls(BaseCallbackHandler):
             with self._contexts.tool(call.request.tool_call["name"], call.id, call.namespace) as changes:
                 result = await self._execute(attempt, call)
         except Exception:
-            if changes:
+            if changes:  # the tool has changed the context before it raised
                 await self._store.commit(changes)
             raise
         finally:
@@ -376,6 +402,7 @@ class ToolCalls(BaseCallbackHandler):
     async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
         """Stores the result of an attempt, with the step record that says how the attempt has ended."""
         result_events = self._result_events(call, result)
+        # `result` says that the value of the step is in the result event. Without such an event, the step has no value.
         outcome: JsonObject = {"result": "text"} if result_events else {"value": None}
         if self._earlier.is_denied(call.key, repeat=call.repeat):  # a success would prevent a later approval
             outcome = {"error": "a person has refused the call"}
@@ -393,11 +420,15 @@ class ToolCalls(BaseCallbackHandler):
             has_interrupted = call.key in self._store.state.tool_interrupts
             if corrections := self._live_events.of_earlier_call(call.id, call.edit, has_interrupted=has_interrupted):
                 await self._store.commit([], corrections=corrections)
-        record, held_run = {"begin": name}, self._execution.held_run
+
+        held_run = self._execution.held_run
+        record = {"begin": name}
         if self._store.decisions():  # if this run fails, the next decision must find the call
             record["call"] = call.key
             if held_run.is_retry:
                 record["firstRunId"] = held_run.first_run_id
+
+        # `tool_begin` tells a new host that a `no_repeat` tool has begun, and must not run again.
         operations: list[Operation] = [] if call.repeat else [["tool_begin", call.key]]
         if call.id in self._store.state.effects:
             # The call runs again, so its outcome from before a rollback no longer counts.
@@ -413,6 +444,7 @@ class ToolCalls(BaseCallbackHandler):
 
     async def _execute(self, attempt: Attempt, call: _Call) -> Result:
         """Runs the tool with its own resume values. It stores the interrupts that the tool raises."""
+        # The tool runs from its start, so it gets the decisions on its earlier interrupts, followed by the new one.
         earlier = self._store.state.tool_resume_values.get(call.key)
         resume_values = self._saver.load(earlier) if earlier else []
         if (call_interrupt_id := interrupt_id(call.key)) in self._decisions:
@@ -433,24 +465,34 @@ class ToolCalls(BaseCallbackHandler):
                 return call.error(failed_result(timeout_fields(attempt.timeout, repeat=call.repeat)))
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
-                check_pause(attempt.name, self._execution.journal.begun)
-                interrupts = [
-                    interrupt_of_call(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]
-                ]
-                ids = [interrupt.id for interrupt in interrupts]
-                await self._store.commit([["tool_pause", call.key, self._saver.dump(resume_values)], ["ask", ids]])
-                self._decisions.pop(call_interrupt_id, None)
-                self._interrupts[call.namespace].update(zip(ids, interrupts, strict=True))
-                self.interrupt_calls.update(dict.fromkeys(ids, call.published_id))
-            elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
-                # Do not store the failure yet: the node's retry policy may run the call again, and it has one result.
-                fields = error_fields(error, held_run.run_id)
-                record = {"step": attempt.name, **fields, **attempt.measures()}
-                self._failures[call.key] = _Failure(call.published_id, record)
-                mark_failed_step(error, held_run.run_id, attempt.name)
+                await self._store_interrupts(attempt, call, error, number, resume_values)
+            elif isinstance(error, Exception) and not isinstance(
+                error, GraphBubbleUp
+            ):  # that is LangGraph's control flow
+                self._defer_failure(attempt, call, error)
             raise
         del self._unfinished[call.key]
         return result
+
+    async def _store_interrupts(
+        self, attempt: Attempt, call: _Call, error: GraphInterrupt, number: int, resume_values: list[Any]
+    ) -> None:
+        """Stores that a tool has paused, with the resume values that it has used. `number` comes from `renumber`."""
+        check_pause(attempt.name, self._execution.journal.begun)  # warns of steps that will run again
+        interrupts = [interrupt_of_call(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]]
+        ids = [interrupt.id for interrupt in interrupts]
+        await self._store.commit([["tool_pause", call.key, self._saver.dump(resume_values)], ["ask", ids]])
+        # The call's decision is now among the stored resume values. It must not resume the new interrupt, too.
+        self._decisions.pop(interrupt_id(call.key), None)
+        self._interrupts[call.namespace].update(zip(ids, interrupts, strict=True))
+        self.interrupt_calls.update(dict.fromkeys(ids, call.published_id))
+
+    def _defer_failure(self, attempt: Attempt, call: _Call, error: Exception) -> None:
+        """Keeps a failure for `finish`. The node's retry policy may run the call again, and a call has one result."""
+        run_id = self._execution.held_run.run_id
+        record = {"step": attempt.name, **error_fields(error, run_id), **attempt.measures()}
+        self._failures[call.key] = _Failure(call.published_id, record)
+        mark_failed_step(error, run_id, attempt.name)
 
     async def _store_result(
         self,
@@ -491,7 +533,7 @@ def _is_no_repeat_in_outer_agent(name: str) -> bool:
     return any(name in call.no_repeat for call in _enclosing_calls.get())
 
 
-def _may_run_again() -> bool:
+def _is_outside_no_repeat_tools() -> bool:
     """Reports whether the caller is outside all tools of `no_repeat`."""
     return all(call.repeat for call in _enclosing_calls.get())
 

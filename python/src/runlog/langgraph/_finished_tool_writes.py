@@ -24,11 +24,15 @@ async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Colle
     thread_id = saver.store.execution.held_run.thread_id
     if not call_ids or not (saved := await saver.aget_tuple({"configurable": {"thread_id": thread_id}})):
         return
+
+    # Collect, by channel, what these calls have written.
     updates: defaultdict[str, list[Any]] = defaultdict(list)
     for writes in _finished(saver, saved):
         if any(result.tool_call_id in call_ids for result in results_in(writes)):
             for name, value in writes:
                 updates[name].append(value)
+
+    # Store the values as writes of no task (NO_TASK), which LangGraph applies when it loads the checkpoint.
     state = saved.checkpoint["channel_values"]
     kept = [
         (name, saver.dump(value))
@@ -48,6 +52,7 @@ def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:
         tasks[task_id].append((name, value))
     ended = {task_id: writes for task_id, writes in tasks.items() if results_in(writes)}
     yield from ended.values()
+    # These are the stored results of single tool calls. `node` is a namespace, which contains the task id.
     for node, stored in saver.store.state.results_of_step:
         if not any(task_id in node for task_id in ended):
             yield writes_in(saver.load(stored))

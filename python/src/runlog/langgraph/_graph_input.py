@@ -42,7 +42,7 @@ def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
             parts.append(before[at])  # only the model gets the placeholder
         elif isinstance(block, str) or block.get("type") == "text":
             parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
-        elif isinstance(before, list):
+        elif isinstance(before, list):  # an attachment: use the first original part that converts to this block
             parts += [part for part in before if _block(part_or_placeholder(part)) == block][:1]
     return parts
 
@@ -98,22 +98,29 @@ def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], stat
     ids_in_state = {one.id for one in state}
     messages: list[Any] = []
     for at, one in enumerate(input, 1):
-        is_listed = isinstance(one, dict) and one == by_id.get(one.get("id"))
-        if not is_listed or one["role"] in ("system", "developer"):
+        is_from_conversation = isinstance(one, dict) and one == by_id.get(one.get("id"))
+        if not is_from_conversation or one["role"] in ("system", "developer"):
             messages.append(one)
-        elif one["role"] in ("user", "assistant") and one["id"] not in ids_in_state:
-            if one["role"] == "assistant" and any(is_same_reply(one, old) for old in state):
-                continue
-            is_last = at == len(input)
-            messages += _converted(one if is_last else with_placeholders(one), conversation)
+            continue
+        if one["role"] not in ("user", "assistant"):
+            continue  # a tool result is converted together with the reply that has its call
+        if one["id"] in ids_in_state:
+            continue
+        if one["role"] == "assistant" and any(is_same_reply(one, old) for old in state):
+            continue
+        # An unreadable attachment raises an error in the newest message. In an older one, it becomes a placeholder.
+        is_last = at == len(input)
+        messages += _converted(one if is_last else with_placeholders(one), conversation)
     return messages
 
 
 def is_same_reply(message: JsonObject, reply: BaseMessage) -> bool:
     """Reports whether a reply in the conversation is a message of the graph."""
-    calls, ids = message.get("toolCalls") or (), calls_in(reply)
-    has_calls = bool(calls) == bool(ids) and all(is_call(one["id"], id) for one, id in zip(calls, ids, strict=False))
-    return reply.type == "ai" and has_calls and (message.get("content") or "") == reply.text
+    calls = message.get("toolCalls") or ()
+    ids = calls_in(reply)
+    pairs = zip(calls, ids, strict=False)
+    has_same_calls = bool(calls) == bool(ids) and all(is_call(call["id"], id) for call, id in pairs)
+    return reply.type == "ai" and has_same_calls and (message.get("content") or "") == reply.text
 
 
 def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[BaseMessage]:
@@ -137,6 +144,7 @@ def _result_of(call: JsonObject, conversation: Sequence[JsonObject]) -> ToolMess
 
 
 def _arguments(text: str) -> JsonObject:
+    """Parses the arguments of a call. LangChain needs an object, so any other text is wrapped in one."""
     arguments = parse_object(text or "{}")
     return {"incomplete": text} if arguments is None else arguments
 
@@ -146,6 +154,7 @@ def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) ->
 
     That run was lost, failed or was cancelled, or the user has sent a new message instead of a decision.
     """
+    # Go back over the results at the end of the state, to the reply that has made the calls.
     with_result = set()
     for message in reversed(state):
         if isinstance(message, ToolMessage):
@@ -164,7 +173,7 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
         if message["role"] == "tool" and is_call(message["toolCallId"], call_id):
             return ToolMessage(as_text(message["content"]), tool_call_id=call_id)
         if any(is_call(call["id"], call_id) for call in message.get("toolCalls", ())):
-            break
+            break  # this is the call itself, so older results with that id belong to other calls
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")
 
 

@@ -113,7 +113,10 @@ async def invoke(
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
     if run._execution.view.get("summarized"):
         raise TypeError("a graph keeps its own messages, so summarize cannot shorten them. Use SummarizationMiddleware")
-    needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
+
+    # Check the options and the graph.
+    needs = needs_metadata(approvals_need)
+    timeout = timeout_of(tool_timeout, "tool_timeout")
     stores = flag_of(store_instructions, "store_instructions")
     streams_custom = flag_of(stream_custom, "stream_custom")
     old_chat = _old_chat_of(run, graph, config, from_checkpointer)
@@ -126,6 +129,8 @@ async def invoke(
         raise ValueError("steer needs a graph whose state has a list of `messages` in a channel of LangGraph")
     if _has_messages(input) and not allow_untrusted_instructions:
         input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
+
+    # Run the graph. All calls of `invoke` in a run share one store, so they must not overlap.
     name = run._execution.scopes.next_name("%invoke")
     store = await _store_of(run)
     if store.invoking:
@@ -154,6 +159,7 @@ def _check_graph(graph: Graph) -> None:
 
 
 def _old_chat_of(run: Run[Any], graph: Graph, config: RunnableConfig | None, option: bool | None) -> OldChat | None:
+    """Returns the chat to import for the option `from_checkpointer`. It warns if the option seems to be forgotten."""
     if option is not None:
         return OldChat(graph, config, run.thread_id) if flag_of(option, "from_checkpointer") else None
     if isinstance(graph.checkpointer, BaseCheckpointSaver):
@@ -181,6 +187,17 @@ async def _store_of(run: Run[Any]) -> StateStore:
 
 
 @dataclasses.dataclass
+class _Start:
+    """What a graph starts with. With the defaults, it continues at its newest checkpoint."""
+
+    input: Any = None
+    """The input of a new turn, or the `Command` that resumes interrupts."""
+    new_message_ids: list[str] = dataclasses.field(default_factory=list)
+    """The ids of the conversation's messages that are new to the graph."""
+    decisions: Decisions = dataclasses.field(default_factory=dict)
+
+
+@dataclasses.dataclass
 class _Invocation:
     """One call of `invoke`. It wires the checkpointer and the callback handlers together, and runs the graph."""
 
@@ -200,18 +217,25 @@ class _Invocation:
     def __post_init__(self) -> None:
         store = self._store = self._run._execution.shared(StateStore)
         graph, name = self._graph, self._name
-        self._execution, held_run = store.execution, store.execution.held_run
+        self._execution = store.execution
+        held_run = store.execution.held_run
         self._run_id, self._thread_id = held_run.run_id, held_run.thread_id
         self._unsaved_replies = UnsavedReplies(store.execution, store.own_runs)
         self._live_events = LiveEvents(store.execution, self._unsaved_replies, Subgraphs(graph), store.hidden_messages)
+
+        # The run's checkpointer replaces that of the graph, but keeps its serializer and the classes that it may load.
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._live_events, serde)
         if classes := {cls for one in _with_subgraphs(graph) for cls in allowed_classes(one)}:
             self._saver.with_allowlist(classes)
+
+        # The checkpointer calls these objects whenever it loads or saves a state.
         self._contexts = self._saver.contexts = RuntimeContexts(self._saver, name)
         self._drain = self._saver.drain = DrainHandler(store.execution, self._contexts, self._saver.opened)
         self._limit_counters = self._saver.limit_counters = LimitCounters(store, name)
-        self._saver.steering, self._saver.has_cache = self._steering, self._has_cache
+        self._saver.steering = self._steering
+        self._saver.has_cache = self._has_cache
+
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(self._config, {"configurable": {"thread_id": held_run.thread_id}})
 
@@ -228,65 +252,95 @@ class _Invocation:
         """Starts the graph, resumes its interrupts, or continues at the checkpoint of an earlier host.
 
         A new host executes the agent from its start, so this call of `invoke` can have begun or finished before.
-        `invocations` has the calls that this run has begun. `reopened` is set if this call resumes interrupts.
         `host_input` is the `input` that the user's code has passed.
         """
-        name, run_id = self._name, self._run_id
-        invocations = self._store.state.invocations[run_id]
+        # For each call of `invoke` that this run has begun, by name: the checkpoint at which it began.
+        invocations = self._store.state.invocations[self._run_id]
         names = [*invocations]
+        is_finished = self._name in names[:-1]  # an earlier host has begun the next invocation
+
+        # The run's decisions go to its first invocation. `reopened` is set only if this call resumes interrupts.
         reopened = None
-        is_first_invocation = not names or names[0] == name
+        is_first_invocation = not names or names[0] == self._name
         if is_first_invocation and self._store.decisions():
             reopened = await ReopenedInterrupts.read(self._saver)
-        is_finished = name in names[:-1]  # an earlier host has begun the next invocation
         has_messages = bool(self._run._input.get("messages"))
-        if not invocations and not await check_decisions(self._graph, self._store, reopened, has_messages=has_messages):
-            return await self._state_at(None)
+        if not invocations:
+            must_run = await check_decisions(self._graph, self._store, reopened, has_messages=has_messages)
+            if not must_run:  # the run only closes outdated interrupts
+                return await self._state_at(None)
         if reopened:
             if not is_finished:
                 reopened = await reopened.prepare(self._live_events)
             self._contexts.run_ids = reopened.run_ids
+
         if is_finished:
-            self._contexts.restore("", context)
+            self._contexts.restore("", context)  # "" is the namespace of the outermost graph
             # The final state is the checkpoint at which the next invocation began.
-            next_name = names[names.index(name) + 1]
+            next_name = names[names.index(self._name) + 1]
             return await self._state_at(invocations[next_name])
 
         if "messages" in self._graph.channels:
             await self._unsaved_replies.take_over()
-        decisions: Decisions = {}
-        input: Any = None
-        given: list[str] = []
-        if reopened:
-            decisions = await self._unused_decisions()
-            input = Command(resume=dict(decisions)) if decisions else None
-            if "messages" in self._graph.channels and (host_input is None or _has_messages(host_input)):
-                self._steering.waiting = [message for message in self._new_for_graph() if message["role"] == "user"]
-        elif name not in invocations:
-            input, given = await self._first_input(host_input)
-        # Waiting user messages start a new turn if necessary, so then a removed node does not lose the reply.
-        if (name in invocations or reopened) and not self._steering.waiting:
-            await self._check_nodes()
+        start = await self._choose_start(host_input, reopened, has_begun=self._name in invocations)
+        # A determinism check replays the agent without running nodes. It has now reached the graph, and stops here.
         self._execution.owes_graph = False
         await self._execution.end_check()
-        invocations = self._store.state.invocations[run_id]
-        self._saver.invocation = ["invoke", name, invocations.get(name, self._newest_checkpoint())]
-        if name not in invocations:
-            self._store.deferred_operations.append([*self._saver.invocation, given])
-            if reopened:  # later runs find the tools of this run only if it has a state
-                await self._store.commit([])
+        await self._record_begin(start.new_message_ids, is_resuming=reopened is not None)
+        await self._run_turns(start, reopened, host_input, context)
+        return await self._finish()
+
+    async def _choose_start(self, host_input: Any, reopened: ReopenedInterrupts | None, *, has_begun: bool) -> _Start:
+        """Returns what the graph starts with. `has_begun` means that an earlier host has begun this invocation."""
+        start = _Start()
+        if reopened:
+            start.decisions = await self._unused_decisions()
+            if start.decisions:
+                start.input = Command(resume=dict(start.decisions))
+            if "messages" in self._graph.channels and (host_input is None or _has_messages(host_input)):
+                # User messages can come together with the decisions. They wait until it is the model's turn.
+                self._steering.waiting = [message for message in self._new_for_graph() if message["role"] == "user"]
+        elif not has_begun:
+            start.input, start.new_message_ids = await self._prepare_turn(host_input)
+
+        # A deploy can have removed a node that the checkpoint needs, and the reply would be lost. That does not matter
+        # if user messages are waiting, because they start a new turn.
+        continues_checkpoint = has_begun or reopened is not None
+        if continues_checkpoint and not self._steering.waiting:
+            await self._check_nodes()
+        return start
+
+    async def _record_begin(self, new_message_ids: list[str], *, is_resuming: bool) -> None:
+        """Records at which checkpoint this invocation begins, unless an earlier host has done so."""
+        invocations = self._store.state.invocations[self._run_id]
+        first_checkpoint = invocations.get(self._name, self._newest_checkpoint())
+        self._saver.invocation = ["invoke", self._name, first_checkpoint]
+        if self._name in invocations:
+            return
+        self._store.deferred_operations.append([*self._saver.invocation, new_message_ids])
+        if is_resuming:
+            # Store the deferred operation now. Later runs find the tool calls of this run only if it has a state.
+            await self._store.commit([])
+
+    async def _run_turns(
+        self, start: _Start, reopened: ReopenedInterrupts | None, host_input: Any, context: Any
+    ) -> None:
+        """Runs the graph until it ends or pauses, and once more if user messages are still waiting at its end."""
         open_calls = reopened.calls().open if reopened else {}
         earlier = EarlierCalls(self._saver, self._live_events, self._contexts, open_calls)
         calls = ToolCalls(
-            self._saver, self._live_events, self._contexts, self._drain, earlier, decisions, self._timeout
+            self._saver, self._live_events, self._contexts, self._drain, earlier, start.decisions, self._timeout
         )
-        is_paused = await self._stream(input, calls, context)
+        is_paused = await self._stream(start.input, calls, context)
         if self._steering.waiting and not is_paused:
             # User messages came with the decision, but the graph ended without calling the model. Start a new turn.
             self._steering.waiting = []
-            input, given = await self._first_input(host_input)
-            self._store.deferred_operations.append([*self._saver.invocation, given])
+            input, new_message_ids = await self._prepare_turn(host_input)
+            self._store.deferred_operations.append([*self._saver.invocation, new_message_ids])
             await self._stream(input, calls, context)
+
+    async def _finish(self) -> dict[str, Any]:
+        """Withdraws the streamed texts that a real reply has made obsolete, and returns the newest state."""
         self._saver.limit_counters = None  # the counters are not part of the state
         if corrections := await self._unsaved_replies.finish():
             await self._store.commit([], corrections=corrections)
@@ -317,6 +371,8 @@ class _Invocation:
             )
             if interrupted_run and interrupted_run["status"] == "waiting":
                 decisions[id] = decision
+
+        # LangChain's approval middleware expects a denial in its own format, so convert denials and cancels (None).
         if denied := {id for id, decision in decisions.items() if decision is None or denies(decision)}:
             interrupts = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
             decisions |= {one.id: rejection_for(one.value, decisions[one.id]) for one in interrupts if one.id in denied}
@@ -330,43 +386,62 @@ class _Invocation:
     def _new_for_graph(self) -> list[JsonObject]:
         return new_for_graph(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
-    async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
+    async def _prepare_turn(self, input: Any) -> tuple[Any, list[str]]:
         """Returns the input that starts a turn, and the ids of the conversation's messages that are new to the graph.
 
-        The input also repairs what the last run has left: it gets results for unfinished tool calls, and the partial
-        replies of stopped runs.
+        `input` is what the user's code has passed. It stays unchanged if it has no list of messages.
         """
         if input is None and "messages" not in self._graph.channels:
             raise ValueError("the graph's state has no `messages`, so invoke needs an input")
-        new, conversation = self._new_for_graph(), self._run.messages
+        new_messages = self._new_for_graph()
         if input is None or _has_messages(input):
-            newest = self._newest_checkpoint()
-            state = await self._state_at(newest) if newest else {}
-            # Without an earlier `invoke`, a state can only have been copied, as `from_checkpointer` does.
-            old = state["messages"] if _has_messages(state) else []  # an entrypoint can have any result, or none yet
-            is_copied = not any(self._store.state.invocations.values())
-            missing = missing_results(old, self._conversation)
-            stopped = [] if missing else await stopped_replies(self._store, conversation, old)
-            lacking_ids = {message["id"] for message in (*new, *stopped)}
-            if is_copied:  # readers may not have the calls of the old chat, so they get no results
-                lacking_ids -= await covered_by_copy(self._saver) if newest else set()
-            else:
-                missing = await self._publish_missing_results(missing)
-                finished = {result.tool_call_id for result in missing if result.status != "error"}
-                await keep_writes(self._saver, self._graph.channels, finished)
-            if input is None:
-                missed = [one for one in conversation if one["id"] in lacking_ids]
-                input, messages = {}, from_conversation(missed, conversation)
-            elif replaces_by_id(self._graph.channels.get("messages")):
-                messages = without_known(without_workers(input["messages"], old, is_from_worker), conversation, old)
-            else:  # this state may have dropped a subgraph's reply, so only those of subagents are left out
-                messages = without_workers(input["messages"], old, is_from_subagent)
-            input = {**input, "messages": [*missing, *self._saver.rejected.replace_in_copy(messages)]}
-            await self._close_subgraphs({result.tool_call_id for result in missing})
+            input = await self._prepare_chat_input(input, new_messages)
         if self._store.state.effects:
             # A new turn begins, so forget the tool calls from before a rollback.
             self._store.deferred_operations.append(["effects", {}])
-        return input, [message["id"] for message in new]
+        return input, [message["id"] for message in new_messages]
+
+    async def _prepare_chat_input(self, input: Any, new_messages: list[JsonObject]) -> dict[str, Any]:
+        """Returns an input with the messages that the graph lacks, and repairs what the last run has left unfinished.
+
+        That run can have left tool calls without results, which models reject, or a partial reply that readers have.
+        """
+        conversation = self._run.messages
+        checkpoint_id = self._newest_checkpoint()
+        state = await self._state_at(checkpoint_id) if checkpoint_id else {}
+        in_state = state["messages"] if _has_messages(state) else []  # an entrypoint can have any result, or none yet
+        # Without an earlier `invoke`, a state can only have been copied, as `from_checkpointer` does.
+        is_copied = not any(self._store.state.invocations.values())
+
+        # Find what the state lacks. A run has stopped either during tool calls, or during a reply.
+        results = missing_results(in_state, self._conversation)
+        partial_replies = [] if results else await stopped_replies(self._store, conversation, in_state)
+        lacking_ids = {message["id"] for message in (*new_messages, *partial_replies)}
+        if not is_copied:  # readers may not have the calls of a copied chat, so they get no results for those
+            results = await self._publish_missing_results(results)
+            finished_call_ids = {result.tool_call_id for result in results if result.status != "error"}
+            await keep_writes(self._saver, self._graph.channels, finished_call_ids)
+        elif checkpoint_id:
+            lacking_ids -= await covered_by_copy(self._saver)
+
+        # Build the input.
+        if input is None:
+            input = {}
+            messages = from_conversation([one for one in conversation if one["id"] in lacking_ids], conversation)
+        else:
+            messages = self._filter_host_messages(input["messages"], conversation, in_state)
+        self._saver.rejected.accept_resent_files(messages)
+        chat_input = {**input, "messages": [*results, *self._saver.rejected.replace_in_copy(messages)]}
+        await self._close_subgraphs({result.tool_call_id for result in results})
+        return chat_input
+
+    def _filter_host_messages(self, messages: list[Any], conversation: list[Any], in_state: list[Any]) -> list[Any]:
+        """Returns the messages of a user-supplied input that the graph should get. It can be all of `run.messages`."""
+        if replaces_by_id(self._graph.channels.get("messages")):
+            # The state keeps its old messages, so leave out those, and the messages of subgraphs outside the chat.
+            return without_known(without_workers(messages, in_state, is_from_worker), conversation, in_state)
+        # This state may have dropped a subgraph's reply, so leave out only the messages of subagents.
+        return without_workers(messages, in_state, is_from_subagent)
 
     async def _close_subgraphs(self, closed: set[str]) -> None:
         """Gives error results to the tool calls of subgraphs that paused in the last run, and get no decision.
@@ -375,50 +450,61 @@ class _Invocation:
         `closed` has the ids of the calls that have a result already, and is updated.
         """
         state, thread_id = self._store.state, self._thread_id
-        last_run = [run_id for run_id in self._store.run_ids if run_id not in self._store.own_runs][-1:]
+        earlier_runs = [run_id for run_id in self._store.run_ids if run_id not in self._store.own_runs]
+        last_run = earlier_runs[-1] if earlier_runs else None
         for namespace, checkpoint_id in [*state.paused(thread_id)]:
             saved = state.checkpoints[thread_id, namespace][checkpoint_id]
-            if not namespace or "messages" not in saved.values or state.paused_in[thread_id, namespace] not in last_run:
+            is_outermost_graph = not namespace  # it gets its results with the input
+            if is_outermost_graph or "messages" not in saved.values:
+                continue
+            if state.paused_in[thread_id, namespace] != last_run:
                 continue
             messages = self._saver.load(saved.values["messages"])
             missing = missing_results(messages, self._conversation) if isinstance(messages, list) else []
             missing = [result for result in missing if result.tool_call_id not in closed]
             missing = await self._publish_missing_results(missing)
-            if missing:
-                for result in missing:
-                    result.id = str(uuid.uuid4())
-                    closed.add(result.tool_call_id)
-                values = saved.values | {"messages": self._saver.dump([*messages, *missing])}
-                await self._store.commit(
-                    [["checkpoint", thread_id, namespace, checkpoint_id, saved.parent_id, saved.body, values]]
-                )
+            if not missing:
+                continue
+
+            # Store the subgraph's checkpoint again, with the results after its messages.
+            for result in missing:
+                result.id = str(uuid.uuid4())
+                closed.add(result.tool_call_id)
+            values = saved.values | {"messages": self._saver.dump([*messages, *missing])}
+            await self._store.commit(
+                [["checkpoint", thread_id, namespace, checkpoint_id, saved.parent_id, saved.body, values]]
+            )
 
     async def _publish_missing_results(self, missing: list[ToolMessage]) -> list[ToolMessage]:
         """Publishes the tool results that readers lack, and returns `missing`.
 
         If a call was started again and cut off, its result from an earlier decision is replaced by INTERRUPTED.
         """
-        execution, events = self._execution, []
+        events = []
+        # The calls that failed runs have started after a decision.
         started = (await ReopenedInterrupts.read(self._saver)).calls().open if missing else {}
-        calls = [call for message in self._conversation for call in message.get("toolCalls") or ()]
+        published_calls = [call for message in self._conversation for call in message.get("toolCalls") or ()]
         for result in missing:
-            call = started.get(call_id := logged_id(result.tool_call_id))
-            if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
+            call_id = logged_id(result.tool_call_id)
+            call = started.get(call_id)
+            was_cut_off = call is not None and not (call.result or call.error)
+            if was_cut_off and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != MISSING_RESULT:
-                continue
-            is_published = any(is_call(one["id"], call_id) for one in calls)  # false for a call of a hidden reply
-            if is_published and not execution.calls.get(call_id):
+                continue  # this result comes from the conversation, so readers have it
+            is_published = any(is_call(one["id"], call_id) for one in published_calls)  # not so in a hidden reply
+            has_result_in_this_run = self._execution.calls.get(call_id)
+            if is_published and not has_result_in_this_run:
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:
-            await execution.commit(events)
+            await self._execution.commit(events)
         return missing
 
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""
-        nodes = (self._live_events, calls, self._contexts, self._usage, self._limit_counters, self._saver.write_order)
+        others = (self._live_events, calls, self._contexts, self._usage, self._limit_counters, self._saver.write_order)
         # The drain handler comes first, so that the other handlers do not see a node that it holds back.
-        handlers = [self._drain, HandlerGroup(*nodes, StreamEndCheck(self._live_events)), streaming_handler()]
+        handlers = [self._drain, HandlerGroup(*others, StreamEndCheck(self._live_events)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
         modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
         parts = self._graph.astream(
@@ -436,16 +522,21 @@ class _Invocation:
                 async for part in parts:
                     if part["type"] == "custom":
                         self._publish_progress(part["data"])
-                    elif part["type"] == "updates" and not part["ns"]:
+                    elif part["type"] == "updates" and not part["ns"]:  # an update of the outermost graph
                         for interrupt in part["data"].get(INTERRUPT, ()):
                             self._add_interrupt(interrupt, calls.interrupt_calls.get(interrupt.id))
                             is_paused = True
         except asyncio.CancelledError:
-            if not self._execution.open_steps.rejection(self._execution.scopes.attempt()):
-                await uninterrupted(calls.time_out())  # the agent has a timeout around `invoke`
+            # If steps may still begin, the run has not stopped. So the cancel comes from a timeout around `invoke`.
+            steps_may_begin = not self._execution.open_steps.rejection(self._execution.scopes.attempt())
+            if steps_may_begin:
+                await uninterrupted(calls.time_out())
             raise
         except Exception as error:
-            await (calls.time_out() if calls.is_timeout_of_graph(error) else calls.finish())
+            if calls.is_timeout_of_graph(error):
+                await calls.time_out()
+            else:
+                await calls.finish()
             raise
         else:
             await calls.finish()

@@ -36,6 +36,7 @@ from ._replies_outside_state import UnsavedReplies
 from ._subgraph_visibility import WORKER_METADATA, Subgraphs, node_names
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
+_NO_CHANNEL = ""  # stands for the channel of a message that no node has written yet
 
 
 @dataclass
@@ -100,6 +101,7 @@ class LiveEvents(BaseCallbackHandler):
             self._hidden_calls[run_id] = namespace.rpartition("|")[0]
             return
         subagent = self._subgraphs.subagent_at(namespace.rpartition("|")[0])
+        # In a chat, the text of a subagent or of a model inside a tool is not the reply to the user.
         is_work = self._subgraphs.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
         reply = _Reply(namespace, self._new_message(subagent), may_stay=not is_work)
         with self._lock:
@@ -121,7 +123,7 @@ class LiveEvents(BaseCallbackHandler):
             ensure_call_ids(generation.message)
             if reply := self._replies.get(run_id):
                 reply.graph_id = generation.message.id
-            elif self._subgraphs.has_chat:
+            elif self._subgraphs.has_chat:  # the call has not streamed to readers, so its reply is hidden
                 self._hide(self._hidden_calls.pop(run_id, ""), generation.message)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
@@ -136,20 +138,25 @@ class LiveEvents(BaseCallbackHandler):
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if details.get("parent_run_id") in self._in_tools:
             self._in_tools.add(run_id)
-        if namespace := node_namespace(details):
-            self._nodes[run_id], graph = namespace, namespace.rpartition("|")[0]
-            if run_id in self._in_tools:
-                self._subgraphs.record_in_tool(graph)
-            state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})
-            node, _, task_id = namespace.rpartition(":")
-            with self._lock:
-                self._node_inputs[task_id] = self._tracker.record_state(graph, {**state}, is_checkpoint=False)
-            if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
-                self._middleware_inputs[task_id] = [
-                    (one, visible_form(one)) for one in messages if isinstance(one, BaseMessage)
-                ]
+        if not (namespace := node_namespace(details)):
+            return
+        self._nodes[run_id] = namespace
+        graph = namespace.rpartition("|")[0]
+        if run_id in self._in_tools:
+            self._subgraphs.record_in_tool(graph)
+
+        # Record the messages that the node reads, to compare its writes with them. A state can also be an object.
+        state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})
+        node, _, task_id = namespace.rpartition(":")
+        with self._lock:
+            self._node_inputs[task_id] = self._tracker.record_state(graph, {**state}, is_checkpoint=False)
+        if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
+            self._middleware_inputs[task_id] = [
+                (one, visible_form(one)) for one in messages if isinstance(one, BaseMessage)
+            ]
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
+        """If a node returns nothing, marks the texts that it has streamed as its output, so that they stay."""
         is_empty = outputs is None or (isinstance(outputs, dict) and not outputs)
         if (namespace := self._nodes.pop(run_id, None)) and is_empty:
             for reply in [*self._replies.values()]:
@@ -181,7 +188,7 @@ class LiveEvents(BaseCallbackHandler):
     def record_results(self, namespace: str, results: list[ToolMessage]) -> None:
         """Records the results of a tool as known, before its node writes them to a channel."""
         with self._lock:
-            self._tracker.record_state(namespace, {"": results}, is_checkpoint=False)
+            self._tracker.record_state(namespace, {_NO_CHANNEL: results}, is_checkpoint=False)
 
     def record_writes(self, namespace: str, writes: Sequence[tuple[str, Any]]) -> None:
         """Records writes that readers have got already."""
@@ -204,9 +211,9 @@ class LiveEvents(BaseCallbackHandler):
         """Returns the events and corrections for the writes of a node. `namespace` is that of its graph."""
         read = self._node_inputs.pop(task_id, {})
         if any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
-            self.withdraw(task_id)
+            self.withdraw(task_id)  # the node has failed or paused, and may run again
             return ReaderUpdate()
-        if task_path.endswith(START):  # the input of a graph
+        if task_path.endswith(START):  # these writes are the input of a graph, which is not new to readers
             self.record_writes(namespace, writes)
             return ReaderUpdate()
         # Only the last message gets new tool call ids. Results can already refer to the ids of an earlier message.
@@ -251,12 +258,12 @@ class LiveEvents(BaseCallbackHandler):
         if self.is_call_hidden(namespace, call_id):
             self._hidden_messages.add(visible_form(message))
             return []
+        if not call_id or message.id in self.published_result_ids:
+            return []
+        # A call has only one result. But if this append starts a new call with the same id, that call needs its own.
         starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
-        if (
-            not call_id
-            or message.id in self.published_result_ids
-            or (self._execution.calls.get(call_id) and not starts_again)
-        ):
+        has_result = self._execution.calls.get(call_id)
+        if has_result and not starts_again:
             return []
         content = text_of(message.content)
         mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
@@ -269,7 +276,7 @@ class LiveEvents(BaseCallbackHandler):
         self._hidden_messages.add(visible)
         if visible.calls:
             with self._lock:
-                self._tracker.record_state(namespace, {"": reply}, is_checkpoint=False)
+                self._tracker.record_state(namespace, {_NO_CHANNEL: reply}, is_checkpoint=False)
 
     def _mark_intermediate_replies(self, new: _Reply) -> None:
         """When a model call begins, marks the replies that are intermediate work, and must go if the run stops.
@@ -278,7 +285,8 @@ class LiveEvents(BaseCallbackHandler):
         node, also through `Send`.
         """
         for other in self._replies.values():
-            if other.namespace == new.namespace and other.graph_id:
+            has_finished = bool(other.graph_id)
+            if other.namespace == new.namespace and has_finished:
                 other.may_stay = False
             elif self._subgraphs.has_chat and node_names(other.namespace) == node_names(new.namespace):
                 other.may_stay = new.may_stay = False
@@ -301,8 +309,10 @@ class LiveEvents(BaseCallbackHandler):
 
     def _reader_update(self, namespace: str, changes: Changes, replies: list[_Reply]) -> ReaderUpdate:
         """Returns the events for a node's new messages, and ends the replies that have not become messages."""
+        # The node has finished, so its texts no longer depend on whether the run stops.
         self._execution.provisional.ids -= {reply.message.id for reply in replies}
         self._update_provisional()
+
         events: list[JsonObject] = []
         has_message = False
         for written in changes.new:
@@ -315,19 +325,31 @@ class LiveEvents(BaseCallbackHandler):
                     has_message = True
                 else:
                     self._hidden_messages.add(visible_form(message))
-            elif isinstance(message, ToolMessage) and (result := self.result_events(namespace, message, events)):
-                events += result
-            elif isinstance(message, ToolMessage) and (correction := self._tracker.replaced_result(namespace, message)):
-                changes.corrections.append(correction)
+            elif isinstance(message, ToolMessage):
+                if result := self.result_events(namespace, message, events):
+                    events += result
+                elif correction := self._tracker.replaced_result(namespace, message):
+                    changes.corrections.append(correction)
+        events += self._end_unwritten_replies(replies, has_message=has_message)
+        return ReaderUpdate(events, changes.corrections)
+
+    def _end_unwritten_replies(self, replies: list[_Reply], *, has_message: bool) -> list[JsonObject]:
+        """Returns the events that end the streamed texts that a node has not written as messages.
+
+        `has_message` means that the node has written another assistant message for readers.
+        """
+        events: list[JsonObject] = []
+        has_chat = self._subgraphs.has_chat
         for reply in replies:
-            if reply.is_output or not (has_message or self._subgraphs.has_chat):
-                events += reply.message.end(WORKER_METADATA if self._subgraphs.has_chat else None)
+            # A text counts as a reply if its node returns nothing, or if there is neither a chat nor another message.
+            if reply.is_output or not (has_message or has_chat):
+                events += reply.message.end(WORKER_METADATA if has_chat else None)
                 self._has_reply |= reply.message.started
             else:
                 events += self._unsaved_replies.end(reply.message, has_reply=has_message or self._has_reply)
-        if self._has_reply:
+        if self._has_reply:  # a real reply replaces the texts that earlier nodes have left unsaved
             events += self._unsaved_replies.withdrawals()
-        return ReaderUpdate(events, changes.corrections)
+        return events
 
     def _is_for_readers(self, namespace: str, written: WrittenMessage, *, is_streamed: bool) -> bool:
         """Reports whether readers get an assistant message that a node has written.
@@ -348,7 +370,7 @@ class LiveEvents(BaseCallbackHandler):
         _, text, calls, _ = visible_form(written.message)
         self._has_reply |= bool(text)
         if not (reply or calls) and self._unsaved_replies.has_stayed(text):
-            return []
+            return []  # readers have this text from an earlier run, for example as a draft that is approved now
         subagent = self._subgraphs.subagent_at(namespace)
         metadata = None if written.is_in_chat or subagent else WORKER_METADATA
         if reply and "".join(reply.deltas) == text and reply.message.subagent == subagent:

@@ -38,6 +38,7 @@ class Correction(NamedTuple):
 def correction_events(corrections: Sequence[Correction], transcript: list[JsonObject], run_id: str) -> list[JsonObject]:
     """Returns the events that bring the corrections into the current transcript of a run's branch."""
     edit = _Edit(transcript, run_id)
+    # Find all messages first. They are found by their content, which a correction changes.
     for correction, message in [(one, _find(one, transcript, run_id)) for one in corrections]:
         if message:
             edit.apply(correction, message)
@@ -47,7 +48,7 @@ def correction_events(corrections: Sequence[Correction], transcript: list[JsonOb
 def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> JsonObject | None:
     """Returns the message of the transcript to which a correction applies."""
     before = correction.before
-    if before.role == "user":
+    if before.role == "user":  # only a user message has the same id in the graph and in the transcript
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
     found = [one for one in reversed(transcript) if one["role"] == before.role and _is_same(one, before)]
     if correction.is_of_subagent:
@@ -61,7 +62,10 @@ def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
     if visible.role == "tool":
         return is_call(message["toolCallId"], visible.call_id)
     calls = message.get("toolCalls") or ()
-    return any(is_call(one["id"], call.id) for one in calls for call in visible.calls) or not (calls or visible.calls)
+    if not calls and not visible.calls:
+        return True
+    # One shared call is enough, because a correction can name a single call of a reply.
+    return any(is_call(one["id"], call.id) for one in calls for call in visible.calls)
 
 
 class _Edit:
@@ -70,11 +74,12 @@ class _Edit:
     def __init__(self, transcript: list[JsonObject], run_id: str) -> None:
         self._transcript, self._run_id = [*transcript], run_id
         self._events: list[JsonObject] = []
-        self._new_calls: list[JsonObject] = []
-        self._changed: set[str] = set()
+        self._new_calls: list[JsonObject] = []  # the events of added calls. A snapshot lacks them, so they come last
+        self._changed: set[str] = set()  # the ids of the corrected messages
         self._needs_snapshot = False
 
     def apply(self, correction: Correction, message: JsonObject) -> None:
+        """Applies a correction to its message. Only a reply can be changed without a snapshot."""
         self._changed.add(message["id"])
         after = correction.after
         if message["role"] == "assistant":
@@ -101,13 +106,17 @@ class _Edit:
         return [*self._events, {"type": "MESSAGES_SNAPSHOT", "messages": messages}, *self._new_calls]
 
     def _set_calls(self, message: JsonObject, correction: Correction) -> None:
+        """Edits, removes and adds the tool calls of a reply."""
         after = correction.after.calls if correction.after else ()
-        old, new = [call.id for call in correction.before.calls], {call.id: call for call in after}
-        for id in (id for id in old if id not in correction.started_calls):
+        old_ids = [call.id for call in correction.before.calls]
+        new_by_id = {call.id: call for call in after}
+        for id in old_ids:
+            if id in correction.started_calls:
+                continue  # its tool has begun, so readers keep the arguments that the tool has got
             if found := next((one for one in message.get("toolCalls") or () if is_call(one["id"], id)), None):
-                self._set_call(message, found, id, new.get(id))
+                self._set_call(message, found, id, new_by_id.get(id))
         for call in after:
-            if call.id not in old:
+            if call.id not in old_ids:
                 self._new_calls += call.events(message["id"])
         if not message.get("toolCalls"):
             message.pop("toolCalls", None)
@@ -122,9 +131,11 @@ class _Edit:
             self._needs_snapshot = True
         elif call:
             self._events += call.events(message["id"])
-        else:
+        else:  # to withdraw a call, start it again, and end it with the mark
             start, _, end = call_events(message["id"], id, found["function"]["name"], "", None)
             self._events += [start, {**end, "metadata": WITHDRAWN}]
+
+        # Make the same change in the transcript, in case a snapshot is needed.
         if function:
             found["function"] = function
         else:
@@ -136,9 +147,12 @@ class _Edit:
         """Replaces the text of a reply. Without a snapshot, that works only in this run and at the same position."""
         if text == (message.get("content") or ""):
             return
-        had_text, message["content"] = bool(message.get("content")), text
+        had_text = bool(message.get("content"))
+        message["content"] = text
+        is_of_this_run = message["id"].startswith(f"{self._run_id}-")
+        # A withdrawn message without tool calls vanishes, so its new text would appear at the end of the transcript.
         keeps_position = not text or message.get("toolCalls") or message is self._transcript[-1]
-        if not message["id"].startswith(f"{self._run_id}-") or not keeps_position or len(text) > _MAX_DELTA_CHARACTERS:
+        if not is_of_this_run or not keeps_position or len(text) > _MAX_DELTA_CHARACTERS:
             self._needs_snapshot = True
             return
         id = {"messageId": message["id"]}

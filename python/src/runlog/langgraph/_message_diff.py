@@ -57,7 +57,8 @@ class _Entry:
         """
         if graph == self.graph:
             return channel in (self.channel, "messages")
-        return not graph or self.graph.startswith(f"{graph}|")
+        is_outer_graph = not graph or self.graph.startswith(f"{graph}|")
+        return is_outer_graph
 
 
 class WrittenMessage(NamedTuple):
@@ -66,6 +67,19 @@ class WrittenMessage(NamedTuple):
     message: BaseMessage
     channel: str
     is_in_chat: bool
+
+
+class _Write(NamedTuple):
+    """One message in the writes of a node."""
+
+    key: Key
+    message: BaseMessage
+    entry: _Entry
+    """The entry that the message gets if this write counts."""
+    is_last: bool
+    """Whether it is the last message of the written value."""
+    as_read: VisibleMessage | None
+    """The same message in the node's input, if it was there."""
 
 
 @dataclass
@@ -113,46 +127,68 @@ class MessageTracker:
         `read` has the messages in the node's input. `reply_ids` has the ids of the replies of its model calls. These
         replies always count as new, because a provider can reuse an id.
         """
-        changes, graph = Changes(), _graph(namespace)
-        updates: dict[Key, _Entry] = {}
-        subagent = self._subgraphs.subagent_at(namespace)
+        changes = Changes()
+        graph = _graph(namespace)
+        is_in_subagent = bool(self._subgraphs.subagent_at(namespace))
+        updates: dict[Key, _Entry] = {}  # applied at the end, so that each channel is compared with the old entries
         for channel, value, is_chat in self._channels(namespace, writes):
             written = {key: (message, item) for key, message, item in self._messages(channel, value)}
-            before, last = read.get(channel, {}), next(reversed(written), None)
+            before = read.get(channel, {})
+
+            # The messages that the node has removed.
             for key in self._retracted([*before], value, written):
                 if self._entries[key].belongs_to(graph, channel) and not self._is_hidden(self._entries[key]):
                     changes.corrections.append(self._correction(key, None))
+
+            # The messages that the node has added or edited.
+            last_key = next(reversed(written), None)
             for key, (message, item) in written.items():
                 if key in updates:
-                    continue
+                    continue  # the node has written this message to several channels, and the first one counts
                 entry = _Entry(visible_form(message), namespace, channel, is_chat, item)
-                old = self._entries.get(key)
-                is_subagents_text = old is not None and self._is_text_of_subagent(old)
-                if not old or key in reply_ids:
+                write = _Write(key, message, entry, is_last=key == last_key, as_read=before.get(key))
+                if key not in self._entries or key in reply_ids:
                     changes.new.append(WrittenMessage(message, channel, is_chat))
-                elif is_chat and (self._is_hidden(old) or (is_subagents_text and key == last)):
-                    # The node moves a hidden message, or the final text of a subagent, into the chat.
-                    changes.new.append(WrittenMessage(message, channel, is_chat))
-                    if _is_text(old.visible):  # remove the subagent's copy of the text
-                        changes.corrections.append(Correction(str(key), old.visible, 0, None, is_of_subagent=True))
-                elif self._is_hidden(old) or (is_subagents_text and not (is_chat or subagent)):
-                    self._hidden_messages.add(entry.visible)  # it stays outside the chat
-                else:
-                    entry.is_in_chat = old.is_in_chat = old.is_in_chat or is_chat
-                    # Readers have this message. Check whether the node has edited it.
-                    # A node that returns what it has read does not undo the edit of a parallel node.
-                    if before.get(key) == entry.visible or not old.belongs_to(graph, channel):
-                        continue
-                    if old.visible != entry.visible and old.visible == _EMPTY_REPLY:
-                        changes.new.append(WrittenMessage(message, channel, entry.is_in_chat))
-                    elif old.visible != entry.visible:
-                        changes.corrections.append(self._correction(key, message))
-                updates[key] = entry
+                    updates[key] = entry
+                elif self._record_rewrite(write, changes, is_in_subagent=is_in_subagent):
+                    updates[key] = entry
         self._entries |= updates
+
+        # The tool calls that a person has edited while approving them.
         for call_id, edit in dict(writes).get(EDITS, {}).items():
             if correction := self.current_call(logged_id(call_id), edit):
                 changes.corrections.append(correction)
         return changes
+
+    def _record_rewrite(self, write: _Write, changes: Changes, *, is_in_subagent: bool) -> bool:
+        """Adds to `changes` what it means that a node writes a known message. Returns whether to replace its entry."""
+        old, new = self._entries[write.key], write.entry
+        is_subagents_text = self._is_text_of_subagent(old)
+
+        # The node moves a hidden message, or the final text of a subagent, into the chat.
+        if new.is_in_chat and (self._is_hidden(old) or (is_subagents_text and write.is_last)):
+            changes.new.append(WrittenMessage(write.message, new.channel, new.is_in_chat))
+            if _is_text(old.visible):  # remove the subagent's copy of the text
+                changes.corrections.append(Correction(str(write.key), old.visible, 0, None, is_of_subagent=True))
+            return True
+
+        # The node copies such a message to somewhere outside the chat. Readers do not get the copy.
+        if self._is_hidden(old) or (is_subagents_text and not new.is_in_chat and not is_in_subagent):
+            self._hidden_messages.add(new.visible)
+            return True
+
+        # Readers have this message. Check whether the node has edited it.
+        new.is_in_chat = old.is_in_chat = old.is_in_chat or new.is_in_chat
+        if write.as_read == new.visible:
+            return False  # the node only returns what it has read, which must not undo the edit of a parallel node
+        if not old.belongs_to(new.graph, new.channel):
+            return False  # the node has changed only a copy
+        if old.visible != new.visible:
+            if old.visible == _EMPTY_REPLY:  # readers have got nothing of an empty reply, so it cannot be corrected
+                changes.new.append(WrittenMessage(write.message, new.channel, new.is_in_chat))
+            else:
+                changes.corrections.append(self._correction(write.key, write.message))
+        return True
 
     def unwritten(self, namespace: str, values: dict[str, Any]) -> Changes:
         """Records the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
@@ -169,7 +205,7 @@ class MessageTracker:
         visible, graph = visible_form(result), _graph(namespace)
         for key, entry in reversed(self._entries.items()):
             if any(call.id == visible.call_id for call in entry.visible.calls):
-                break
+                break  # this is the reply with the call, so older results with that id belong to other calls
             if entry.visible.call_id == visible.call_id and entry.graph == graph and entry.visible != visible:
                 return None if self._is_hidden(entry) else self._correction(key, result)
         return None
@@ -209,6 +245,7 @@ class MessageTracker:
         """Returns the correction that replaces a known message, or removes it if `message` is None."""
         before = self._entries[key].visible
         equal = [other for other, one in self._entries.items() if one.visible == before and not self._is_hidden(one)]
+        # The transcript is searched by content, so count the equal messages after this one. Only those with ids count.
         later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
         if message is None:
             return Correction(str(key), before, later, None)
@@ -223,16 +260,20 @@ class MessageTracker:
         - The write removes an assistant text of the last turn, and keeps the user message of that turn.
         """
         removed = {item.id for item in _items(value) if isinstance(item, RemoveMessage)}
-        if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):
+        if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):  # the write replaces the whole list
             removed = set(before)  # type: ignore[arg-type]
         if not (gone := {key for key in before if key in removed and key not in written}):
             return []
         roles = [self._entries[key].visible.role for key in before]
         turn_start = max((n for n, role in enumerate(roles) if role == "user"), default=0)
+
+        # The first exception. If only system messages remain, the node has cleared the history.
         first = min(before.index(key) for key in gone)
         removes_only_end = first >= turn_start and gone == set(before[first:])
         if removes_only_end and any(role != "system" for role in roles[:first]):
             return before[first:]
+
+        # The second exception.
         if before[turn_start] in gone:
             return []
         return [key for key in before[turn_start:] if key in gone and _is_text(self._entries[key].visible)]

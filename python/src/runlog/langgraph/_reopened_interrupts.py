@@ -10,7 +10,7 @@ A tool that has called `interrupt()` runs again after a denial. A denial is a ca
 `"no"` and `{"approved": "false"}` count, too.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 from typing import Any
 
@@ -58,8 +58,10 @@ class ReopenedInterrupts:
         """Rolls back or restores the state if the decisions require it. It returns an object for the new state."""
         store = self._store
         if self._decisions_differ() and (run_id := await self._run_with_same_decisions()):
+            # The person has returned to an earlier decision, so undo the rollback of the run that had it.
             await store.commit([["bring_back", run_id]])
-            return await (await ReopenedInterrupts.read(self._saver))._continue_or_take_back(live_events)
+            restored = await ReopenedInterrupts.read(self._saver)
+            return await restored._continue_or_take_back(live_events)
         return await self._continue_or_take_back(live_events)
 
     def calls(self) -> StartedCalls:
@@ -67,7 +69,9 @@ class ReopenedInterrupts:
         calls = StartedCalls(self._state_at_interrupt.effects, self._values_at_interrupt(), self._saver.load)
         held_run = self._execution.held_run
         for change in self._store.history[self._first_after_interrupt :]:
-            decisions, own = self._decisions[change.run_id], change.run_id == held_run.run_id
+            decisions = self._decisions[change.run_id]
+            own = change.run_id == held_run.run_id
+            # If this run is a retry, its calls count as those of the first run, so that their idempotency keys stay.
             calls.read(change._replace(run_id=held_run.first_run_id) if own else change, decisions, own=own)
         return calls
 
@@ -90,23 +94,23 @@ class ReopenedInterrupts:
         """
         store = self._store
         assert store.lineage is not None
-        later, interrupt_change = store.history, store.history[self._first_after_interrupt - 1]
+        start = self._first_after_interrupt
+        interrupt_change = store.history[start - 1]
+        later_history = store.history  # the history that has replaced the one under examination
         for run_id, history in reversed([*store.histories_before_rollback.items()]):
-            has_tools = any("begin" in change.record for change in later[self._first_after_interrupt :])
-            if (
-                has_tools
-                or len(history) <= self._first_after_interrupt
-                or history[self._first_after_interrupt - 1] is not interrupt_change
-            ):
-                break
+            if any("begin" in change.record for change in later_history[start:]):
+                break  # a tool has begun since the rollback, and the restored state would not know of it
+            if len(history) <= start or history[start - 1] is not interrupt_change:
+                break  # this history does not continue the same interrupt
             if are_equal(await store.lineage.failed_decisions(run_id, store.state.raised_in), store.decisions()):
                 return run_id
-            later = history
+            later_history = history
         return None
 
     async def _continue_or_take_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
         """Takes the state back to the interrupt if the decisions have changed. Otherwise the graph continues."""
         store = self._store
+        # Only the first host that invokes the graph adds the effects that the state lacks.
         is_new = not store.state.invocations.get(self._execution.held_run.run_id)
         unrecorded = dict(self._effects_outside_state()) if is_new else {}
         if self._decisions_differ():
@@ -156,8 +160,9 @@ class ReopenedInterrupts:
         The checkpointer inserts them again after the rollback, because they can tell the model of further effects.
         """
         state, thread = self._store.state, self._execution.held_run.thread_id
-        if [*self._failed][-1] not in self._execution.branch["runIds"]:
-            return
+        last_failed_run = [*self._failed][-1]
+        if last_failed_run not in self._execution.branch["runIds"]:
+            return  # that run is in another branch, so readers of this branch have not got its messages
         for namespace, values in self._paused(self._state_at_interrupt):
             newest = state.checkpoints[thread, namespace].get(state.newest_checkpoint(thread, namespace) or "")
             if not newest:
@@ -165,7 +170,8 @@ class ReopenedInterrupts:
             for channel in values.keys() & newest.values:
                 before = self._saver.load(values[channel])
                 if not _is_conversation(before) or not before[-1].id:
-                    continue
+                    continue  # the messages are inserted after the last old one, which is found by its id
+                # An earlier rollback can have left `(last id, messages)` that are not inserted yet. Those come first.
                 waiting = state.taken_back_messages.get((namespace, channel))
                 messages = [*self._saver.load(waiting[1])] if waiting else []
                 messages += self._added(before, self._saver.load(newest.values[channel]))
@@ -174,9 +180,11 @@ class ReopenedInterrupts:
 
     def _added(self, before: list[BaseMessage], after: Any) -> list[BaseMessage]:
         """Returns the model's new messages, each with the results of its calls."""
-        old_ids, added = {message.id for message in before}, list[BaseMessage]()
+        old_ids = {message.id for message in before}
+        added: list[BaseMessage] = []
         for index, message in enumerate(after if _is_conversation(after) else ()):
             if message.type == "ai" and message.id not in old_ids:
+                # A model can reuse a call id. The list is reversed so that the first result after this reply wins.
                 results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
                 conversation = self._execution.branch["messages"]
                 added.append(message)
@@ -188,24 +196,20 @@ class ReopenedInterrupts:
 
         The operation `shown` records that a change was published, so that it is published only once in a branch.
         """
-        branch, republished_in = set(self._execution.branch["runIds"]), self._store.state.republished_in
+        branch = set(self._execution.branch["runIds"])
+        republished_in = self._store.state.republished_in  # by the index of a change: the runs that have published it
         if branch.issuperset(self._failed):
             return
+
+        # The messages from before the interrupt are not new.
         for namespace, values in self._paused(self._state_at_interrupt):
             live_events.record_state(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
+
+        # Replay the changes since then, and publish those that no run of this branch has made or published.
         for index, change in [*enumerate(self._store.history)][self._first_after_interrupt :]:
             is_published = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())})
             update = ReaderUpdate()
-            for operation in change.operations:
-                match operation:
-                    case ["writes", _, namespace, _, task_id, writes]:
-                        written = [(channel, self._saver.load(value)) for _, channel, value in writes]
-                    case ["tool_result", call, result]:
-                        node_namespace = call.partition(" ")[0]  # the first part of the call's key
-                        namespace, task_id = node_namespace.rpartition("|")[0], ""
-                        written = [("messages", results_in(self._saver.load(result)))]
-                    case _:
-                        continue
+            for namespace, task_id, written in self._writes_in(change.operations):
                 if is_published:
                     live_events.record_writes(namespace, written)
                 else:
@@ -213,6 +217,17 @@ class ReopenedInterrupts:
                     update = ReaderUpdate(update.events + output.events, update.corrections + output.corrections)
             if update.events or update.corrections:
                 await self._store.commit([["shown", index]], update.events, corrections=update.corrections)
+
+    def _writes_in(self, operations: Iterable[Operation]) -> Iterator[tuple[str, str, list[tuple[str, Any]]]]:
+        """Yields the graph's namespace, the task id and the writes for each node or tool call that has ended."""
+        for operation in operations:
+            match operation:
+                case ["writes", _, namespace, _, task_id, writes]:
+                    yield namespace, task_id, [(channel, self._saver.load(value)) for _, channel, value in writes]
+                case ["tool_result", call_key, result]:
+                    node_namespace = call_key.partition(" ")[0]  # the first part of the call's key
+                    namespace = node_namespace.rpartition("|")[0]
+                    yield namespace, "", [("messages", results_in(self._saver.load(result)))]
 
 
 def _is_conversation(value: Any) -> bool:

@@ -37,20 +37,22 @@ class UnsavedReplies:
         """`own_runs` has the run, and the failed runs that it retries."""
         self._execution, self._own_runs = execution, own_runs
         self._published_ids: list[str] = []  # the unsaved replies that this run has not withdrawn yet
-        self._has_any = False
+        self._has_any = False  # whether this run, or one that it retries, has published an unsaved reply
 
     async def take_over(self) -> None:
         """Loads the unsaved replies of earlier hosts. A retry republishes the ones that the failure has withdrawn."""
         held_run = self._execution.held_run
         if held_run.lease_number == 1 and not held_run.is_retry:
-            return
+            return  # this is the first host
+        # The texts that an earlier host has left unfinished, and that are withdrawn for that reason.
         cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
         texts = [one for one in self._own_texts(await self._read_transcript()) if one["id"] not in cut_off]
         for reply in filter(is_unsaved_reply, texts):
             self._has_any = True
             if writing_run_of(reply, [held_run.run_id]):
                 self._add(reply["id"])
-        if held_run.is_retry and all(map(is_unsaved_reply, texts)):
+        has_saved_reply = not all(map(is_unsaved_reply, texts))
+        if held_run.is_retry and not has_saved_reply:
             await self._publish_again({reply["content"] for reply in texts})
 
     def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
@@ -80,7 +82,8 @@ class UnsavedReplies:
 
         A reply of an earlier run cannot be withdrawn, so this returns corrections that remove those.
         """
-        execution, corrections = self._execution, []
+        execution = self._execution
+        corrections = []
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)
         has_saved_reply = not all(map(is_unsaved_reply, texts))
@@ -90,10 +93,12 @@ class UnsavedReplies:
                     await execution.commit(withdrawal_events(reply["id"]))
                 else:
                     corrections.append(_removal(reply, transcript))
+        # Provisional texts are withdrawn if the run stops. The graph has ended, so the remaining ones now stay.
         execution.provisional.ids -= {*self._published_ids}
         return corrections
 
     def _add(self, message_id: str) -> None:
+        """Records an unsaved reply. It is provisional, which means that it is withdrawn if the run stops."""
         self._has_any = True
         self._published_ids.append(message_id)
         self._execution.provisional.ids.add(message_id)
@@ -136,6 +141,7 @@ class UnsavedReplies:
 
 def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
     """Returns the correction that removes a reply from the transcript."""
+    # A correction finds its message by the text, and by the number of equal replies that follow.
     equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
     later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
     return Correction("", VisibleMessage("assistant", reply["content"]), later, None)

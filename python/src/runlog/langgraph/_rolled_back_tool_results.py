@@ -26,7 +26,7 @@ def message_id_of(call_id: str, effect: JsonObject) -> str:
 
 def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[JsonObject]) -> Any:
     """Returns the result of a call that does not run again. `stored` is what its tool has returned, or None."""
-    if stored is None:
+    if stored is None:  # the tool has raised, was cancelled or was cut off, so the model gets an error
         cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
         content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
         stored = ToolMessage(content, tool_call_id=call_id, status="error")
@@ -60,9 +60,13 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
     ids = [field_of(message, "id") for message in messages]
     if last_id not in ids[:-1]:
         return False
+
+    # Find the position after the tool results that follow that message.
     at = ids.index(last_id) + 1
     while at < len(messages) and field_of(messages[at], "tool_call_id"):
         at += 1
+
+    # Check that each call of the last reply before that position has its result.
     open_calls: set[str] = set()
     for message in messages[:at]:
         if not (call_id := field_of(message, "tool_call_id")):
@@ -70,6 +74,7 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
         open_calls.discard(call_id)
     if open_calls:
         return False
+
     new = [message for message in taken_back_messages if message.id is None or message.id not in ids]
     # A model's prompt must not end with an assistant message.
     while at == len(messages) and new and new[-1].type == "ai":

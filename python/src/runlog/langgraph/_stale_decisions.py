@@ -25,12 +25,17 @@ async def check_decisions(
     """
     thread = {"thread_id": store.execution.held_run.thread_id}
     decisions = store.decisions()
+
+    # Find the decisions that the graph would ignore. An overtaken interrupt is not stale if it is open again.
     overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}
     open_ids: set[str] = set()
     if overtaken or store.other_branch_decisions:
         state = await graph.aget_state({"configurable": thread})
         open_ids = {one.id for one in state.interrupts}
     ignored = {id: overtaken[id] for id in overtaken if id not in open_ids} | store.other_branch_decisions
+
+    # An ignored denial does no harm. A decision that is neither yes nor no (`consent is None`) raises only if the run
+    # has nothing else for the graph.
     brings_more = has_messages or bool(decisions.keys() - ignored.keys())
     for id, decision in ignored.items():
         if consent := consent_in(decision):

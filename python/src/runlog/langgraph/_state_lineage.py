@@ -26,7 +26,9 @@ RunLink = list[Any]
 
 def encoded_operations(record: JsonObject) -> str:
     """Returns the compressed operations in a record (see `RecordFormat`), or an empty string."""
-    return str(record["value"] if record.get("step", "").startswith(f"{GRAPH_STEP}#") else record.get("graph", ""))
+    if record.get("step", "").startswith(f"{GRAPH_STEP}#"):
+        return str(record["value"])
+    return str(record.get("graph", ""))  # the record of another step, such as a tool call, can have operations, too
 
 
 class StateLineage:
@@ -49,18 +51,18 @@ class StateLineage:
         held_run = execution.held_run
         for stored in await read_thread_step_records(execution.nodes, held_run.thread_id, held_run.retry_timeout):
             record = record_content(stored)
-            if encoded_operations(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
+            step_name = str(record.get("step", record.get("begin")))
+            if encoded_operations(record) or step_name.startswith("tool:"):
                 runs[stored["runId"]].append(record)
-        return cls(
-            execution, {run_id: records for run_id, records in runs.items() if any(map(encoded_operations, records))}
-        )
+        runs_with_state = {run_id: records for run_id, records in runs.items() if any(map(encoded_operations, records))}
+        return cls(execution, runs_with_state)
 
     def of_branch(self) -> Chain:
         """Returns the chain of the newest run of the branch that has a state."""
         branch = self._execution.branch
         newest = next((run_id for run_id in reversed(branch["runIds"]) if run_id in self._runs), None)
         if newest is None and (missing := branch.get("missingRunId")):
-            raise _missing(missing)
+            raise _missing(missing)  # the branch begins after a deleted run, which may have had the state
         return self._ending_with(newest) if newest else {}
 
     async def of_sibling_run(self, chain: Chain, interrupt_ids: Collection[str]) -> Chain | None:
@@ -81,6 +83,7 @@ class StateLineage:
     async def failed_at_end(self, run_ids: Collection[str], interrupt_ids: Collection[str]) -> dict[str, Decisions]:
         """Returns, by run, the decisions of the last runs in a row that resumed interrupts and did not finish."""
         failed: dict[str, Decisions] = {}
+        # The first run of a chain cannot have resumed an interrupt of that chain.
         for run_id in reversed([*run_ids][1:]):
             if run_id not in self.own_runs:
                 if not (decisions := await self.failed_decisions(run_id, interrupt_ids)):
@@ -93,6 +96,7 @@ class StateLineage:
         nodes, retry_timeout = self._execution.nodes, self._execution.held_run.retry_timeout
         run = await find_run(nodes, run_id, retry_timeout=retry_timeout)
         if run and run["status"] in ("failed", "cancelled", "lost"):
+            # Only the first event is read. It is RUN_STARTED, which has the input.
             async for _, started in read_events(nodes, run_id, 0, live=False, retry_timeout=retry_timeout):
                 return {
                     id: decision for id, decision in decisions_in(started.get("input")).items() if id in interrupt_ids
@@ -102,9 +106,10 @@ class StateLineage:
     def _ending_with(self, newest: str) -> Chain:
         """Follows the `after` links from a run back to the first one. It raises if a run is missing."""
         chain: Chain = {}
-        link: RunLink | None = [newest, None]
+        link: RunLink | None = [newest, None]  # without a count, all records of the run are used
         while link:
             run_id, count = link
+            # A link back into the chain would be a cycle. It counts as a missing run.
             records = [] if run_id in chain else self._runs.get(run_id, [])
             with_operations = [index for index, record in enumerate(records) if encoded_operations(record)]
             if len(with_operations) < (count or 1):

@@ -27,13 +27,13 @@ async def stopped_replies(
     parallel: dict[str, set[str]] = {}  # the result of `_parallel_texts` for each run
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
-            break
+            break  # the graph has got this message as input, and with it all that was missing before it
         if message["role"] != "assistant" or is_unsaved_reply(message):
             continue
         if replies and is_same_reply(message, replies[-1]):
-            break
+            break  # this is the newest reply of the state
         if is_from_worker(message) or not (run_id := writing_run_of(message, store.run_ids)):
-            continue
+            continue  # the text is from a subgraph outside the chat, or from a run that has not executed the graph
         if run_id not in parallel:
             run = await find_run(execution.nodes, run_id, retry_timeout=execution.held_run.retry_timeout)
             if not run or run["status"] not in ("cancelled", "lost"):
@@ -54,7 +54,8 @@ async def _parallel_texts(store: StateStore, run_id: str) -> set[str]:
     envelopes, offset = await read_other_events(store.execution.nodes, run_id)
     closed = set()
     for stored in reversed(envelopes):
-        event, offset = stored["event"], offset - 1
+        event = stored["event"]
+        offset -= 1  # the expected offset of this event
         # Stop at a gap in the offsets, or at a step record, which is a RAW event.
         if stored["offset"] != offset or event["type"] == "RAW":
             break

@@ -40,10 +40,11 @@ class EarlierCalls:
             return None
         interrupt_ids = self._store.state.tool_interrupts.get(call_key, ())
         may_run = StartedCall(**effect).may_run_again(call_key, interrupt_ids, self._store.decisions(), repeat=repeat)
-        if may_run and not self._execution.calls.get(call_id):
+        has_result_in_this_run = self._execution.calls.get(call_id)
+        if may_run and not has_result_in_this_run:
             return None
-        result = self._result(graph_id)
-        if is_edited:
+        result = self._use_old_result(graph_id)
+        if is_edited:  # keep the plain content for `remove_edit_notices`
             self._before_edits |= {message.id: message.content for message in results_in(result)}
         return result
 
@@ -52,7 +53,9 @@ class EarlierCalls:
 
         The notice says that the edited call has run. But the call had run before the edit came.
         """
-        for message in results_in(outputs) if self._before_edits else ():
+        if not self._before_edits:
+            return
+        for message in results_in(outputs):
             content = self._before_edits.pop(message.id, None)
             if content is None:
                 continue
@@ -62,21 +65,28 @@ class EarlierCalls:
 
     def replace_rejections(self, outputs: Any) -> None:
         """Puts the real result into the message with which a node rejects a call, if the tool has already run."""
-        for message in messages_in(outputs) if self._store.state.effects else ():
+        if not self._store.state.effects:
+            return
+        for message in messages_in(outputs):
             graph_id = field_of(message, "tool_call_id")
-            if graph_id and logged_id(graph_id) in self._store.state.effects and not self._live_events.knows(message):
-                for result in results_in(self._result(graph_id)):
-                    if result.tool_call_id == graph_id:
-                        overwrite(message, result)
+            if not graph_id or logged_id(graph_id) not in self._store.state.effects:
+                continue
+            if self._live_events.knows(message):
+                continue  # an old message or a tool's own result, and not a rejection that this node has made
+            for result in results_in(self._use_old_result(graph_id)):
+                if result.tool_call_id == graph_id:
+                    overwrite(message, result)
 
     def continue_as(self, name: str, call_id: str) -> None:
         """Makes the step `name` continue an earlier call, with its idempotency key, attempts and inner steps."""
         journal = self._execution.journal
+        # `journal.earlier` has the steps of the failed runs that have resumed the same interrupts.
         if step := journal.earlier.tool(call_id):
             step.result = None  # the old result no longer counts, even if this attempt only pauses
         if started := self._started.pop(call_id, None):
             journal.continue_tool(name, started.as_step(call_id))
         elif step and step.run_id not in self._store.run_ids:
+            # That run is not part of the graph's state, so only the journal knows the call.
             journal.continue_earlier_tool(call_id, name)
 
     def forget(self, call_id: str) -> None:
@@ -89,10 +99,11 @@ class EarlierCalls:
         given = [decisions[id] for id in self._store.state.tool_interrupts.get(call_key, ()) if id in decisions]
         return bool(given) and all(forbids_effect(decision, repeat=repeat) for decision in given)
 
-    def _result(self, graph_id: str) -> Any:
+    def _use_old_result(self, graph_id: str) -> Any:
         """Returns the result of a call that was taken back, and restores its changes of the context."""
         call_id = logged_id(graph_id)
-        effect, conversation = self._store.state.effects[call_id], self._execution.branch["messages"]
+        effect = self._store.state.effects[call_id]
+        conversation = self._execution.branch["messages"]
         self.forget(call_id)
         self._contexts.apply_to_root(effect["context"])
         stored = self._saver.load(effect["result"]) if effect["result"] else None
