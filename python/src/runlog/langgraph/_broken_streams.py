@@ -58,9 +58,11 @@ def _is_end(chunk: ChatGenerationChunk) -> bool:
     metadata = {**(chunk.generation_info or {}), **chunk.message.response_metadata}
     if (metadata.get("finish_reason") or metadata.get("stop_reason")) not in (None, "", "FINISH_REASON_UNSPECIFIED"):
         return True
+    if metadata.get("status") in ("completed", "incomplete"):  # the Responses API of OpenAI
+        return True
     # Some OpenAI-compatible servers send no finish reason. Their last chunk has only the token usage.
     has_only_tokens = getattr(chunk.message, "usage_metadata", None) and not chunk.message.content and not metadata
-    return metadata.get("status") in ("completed", "incomplete") or bool(has_only_tokens)
+    return bool(has_only_tokens)
 
 
 class _RetryWithoutStream:
@@ -68,6 +70,7 @@ class _RetryWithoutStream:
 
     def __init__(self, model: BaseChatModel, options: dict[str, Any], error: Exception, *, is_async: bool) -> None:
         """Withdraws the partial reply. It raises `error` again if a call without a stream cannot help."""
+        # This list is empty for a model call outside a run, which is never retried here.
         streams = handlers_in(options.get("run_manager"), StreamEndCheck)
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
         has_begun = any(options["run_manager"].run_id in one.started_calls for one in streams)

@@ -68,12 +68,14 @@ class OldChat:
         if await has_deleted_runs(store.execution.nodes, held_run.thread_id, held_run.retry_timeout):
             return
         if not (newest := await self._newest("")):
-            return
+            return  # the old checkpointer has no such chat
+
+        # Find the checkpoint of the outer graph (the root) after the last old turn that the conversation keeps.
         first_input = await read_first_messages(store.execution.nodes, held_run.thread_id, held_run.retry_timeout)
         old = await read_turns(self._history(newest, conversation))
         overlap = await asyncio.to_thread(overlap_of, old, conversation, first_input)
         if not overlap.turns:
-            return
+            return  # the conversation keeps none of the old turns
         root = newest if overlap.turns == len(old.ends) else await self._checkpoint_at(old.ends[overlap.turns - 1])
         if not root:  # the app has just deleted the chat
             return
@@ -83,15 +85,24 @@ class OldChat:
                 "The chat has an open interrupt in the graph's own checkpointer. "
                 "Resume it without runlog, with graph.ainvoke(Command(resume=...), config). Then retry this run.",
             )
+
+        # Copy the root, and the state that each subgraph had at that time.
         metadata = cast(CheckpointMetadata, {**root.metadata, _COVERED: overlap.covered})
         operations = await self._operations(saver, "", root._replace(metadata=metadata))
         for namespace in await self._subgraphs():
             saved = await self._newest(namespace)
-            while saved and root is not newest and saved.metadata["parents"].get("", "") > root.checkpoint["id"]:
-                saved = await self._parent(saved)  # it belongs to a replaced turn
+            if root is not newest:
+                saved = await self._last_until(root, saved)
             if saved:
                 operations += await self._operations(saver, namespace, saved)
         await store.commit(operations)
+
+    async def _last_until(self, root: CheckpointTuple, saved: CheckpointTuple | None) -> CheckpointTuple | None:
+        """Goes back from a subgraph's checkpoint to the last one that does not belong to a turn after `root`."""
+        # `parents[""]` is the outer graph's checkpoint from which the subgraph was called. These ids sort by time.
+        while saved and saved.metadata["parents"].get("", "") > root.checkpoint["id"]:
+            saved = await self._parent(saved)
+        return saved
 
     async def _history(
         self, saved: CheckpointTuple, conversation: list[JsonObject]
@@ -112,7 +123,9 @@ class OldChat:
                 saved = parent
 
     async def _messages(self, saved: CheckpointTuple) -> Any:
+        """Returns the messages of a checkpoint. An entrypoint of the functional API has them in its saved value."""
         values = saved.checkpoint["channel_values"]
+        # The channel was written, but the checkpoint lacks its list. So the graph must compute it.
         if "messages" in saved.checkpoint["channel_versions"] and not isinstance(values.get("messages"), list):
             values = await self._state_values(saved)
         return values.get("messages", values.get(PREVIOUS))
@@ -154,6 +167,7 @@ class OldChat:
         def copy(
             id: str, parent_id: str | None, values: JsonObject, writes: Sequence[PendingWrite]
         ) -> Iterator[Operation]:
+            """Yields the operations that store `saved` with this id and these values and writes."""
             body = [
                 {**saved.checkpoint, **_integer_versions(saved.checkpoint), "id": id, "channel_values": {}},
                 saved.metadata,
@@ -166,7 +180,7 @@ class OldChat:
 
         values = await self._with_transcripts(saved, saved.checkpoint["channel_values"])
         pending = saved.pending_writes or []
-        if not namespace:
+        if not namespace:  # the outer graph can compute the values that its checkpoint lacks
             return [*copy(id, None, await self._state_values(saved) | values, pending)]
         # The channels of a subgraph can be unknown until it runs. It then computes a DeltaChannel from this parent.
         seeds, deltas = await self._deltas(saved)

@@ -74,25 +74,34 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
     turns = [_Turn(saved.config)]
     final = {one.id: one for one in state if one.id}  # the newest version of each message
     async for parent, value in checkpoints:
+        # `saved` is the checkpoint after `parent`. `state` has its messages, and `before` gets those of `parent`.
+        # `turns` is in reverse order, so `turns[-1]` is the turn of `saved`.
         before = [final.setdefault(one.id, one) if one.id else one for one in chat_messages_in(value)]
         turns[-1].added[:0] = _added(before, state)  # prepends
         # If the inputs are unknown, each added text may be one.
         if not _has_known_inputs(saved, parent):
             turns[-1].inputs.update(one.text for one in turns[-1].added)
-        if saved.metadata.get("source", "loop") != "loop":
+        if _begins_turn(saved):
             turns.append(_Turn(parent.config))
         turns[-1].inputs.update(_inputs_of(parent))
         saved, state = parent, before
+
+    # The messages of the oldest checkpoint belong to the oldest turn.
     turns[-1].added[:0] = state
     turns[-1].inputs.update(one.text for one in state)  # nothing shows that a node has written these
     turns.reverse()
     messages = [one for number, turn in enumerate(turns) for one in turn.messages(number)]
+
     # Drop the messages after the last one of the newest checkpoint, because the graph has removed them.
     if newest and newest[-1].id:
         ids = {one.id for one in newest}
         messages = messages[: max((at for at, one in enumerate(messages, 1) if one.id in ids), default=None)]
-    is_complete = not saved.parent_config and saved.metadata.get("source", "loop") != "loop"
+    is_complete = not saved.parent_config and _begins_turn(saved)
     return OldTurns(messages, [turn.end for turn in turns], is_complete)
+
+
+def _begins_turn(saved: CheckpointTuple) -> bool:
+    return saved.metadata.get("source", "loop") != "loop"
 
 
 def chat_messages_in(value: Any) -> list[ChatMessage]:
@@ -135,7 +144,8 @@ def _inputs_of(saved: CheckpointTuple) -> Iterator[str]:
     """Yields the texts that the app has passed at a checkpoint, as an input or to resume an interrupt."""
     if saved.metadata.get("source") == "input":
         yield from _texts_in(saved.checkpoint["channel_values"].get(START))
-    yield from {*_texts_in([value for _, channel, value in saved.pending_writes or () if channel == RESUME])}
+    resume_values = [value for _, channel, value in saved.pending_writes or () if channel == RESUME]
+    yield from {*_texts_in(resume_values)}  # each text counts once
 
 
 def _texts_in(value: Any) -> Iterator[str]:

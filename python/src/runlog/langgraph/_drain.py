@@ -45,11 +45,15 @@ class DrainHandler(BaseCallbackHandler):
             return
         # LangGraph ends the path of a `@task` of its functional API with True.
         is_task = details["metadata"].get("langgraph_path", [None])[-1] is True
-        if is_task or namespace.rpartition("|")[0] in self._stored_graphs:
-            await self._execution.admit(lambda: self.cut_off(namespace.rpartition("|")[0]))
-            self._must_finish[namespace], self._namespaces[run_id] = False, namespace
-            self._execution.gate.begin(namespace)
-            self._execution.held_run.probe.node("before", namespace)
+        graph = namespace.rpartition("|")[0]
+        if not is_task and graph not in self._stored_graphs:
+            return
+        # During a drain, `admit` holds the node back if the nodes around its graph can be cut off.
+        await self._execution.admit(lambda: self.cut_off(graph))
+        self._must_finish[namespace] = False
+        self._namespaces[run_id] = namespace
+        self._execution.gate.begin(namespace)
+        self._execution.held_run.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         # The probe only informs test tools. The drain still waits until `writes_stored`.
@@ -68,7 +72,8 @@ class DrainHandler(BaseCallbackHandler):
     def let_finish(self, namespace: str) -> None:
         """Makes a drain wait for the end of the innermost node around a namespace. Any thread may call this."""
         if around := self._nodes_around(namespace):
-            self._must_finish[max(around, key=len)] = True
+            innermost = max(around, key=len)
+            self._must_finish[innermost] = True
 
     def cut_off(self, namespace: str) -> bool:
         """Tells the drain not to wait for the nodes around a namespace. It returns False if they must finish."""
@@ -82,7 +87,7 @@ class DrainHandler(BaseCallbackHandler):
         """Reports whether a new host can run the nodes around a namespace again without repeating their work."""
         around = self._nodes_around(namespace)
         if namespace and not around:  # the namespace is unknown, as in Python 3.10
-            return not self._must_finish
+            return not self._must_finish  # so it is safe only if no node runs at all
         return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
 
     def encloses(self, node: object, namespace: str) -> bool:

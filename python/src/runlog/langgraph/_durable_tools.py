@@ -466,9 +466,8 @@ class ToolCalls(BaseCallbackHandler):
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 await self._store_interrupts(attempt, call, error, number, resume_values)
-            elif isinstance(error, Exception) and not isinstance(
-                error, GraphBubbleUp
-            ):  # that is LangGraph's control flow
+            elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
+                # A GraphBubbleUp, such as a command for the parent graph, is control flow and not a failure.
                 self._defer_failure(attempt, call, error)
             raise
         del self._unfinished[call.key]

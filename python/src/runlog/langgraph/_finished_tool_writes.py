@@ -32,7 +32,7 @@ async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Colle
             for name, value in writes:
                 updates[name].append(value)
 
-    # Store the values as writes of no task (NO_TASK), which LangGraph applies when it loads the checkpoint.
+    # Store the values as writes of no task (NO_TASK), which LangGraph applies before it continues.
     state = saved.checkpoint["channel_values"]
     kept = [
         (name, saver.dump(value))

@@ -11,6 +11,7 @@ An operation is a list of a name and arguments. `GraphState.apply` lists them al
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
@@ -75,7 +76,7 @@ class GraphState:
         # An `ask` operation belongs to the `tool_pause` or the `writes` right before it.
         self._paused_call: str | None = None
         self._paused_task: str | None = None
-        self._task_interrupts: dict[str, list[str]] = {}
+        self._task_interrupts: dict[str, list[str]] = {}  # by task id: the ids of the last interrupts of that node
 
     def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
         """Returns the id of the checkpoint that was stored last."""
@@ -102,46 +103,29 @@ class GraphState:
 
     def apply(self, operation: Operation, run_id: str) -> None:
         """Applies an operation that a run has stored. Old logs have these names and shapes, so they cannot change."""
+        # These two tell an `ask` who has raised its interrupts. They hold only for the very next operation.
         paused_call, self._paused_call = self._paused_call, None
         paused_task, self._paused_task = self._paused_task, None
         match operation:
             case ["checkpoint", thread, namespace, id, parent_id, body, values]:
                 self.checkpoints[thread, namespace][id] = SavedCheckpoint(parent_id, body, values)
-                if not namespace:
+                if not namespace:  # the outermost graph has finished a round of nodes
                     self.results_of_step = []
             case ["writes", thread, namespace, checkpoint_id, task_id, writes]:
-                saved = self.writes[thread, namespace, checkpoint_id]
-                for index, channel, value in writes:
-                    # Errors, interrupts and resume values have a negative index. Only these replace an earlier write.
-                    if index < 0 or (task_id, index) not in saved:
-                        saved[task_id, index] = channel, value
-                if any(channel == INTERRUPT for _, channel, _ in writes):
-                    self.paused_in[thread, namespace], self._paused_task = run_id, task_id
-                    resume_values = next((value for _, channel, value in writes if channel == RESUME), None)
-                    node = checkpoint_id, task_id
-                    self.node_resume_values[node] = resume_values or self.node_resume_values.get(node)
+                self._apply_writes(run_id, (thread, namespace, checkpoint_id), task_id, writes)
             case ["delete_thread", thread]:
-                self.deleted_threads.add(thread)
-                for key in [key for key in self.checkpoints if key[0] == thread]:
-                    del self.checkpoints[key]
-                for writes_key in [writes_key for writes_key in self.writes if writes_key[0] == thread]:
-                    del self.writes[writes_key]
+                self._delete_thread(thread)
             case ["invoke", name, checkpoint_id, message_ids]:
                 self.invocations[run_id][name] = checkpoint_id
                 self.given_messages.update(message_ids)
             case ["ask", interrupt_ids]:  # a node or a tool has raised these interrupts
-                self.raised_in.update(dict.fromkeys(interrupt_ids, run_id))
-                if paused_call:
-                    self.tool_interrupts[paused_call] = interrupt_ids
-                if paused_task:
-                    self.superseded_interrupts.update(self._task_interrupts.get(paused_task, ()))
-                    self._task_interrupts[paused_task] = interrupt_ids
-                self.superseded_interrupts.difference_update(interrupt_ids)
+                self._apply_interrupts(run_id, interrupt_ids, paused_call, paused_task)
             case ["tool_begin", call]:
                 self.tools_in_progress.add(call)
             case ["tool_pause", call, resume_values]:
                 self.tools_in_progress.discard(call)
-                self.tool_resume_values[call], self._paused_call = resume_values, call
+                self.tool_resume_values[call] = resume_values
+                self._paused_call = call
             case ["tool_result", call, result]:
                 self.tools_in_progress.discard(call)
                 self.tool_results[call] = result
@@ -162,3 +146,39 @@ class GraphState:
                 self.context_changes[run_id, invocation, namespace].append(change)
             case _:
                 raise RunlogError("upgrade_pending", f"a newer version of this package wrote the graph in run {run_id}")
+
+    def _apply_writes(self, run_id: str, checkpoint: tuple[str, str, str], task_id: str, writes: list[Any]) -> None:
+        """Adds the writes of a node. Each is `[index, channel, value]`."""
+        thread, namespace, checkpoint_id = checkpoint
+        saved = self.writes[checkpoint]
+        for index, channel, value in writes:
+            # Errors, interrupts and resume values have a negative index. Only these replace an earlier write.
+            if index < 0 or (task_id, index) not in saved:
+                saved[task_id, index] = channel, value
+
+        has_paused = any(channel == INTERRUPT for _, channel, _ in writes)
+        if has_paused:
+            self.paused_in[thread, namespace] = run_id
+            self._paused_task = task_id
+            resume_values = next((value for _, channel, value in writes if channel == RESUME), None)
+            node = checkpoint_id, task_id
+            self.node_resume_values[node] = resume_values or self.node_resume_values.get(node)
+
+    def _apply_interrupts(
+        self, run_id: str, interrupt_ids: list[str], paused_call: str | None, paused_task: str | None
+    ) -> None:
+        """Records the interrupts that the tool call `paused_call`, or the node `paused_task`, has raised."""
+        self.raised_in.update(dict.fromkeys(interrupt_ids, run_id))
+        if paused_call:
+            self.tool_interrupts[paused_call] = interrupt_ids
+        if paused_task:
+            self.superseded_interrupts.update(self._task_interrupts.get(paused_task, ()))
+            self._task_interrupts[paused_task] = interrupt_ids
+        self.superseded_interrupts.difference_update(interrupt_ids)  # an interrupt that is raised again is still open
+
+    def _delete_thread(self, thread_id: str) -> None:
+        self.deleted_threads.add(thread_id)
+        for key in [key for key in self.checkpoints if key[0] == thread_id]:
+            del self.checkpoints[key]
+        for writes_key in [writes_key for writes_key in self.writes if writes_key[0] == thread_id]:
+            del self.writes[writes_key]

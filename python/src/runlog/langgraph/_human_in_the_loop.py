@@ -31,6 +31,7 @@ def edit_of(request: ToolCallRequest, decisions: Decisions) -> JsonObject | None
     call = request.tool_call
     edits: dict[str | None, JsonObject] = field_of(request.state, EDITS) or {}
     action = {"name": call["name"], "args": call["args"]}
+    # After a review of one call, the request has the edit already. It is recognized by the equal decision.
     is_edited_per_call = any(field_of(payload, "edited_action") == action for payload in decisions.values())
     return action if is_edited_per_call else edits.get(call["id"])
 
@@ -48,17 +49,22 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
     RunlogError if a call does not allow the decision, or if the middleware would ignore an edit.
     """
     if not isinstance(payload, dict) or consent_in(payload) is False:
-        return payload
+        return payload  # `rejection_for` converts denials
     _check_edit_spelling(interrupt_id, payload)
     edited = payload.get("editedArgs")
     if payload.get("approved") is not True or _has_form_of_langchain(payload):
+        # The payload is passed on unchanged, and the middleware ignores `editedArgs`. So it needs the same edit.
         if edited is not None and not _has_edit(payload, edited):
             raise _edit_not_supported(interrupt_id, 'but neither the same edit nor only {"approved": true}')
         return payload
     if _is_about_one_call(review):
         # This request does not list the allowed decisions, so LangGraph checks them.
         return payload | _decision(interrupt_id, review, edited)
+    return _approval_for_all_calls(interrupt_id, review, payload, edited)
 
+
+def _approval_for_all_calls(interrupt_id: str, review: JsonObject, payload: JsonObject, edited: Any) -> JsonObject:
+    """Adds a decision for each call of a review request to an approval. `edited` is its `editedArgs`, or None."""
     calls = review["action_requests"]
     try:
         allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}

@@ -71,28 +71,32 @@ class RecordFormat:
 
     def fits(self) -> bool:
         """Reports whether one text has room for all pieces that are not stored yet."""
-        return self._next_pieces() == len(self._pieces.all)
+        return self._end_of_next_text() == len(self._pieces.all)
 
     def encode(self, operations: str) -> str:
         """Returns the text of operations that were split, and of as many new pieces as fit."""
-        pieces = self._pieces.all[self._stored_pieces : self._next_pieces()]
+        pieces = self._pieces.all[self._stored_pieces : self._end_of_next_text()]
         shapes = self._splitter.encode([len(piece) if isinstance(piece, bytes) else piece for piece in pieces])
         plain = b"".join([f"[{shapes},{operations}]\n".encode(), *(one for one in pieces if isinstance(one, bytes))])
         # Loading a dictionary costs far more than compressing a text, so the deflater is reused if possible.
         deflater = self._deflater or zlib.compressobj(wbits=-15, memLevel=_MEMORY_LEVEL, zdict=self._window)
         deflated = deflater.compress(plain) + deflater.flush(zlib.Z_SYNC_FLUSH) + _LAST_BLOCK
-        self._deflater, self._encoded = None, _Encoded(base64.b64encode(deflated).decode(), plain, deflater)
+        # The deflater has now read a text that may never be stored. `decode` takes it back if that text is stored.
+        self._deflater = None
+        self._encoded = _Encoded(base64.b64encode(deflated).decode(), plain, deflater)
         return self._encoded.text
 
     def decode(self, text: str) -> list[Operation]:
         """Reads the next text of the branch."""
         encoded, self._encoded = self._encoded, None
-        if encoded and encoded.text == text:
+        if encoded and encoded.text == text:  # this host has just encoded the text, so it need not inflate it
             plain, self._deflater = encoded.plain, encoded.deflater
         else:
             inflater = zlib.decompressobj(wbits=-15, zdict=self._window)
             plain, self._deflater = inflater.decompress(base64.b64decode(text)), None
         self._window = (self._window + plain)[-_WINDOW:]
+
+        # Read the line of JSON, and then the new pieces. A shape is the length of a piece of bytes, or a group.
         at = plain.index(b"\n") + 1
         shapes, operations = json.loads(plain[:at])
         for shape in shapes:
@@ -107,7 +111,7 @@ class RecordFormat:
     def _split_value(self, value: SerializedValue) -> StoredValue:
         return [value.type, self._pieces.split(value.data)]
 
-    def _next_pieces(self) -> int:
+    def _end_of_next_text(self) -> int:
         """Returns the number of the first piece that does not fit into the next text."""
         pieces, size = self._pieces.all, 0
         for number in range(self._stored_pieces, len(pieces)):

@@ -60,6 +60,7 @@ class _Watch:
     """The nodes and tools that may have written, and have not ended."""
 
     def __post_init__(self) -> None:
+        # `_seen` is the newest snapshot, and `_stored` is the one up to which the changes are stored.
         self._stored = self._seen = snapshot(self.context)
 
     def check_for_changes(self, running: set[_Work]) -> None:
@@ -67,7 +68,7 @@ class _Watch:
         before, self._seen = self._seen, snapshot(self.context)
         try:
             changed = bool(changes_between([before], self._seen))
-        except Exception:
+        except Exception:  # the snapshots cannot be compared. `take_changes` reports that
             changed = True
         if changed:
             self.writers |= running
@@ -99,7 +100,7 @@ class RuntimeContexts(BaseCallbackHandler):
         """Applies the stored changes of the context of a graph, and begins to watch it."""
         with self._lock:
             if context is None or any(watch.context is context for watch in self._watches.values()):
-                return
+                return  # a subgraph usually has the context of its outer graph, which is watched already
             changes = self._saver.store.state.context_changes
             stored = [one for run_id in self.run_ids for one in changes.get((run_id, self._invocation, namespace), ())]
             self._apply(context, stored)
@@ -137,7 +138,9 @@ class RuntimeContexts(BaseCallbackHandler):
             if not nodes or not self._watches:
                 return True
             self._check_for_changes()
-            return self._running <= nodes and all(nodes.isdisjoint(one.writers) for one in self._watches.values())
+            nothing_else_runs = self._running <= nodes
+            may_have_written = any(nodes & watch.writers for watch in self._watches.values())
+            return nothing_else_runs and not may_have_written
 
     @contextmanager
     def tool(self, name: str, call_id: str, namespace: str) -> Iterator[list[Operation]]:
@@ -146,10 +149,12 @@ class RuntimeContexts(BaseCallbackHandler):
         with self._lock:
             work = _Work(f"tool {name}", self._enclosing_work(f"{namespace}|"), call_id)
             self._begin(work)
-        token, cut_off = _enclosing_tools.set((*_enclosing_tools.get(), work)), False
+        token = _enclosing_tools.set((*_enclosing_tools.get(), work))
+        cut_off = False
         try:
             yield operations
         except BaseException as error:
+            # A tool that has raised an interrupt or was cancelled runs again.
             cut_off = isinstance(error, GraphInterrupt) or not isinstance(error, Exception)
             raise
         finally:
@@ -159,12 +164,13 @@ class RuntimeContexts(BaseCallbackHandler):
 
     def _apply(self, context: object, stored: Sequence[Any]) -> None:
         """Applies stored changes. If that is impossible, the run fails."""
-        entry: JsonObject = {}
+        entry: JsonObject = {}  # the last entry that has changed something. An error names its node or tool
         try:
             for value in stored:
                 following = json.loads(self._saver.load(value))
-                # An error must name the last node or tool that has changed something.
-                entry = following if following.get("changes") != [] else entry | {"beside": following["beside"]}
+                # An entry without changes only updates who else may have written.
+                is_empty = following.get("changes") == []
+                entry = (entry | {"beside": following["beside"]}) if is_empty else following
                 if "lost" in following:
                     raise Unstorable(following["lost"])
                 apply_changes(context, following["changes"])
@@ -193,12 +199,15 @@ class RuntimeContexts(BaseCallbackHandler):
     def _end(self, work: _Work, *, cut_off: bool) -> list[Operation]:
         """Ends a node or a tool. It returns an operation for each context that this work may have changed."""
         self._check_for_changes()
+        # All that was inside this work ends with it: inner nodes and tools, and the contexts of inner graphs.
         self._running = {other for other in self._running if other is not work and work not in other.outer}
         self._watches = {namespace: watch for namespace, watch in self._watches.items() if work not in watch.outer}
         operations: list[Operation] = []
         for namespace, watch in self._watches.items():
             others = {other for other in watch.writers if other is not work and work not in other.outer}
-            if others != watch.writers and not cut_off:
+            may_have_written = others != watch.writers
+            # Work that is cut off runs again, so its changes are not stored now, and it stays among the writers.
+            if may_have_written and not cut_off:
                 watch.writers = others
                 entry = {"by": work.title, "beside": sorted(other.title for other in others), **watch.take_changes()}
                 stored = self._saver.dump(json.dumps(entry))

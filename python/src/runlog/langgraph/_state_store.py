@@ -203,6 +203,7 @@ class StateStore:
             [*self.deferred_operations, *operations], [*events], record, corrections, [*counters], expects_checkpoint
         )
         self.deferred_operations = []
+        # Join the batch that waits for its append, or else open a new one.
         if not (self._open_batch and self._open_batch.join(commit)):
             commit.stored = asyncio.create_task(self._commit(commit))
             self._open_batch = commit
@@ -218,6 +219,7 @@ class StateStore:
         """Looks up the interrupts that this run resumes, and classifies them."""
         decisions, _ = await read_decisions(self.execution)
         self._reviews = {one.id: review for one in decisions if (review := review_in(one.interrupt))}
+        # Without an `entry`, the interrupt was not found. It may concern a tool call, so it is treated like one.
         on_tool_calls = [one for one in decisions if one.call_id or not one.entry or one.id in self._reviews]
         self.tool_call_interrupts = {one.id for one in on_tool_calls}
         self.other_branch_decisions = {one.id: one.payload for one in on_tool_calls if not one.is_in_branch}
@@ -277,11 +279,15 @@ class StateStore:
 
     def _build(self, chain: Chain) -> None:
         """Resets the state, and applies the records of each run in `chain`."""
-        self.state, self.format, self.run_ids = GraphState(), RecordFormat(), [*chain]
-        self.history, self.histories_before_rollback = [], {}
+        self.state = GraphState()
+        self.format = RecordFormat()
+        self.run_ids = [*chain]
+        self.history = []
+        self.histories_before_rollback = {}
         for run_id, records in chain.items():
             for record in records:
                 self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
+            # The next record continues the numbers of this run's earlier hosts, or links to the last other run.
             count = sum(1 for record in records if encoded_operations(record))
             if run_id == self.execution.held_run.run_id:
                 self._record_count = count

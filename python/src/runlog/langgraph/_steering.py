@@ -31,15 +31,22 @@ class SteeringMessages:
     async def add(self, namespace: str, parent_id: str, checkpoint: Checkpoint) -> list[str]:
         """Changes the checkpoint's list in place, so the next node gets it. It returns the ids of the new messages."""
         messages = checkpoint["channel_values"].get("messages", [])
-        if not (self.waiting or self._steer) or not _is_models_turn(messages) or not _has_next_node(checkpoint):
+        if not self.waiting and not self._steer:
             return []
-        if namespace and not self._is_in_conversation(messages):
+        if not _is_models_turn(messages) or not _has_next_node(checkpoint):
             return []
+        is_subgraph = bool(namespace)
+        if is_subgraph and not self._is_in_conversation(messages):
+            return []
+
         added, self.waiting = self.waiting, []
-        # Middleware before the model checks the messages only once. So the inbox is read before its first node.
-        if self._steer and (last := field_of(messages[-1], "id") or parent_id) not in self._read_after:
-            self._read_after.add(last)
-            added += await self._read_inbox(parent_id)
+        if self._steer:
+            # Several nodes of middleware can run before the model, and each checks the messages only once. So the inbox
+            # is read only before the first of them: once for each last message, or for each checkpoint if it has no id.
+            position = field_of(messages[-1], "id") or parent_id
+            if position not in self._read_after:
+                self._read_after.add(position)
+                added += await self._read_inbox(parent_id)
         messages += [human_message(message) for message in added]
         self._read_after.update(message["id"] for message in added)
         return [message["id"] for message in added]
@@ -58,11 +65,13 @@ class SteeringMessages:
 
 def _is_models_turn(messages: Any) -> bool:
     """Reports whether a conversation ends with a user message, or with the results of all tool calls."""
+    if not isinstance(messages, list):
+        return False
     with_result = set()
-    for message in reversed(messages) if isinstance(messages, list) else ():
+    for message in reversed(messages):
         if call_id := field_of(message, "tool_call_id"):
             with_result.add(call_id)
-        elif with_result:
+        elif with_result:  # this is the reply before the results
             return with_result.issuperset(calls_in(message))
         else:
             return message.type == "human" if isinstance(message, BaseMessage) else field_of(message, "role") == "user"
@@ -71,5 +80,6 @@ def _is_models_turn(messages: Any) -> bool:
 
 def _has_next_node(checkpoint: Checkpoint) -> bool:
     """Reports whether a node follows that reads the state. A `Send` has its own input."""
+    # LangGraph starts a node by updating the channel of an edge to it. An `after_agent` hook is the end of an agent.
     triggers = (name for name in checkpoint.get("updated_channels") or () if name.startswith(("branch:to:", "join:")))
     return any(not name.endswith(".after_agent") for name in triggers)

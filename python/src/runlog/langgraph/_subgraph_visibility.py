@@ -39,6 +39,7 @@ class Subgraphs:
         self.has_chat = "messages" in graph.channels
         """Without a chat, there are no workers, and each message can be the graph's reply."""
         self._graph = graph
+        # The namespaces that `record_user_message` and `record_in_tool` have got.
         self._with_user_message: set[str] = set()
         self._in_tools: set[str] = set()
 
@@ -50,7 +51,8 @@ class Subgraphs:
         """Returns the `subagentRunId` of a graph, if it is a subagent. All hosts get the same id."""
         if self.is_chat(namespace, "messages") or self._may_write_reply(namespace):
             return None
-        name = "".join(node_names(namespace)[-1:])[:_NAME_CHARACTERS]
+        names = node_names(namespace)
+        name = names[-1][:_NAME_CHARACTERS] if names else ""  # the node that calls the graph
         return f"{name}-{hashlib.sha256(namespace.encode()).hexdigest()[:12]}"
 
     def record_user_message(self, namespace: str) -> None:
@@ -107,6 +109,8 @@ def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callabl
         role = message.get("role") if isinstance(message, dict) else None
         if role == "assistant" and is_work(message) and not is_in_state(message):
             dropped_calls.update(call["id"] for call in message.get("toolCalls") or ())
-        elif role != "tool" or message.get("toolCallId") not in dropped_calls:
+            continue
+        is_result_of_dropped_call = role == "tool" and message.get("toolCallId") in dropped_calls
+        if not is_result_of_dropped_call:
             kept.append(message)
     return kept

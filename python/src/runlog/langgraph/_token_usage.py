@@ -54,6 +54,7 @@ class UsageRecorder(BaseCallbackHandler):
     def __init__(self, store: StateStore, *, stores_instructions: bool) -> None:
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
         self._calls: dict[uuid.UUID, _ModelCall] = {}
+        # The numbers of model calls continue after those of earlier hosts. All invocations of a run share the counter.
         earlier_calls = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
         self._numbers = self._execution.integrations.setdefault(UsageRecorder, itertools.count(earlier_calls + 1))
 
@@ -61,10 +62,13 @@ class UsageRecorder(BaseCallbackHandler):
         settings = details.get("metadata") or {}
         nodes = "|".join(node_names(settings.get("langgraph_checkpoint_ns", "")))
         name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
+
+        # `messages` has one prompt. The mark names the attachments in its user messages.
         user_messages = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         mark = prompt_mark_of(self._execution, user_messages, settings.get("ls_model_name"))
         self._calls[run_id] = _ModelCall(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
+
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]
             request = {"model": settings.get("ls_model_name")}
