@@ -39,12 +39,17 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
     # If an earlier host has stored the winner, only that branch can win.
     candidates = racers
     if stored := execution.journal.finished.get(winner_step):
-        candidates = [racers[stored["value"]]]
-        inboxes.dismiss({*started_here, *(racers[at] for at in stored["dismissed"])} - {*candidates})
+        stored_winner = racers[stored["value"]]
+        dismissed_before = [racers[at] for at in stored["dismissed"]]
+        candidates = [stored_winner]
+        inboxes.dismiss({*started_here, *dismissed_before} - {stored_winner})
 
+    # Wait for the first branch. If the race is cancelled meanwhile, `cancel` keeps that error for later.
     cancel = await cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
     if execution.held_run.has_stopped:  # the host cancels the branches
         raise cancel or asyncio.CancelledError
+
+    # End the inboxes of the other branches. Those that are taking messages may still return them.
     finished = [racer for racer in candidates if racer.done()]
     unfinished = [racer for racer in candidates if not racer.done()]
     listeners = inboxes.dismiss(unfinished)
@@ -64,10 +69,11 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         cancel_again(cancel)
     winner = (with_messages or finished)[0]
     index = racers.index(winner)
-    if winner_step and not stored and _has_returned(winner):
-        dismissed = [at for at, racer in enumerate(racers) if any(racer in one.owners for one in listeners)]
-        _store_winner(execution, winner_step, index, dismissed)
+
     if _has_returned(winner):
+        if winner_step and not stored:
+            dismissed = [at for at, racer in enumerate(racers) if any(racer in one.owners for one in listeners)]
+            _store_winner(execution, winner_step, index, dismissed)
         _store_losses(execution, {*racers} - {winner}, started_here)
     return index, winner.result()
 
@@ -114,7 +120,8 @@ async def _deliver(scopes: Scopes, listeners: list[Listener], unfinished: list[R
 
     A cancel does not end this wait. It is returned, so that the caller can raise it afterwards.
     """
-    inboxes, order, cancel = scopes.inboxes(), scopes.order(), None
+    inboxes, order = scopes.inboxes(), scopes.order()
+    cancel = None
     order.deciding += 1
     for listener in listeners:
         while not listener.ended.is_set():

@@ -33,7 +33,8 @@ class WaitPoller:
 
     async def check_new(self) -> None:
         """Creates the children of new calls, and checks the inbox for new waits."""
-        waits, began = self._waits.distinct(), self._clock.now()
+        waits = self._waits.distinct()
+        began = self._clock.now()
         new = [wait for wait in waits if not wait.checked]
         if calls := {wait.call["key"]: wait for wait in new if wait.call}:
             states = await self._requests.create_children([wait.call for wait in new if wait.call])
@@ -44,7 +45,7 @@ class WaitPoller:
             wait.checked = True
             self._waits.update_child(wait)
         self._lacks_calls |= bool(calls)
-        if len(new) == len(waits):
+        if len(new) == len(waits):  # these requests have covered all waits
             self._known_until = began
 
     async def check_before(self, moment: float) -> None:
@@ -53,6 +54,7 @@ class WaitPoller:
         It does not rely on the open request, whose node may have stopped responding.
         """
         running = self._waits.running
+        # The inboxes that still wait for a message. `happened` is infinite until one is noticed.
         inboxes = [one for one in self._waits.distinct() if one.checked and one.happened == math.inf and one.message]
         if not (running or inboxes) or moment <= self._known_until:
             return
@@ -72,12 +74,14 @@ class WaitPoller:
         inboxes = {wait for wait in self._waits.distinct() if wait.is_watched}
         is_needed = bool(inboxes or self._waits.running)
         if self._task and self._task.done():
-            self._task.result()
+            self._task.result()  # raises if the request has failed
         elif self._task and is_needed and self._covers(inboxes):
             return True
         self.stop()
         if is_needed:
-            self._inboxes, self._lacks_calls, self._node = inboxes, False, self._requests.nodes.current
+            self._inboxes = inboxes
+            self._lacks_calls = False
+            self._node = self._requests.nodes.current
             self._task = asyncio.create_task(self._poll(inboxes))
             self._task.add_done_callback(lambda _: self._notify())
         return is_needed
@@ -109,6 +113,7 @@ class WaitPoller:
         for state in states:
             if state.get("ended") and (wait := calls.get(state["key"])):
                 wait.ending = state
+                # `endedAt` is a time of the cluster's clock. Without the skew, it is a time of this host.
                 wait.happened = state["endedAt"] - self._clock.skew if state.get("endedAt") else now
                 self._waits.update_child(wait)
 
@@ -118,7 +123,7 @@ class WaitPoller:
         for wait in waits:
             if wait.message:
                 wait.happened = min(wait.happened, now, latest)
-            elif wait.is_unawaited:
+            elif wait.is_unawaited:  # this inbox takes nothing, so warn unless another inbox takes the message
                 wait.has_missed = True
                 if not any(other.message for other in self._waits.distinct()):
                     warn_of_held_message(wait.name)

@@ -162,26 +162,37 @@ class Waits:
 
     async def _check(self) -> float:
         """Does what is due, and returns the seconds after which that is needed again."""
+        # Ask the cluster about the waits that have just begun.
         if new := [wait for wait in self._waits() if not wait.checked]:
             await self._poller.check_new()
             for wait in new:
                 self._held_run.probe.reach("waits", wait.name)
+
+        # End the abandoned waits. `_waits` omits most children outside steps, which are abandoned when the agent ends.
         candidates = self._open.all() if self._agent_ended else self._waits()
         for wait in candidates:
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
+
         if self._due(self._held_run.clock.now()):
-            await self._take_slots()
-            moment = self._held_run.clock.now()
-            # A message or a child that came before an expired timer must end its wait first.
-            if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
-                await self._poller.check_before(max(times))
-            self._wake(moment)
+            await self._end_due_waits()
             return _LONGEST_PAUSE
         if self._changed.is_set():  # the agent's code runs first
             return 0.0
+        return await self._release_or_poll()
 
-        # Nothing is due. Release the run, or else keep it and poll.
+    async def _end_due_waits(self) -> None:
+        """Ends the waits that are over. The agent then continues, so the run first needs its slots again."""
+        await self._take_slots()
+        moment = self._held_run.clock.now()
+        # A message or a child that came before an expired timer must end its wait first.
+        expired_timers = [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]
+        if expired_timers:
+            await self._poller.check_before(max(expired_timers))
+        self._wake(moment)
+
+    async def _release_or_poll(self) -> float:
+        """When nothing is due, releases the run, or else keeps it and polls. Returns the seconds to the next check."""
         waits = self._waits()
         pause = self.seconds_left
         has_children = any(wait.call for wait in waits)
@@ -191,6 +202,8 @@ class Waits:
         only_waits = self._only_waits(waits)
         if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, has_reacted=until_release <= 0):
             return 0.0
+
+        # The host keeps the run.
         if self._poller.watch():
             pause = min(pause, _POLLING_PAUSE)
         if any(wait.is_unawaited for wait in waits):
@@ -229,8 +242,10 @@ class Waits:
 
     def _wake(self, moment: float) -> None:
         """Ends the waits in the order of their times. An inbox needs a request first, so later waits wait for it."""
-        if self._inbox in self._working or not all(wait.checked for wait in self._waits()):
-            return
+        if self._inbox in self._working:
+            return  # the inbox that was woken last is still taking its messages
+        if not all(wait.checked for wait in self._waits()):
+            return  # a new wait may turn out to have ended earlier than the others
         for wait in sorted(self._due(moment), key=lambda wait: wait.time):
             self._end(wait, over=not self._is_abandoned(wait))
             if wait.message:
@@ -252,7 +267,8 @@ class Waits:
         must check again at once, because the run is released or something has changed.
         """
         held_run = self._held_run
-        if (not is_long or held_run.probe.is_test) and not held_run.draining:
+        wants_release = held_run.draining or (is_long and not held_run.probe.is_test)
+        if not wants_release:
             return False
         is_inside_step = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
         # If nobody awaits any of the waits, the agent is busy with something that runlog does not see.
@@ -279,7 +295,7 @@ class Waits:
                     held_run.run_id,
                 )
             held_run.release_until(self._wake_conditions(waits))
-        elif held_run.draining:
+        elif held_run.draining:  # the run cannot wait without a host, so another host must take it over
             can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
             if not is_inside_step or (is_long and can_repeat):  # other steps get the time to finish
                 held_run.release("the client drains")
