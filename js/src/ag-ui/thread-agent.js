@@ -69,6 +69,8 @@ export class ThreadAgent extends HttpAgent {
       const { runId } = await this._asked;
       this.shownRunId = runId; // the frontend has its message, even if the user stops before the first event
       const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
+      // A skipped run has left the queue without starting. Either it was cancelled, or the running agent has taken its
+      // message from the inbox (`takenBy`), and replies to it.
       if (skipped && !takenBy) return cancelledInQueue(log, input, runId, signal);
       return log.connect(input, { scope: "branch", signal });
     });
@@ -121,6 +123,7 @@ async function waitForTurn(log, threadId, runId, signal) {
   const forget = abortWith(signal, over);
   const read = () => log.run(runId, { signal: over.signal });
 
+  // Reads the run again whenever a run of the thread is queued, starts or ends. A queued run waits for "thread".
   async function watch() {
     for await (const { event } of log.follow(threadId, { after: cursor, signal: over.signal })) {
       if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;

@@ -15,6 +15,7 @@ import { isApprovedBy, isRestricted, denies } from "../conversation/interrupt-op
  * @param {object} step the argument of `prepareStep`
  */
 export function checkApprovals({ toolApproval, tools = {} }, step) {
+  // Version 7 passes `toolsContext`. The versions before it that know `needsApproval` pass `experimental_context`.
   if ("toolsContext" in step) return;
   const advice = "Install version 7, which needs Node.js 22. With Node.js 20, `npm install ai` installs version 6";
   if (toolApproval)
@@ -56,7 +57,9 @@ export async function withRealApprovals(messages, runId, readHistory, needsResum
     const relevantInterrupts = history.interrupts.filter(
       (entry) => entry.interruptId === approvalId || isAboutCall(entry),
     );
+    // Unless the approval is restricted, the program may pass it in its own messages.
     if (!needsResumeForAll && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
+    // Otherwise the messages must have exactly one request with this id, and the log an interrupt about the same call.
     const entry = relevantInterrupts.find(({ interruptId }) => interruptId === approvalId);
     if (requests.length !== 1 || entry === undefined || !isAboutCall(entry)) return false;
     return isApprovedBy(entry, runId) && approvedCalls.some(({ interrupt }) => interrupt.id === approvalId);

@@ -191,6 +191,7 @@ export function expectCalls(approved, calls, { tools, prompt, messages = prompt 
     const tool = tools?.[call.name];
     const { id, interrupt } = call;
     if (isExecutedElsewhere(tool, given, call)) {
+      // This run owes the call no result.
       approved.settled.add(id);
     } else if (tool) {
       approved.expect(call);

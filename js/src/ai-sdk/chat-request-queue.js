@@ -120,19 +120,27 @@ export class ChatRequests {
   send({ messages: [...messages], abortSignal, ...request }) {
     abortSignal?.throwIfAborted();
     const last = messages.at(-1);
+
+    // Find the frontend's edits. Messages that have failed earlier requests are left out, unless the user sends one
+    // again.
     const { given, edits } = this.#findSender(messages);
     this.#rejectedIds.delete(last?.id);
     for (const id of this.#rejectedIds) edits.added.delete(id);
     const edit = this.#editFunction(edits);
+
+    // Assume that the request succeeds: its messages become the baseline. `undo` takes that back.
     const undo = given.reset(messages);
     const userMessages = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
     for (const userMessage of userMessages) this.unsent.add(userMessage);
+
+    // Create the run after the previous message is sent, and after a stopped run has ended.
     const previousWork = Promise.all([this.#sending, this.stopped]);
     const begun = this.unlessDown((signal) =>
       previousWork.then(() => send(this.#log, { ...request, messages, edit, signal, loaded: this.loaded })),
     )
       .then(
         (reply) => {
+          // Without a run, the log has not got the edits, so the next request must find them again.
           if (reply.runId) this.#hasSent = true;
           else undo();
           return reply;
@@ -177,7 +185,9 @@ export class ChatRequests {
       if (repeats && !logged.some(({ id }) => id === last.id) && (await wasDeleted(this.#log._nodes, thread))) {
         throw new RunlogError("run_deleted", "This message was deleted.");
       }
+      // An unwatched chat may have no baseline, so its edits are found by a comparison with the log.
       if (!isWatched) edits.compare(logged);
+      // The chat has not got its history yet. Its initial messages are no edits of a thread that has begun.
       if (isLoading && logged.length > 0) edits.dropInitial();
       // A frontend can load messages from elsewhere. If the thread was deleted, sending them would bring it back, so
       // they are dropped.
@@ -276,14 +286,18 @@ export class ChatRequests {
     const unlessOver = (/** @type {Promise<any>} */ promise) => unlessAborted(promise, over.signal);
     signal?.addEventListener("abort", () => this.#abortAll(), { signal: over.signal });
     try {
+      // Wait for the earlier requests and for the run. While it was queued, an earlier run may have taken its message.
       await unlessOver(Promise.all(earlier.map(endOf)));
       const reply = await unlessOver(begun);
       if (reply && earlier.length > 0) await unlessOver(this.#followTake(reply, over.signal));
+      // The chat must have the history before the reply when the first chunk arrives.
       if (reply?.runId && !reply.isSilent && !isShown) await unlessOver(this.#refreshWatchers());
       over.signal.throwIfAborted();
       if (reply) {
         request.streams = true;
         this.version++;
+        // Choose the chunks that precede those of the run: the parts of earlier runs for a replay, `busyChunks` after a
+        // wait in the queue, or else the reply's own corrections.
         let first;
         if (replays) first = [...earlierChunks(reply.parts)];
         else if (earlier.length > 0 && reply.runId && reply.parts.length === 0) first = busyChunks;
@@ -313,6 +327,7 @@ export class ChatRequests {
       (reply) => {
         request.reply = reply;
         this.version++;
+        // The run waits behind another request, so the watchers must show the new queue.
         if (this.requests[0] !== request) void this.#refreshWatchers();
       },
       () => {},
@@ -385,6 +400,8 @@ export class ChatRequests {
     const taken = reply.runId !== undefined && reply.from === undefined && (await this.takes.of(reply.runId, signal));
     if (!taken) return false;
     const { takenBy, take } = taken;
+    // This request has nothing to stream if the take has brought no user message, or if the agent replies to it
+    // together with the next message, and that reply is streamed elsewhere.
     const isSilent =
       !take || (take.sharesReplyWith !== undefined && (await this.#streamsReplyTo(take.sharesReplyWith)));
     Object.assign(reply, { runId: takenBy, from: take?.offset ?? 0, isSilent });
@@ -403,11 +420,14 @@ export class ChatRequests {
   async *#chunks(request, reply, first, given) {
     const { runId, messageId, parts, isSilent } = reply;
     request.isCut = isSilent;
+    // `given.streaming` and `given.streamed` tell the baseline when the SDK writes the reply, so that those changes do
+    // not count as edits.
     if (isSilent) return yield earlyFinish;
     if (runId) given.streaming(messageId);
     yield { type: "start", messageId };
     if (!runId) return yield* [...first, earlyFinish];
     const chunks = new ChunkTranslator(parts);
+    // A copy of the reply as the SDK builds it. In the end, it becomes part of the baseline.
     const replyMessage = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
     let hasBegun = false;
     for await (const event of this.#events(request, reply)) {
@@ -448,10 +468,13 @@ export class ChatRequests {
         if (!reply.isSilent) yield* this.#events(request, reply);
         return;
       }
+      // The run takes another user message. The take at `from` is excluded, because this reply begins with it.
       if (offset > from && takenMessagesIn(event)) {
         request.isCut = await this.#streamsReplyTo(event.value.runId);
         if (request.isCut) return;
       }
+      // An event after a take can finish a part of the previous reply. This stream cannot change that reply, but a
+      // watcher can.
       if (from > 0 && overlap.changesEarlier(event)) void this.#refreshWatchers();
       yield event;
     }
@@ -479,11 +502,13 @@ export class ChatRequests {
 function suspectMessages(userMessages, error) {
   if (hasCode(error, "unreachable"))
     return userMessages.filter(({ parts }) => parts.some((/** @type {any} */ { type }) => type === "file"));
+  // The largest message is the most likely cause.
   if (hasCode(error, "too_large"))
     return userMessages
       .map((userMessage) => ({ ...userMessage, size: JSON.stringify(userMessage).length }))
       .sort((a, b) => b.size - a.size)
       .slice(0, 1);
+  // The request was invalid, which is most likely due to its newest message.
   return [400, 422].includes(error?.problem?.status) ? userMessages.slice(-1) : [];
 }
 

@@ -8,7 +8,12 @@
 // "Logged" messages are UI messages built from the log, and "shown" messages are those of the frontend. A "row" is a
 // message that an app has saved in its own database table (history-import.js).
 import { askAsAllowed } from "../client/ask.js";
-import { cancelAhead, cancelsOf, readPlan, unqueue } from "../client/posted-messages-requests.js";
+import {
+  cancelRunsBeforeEdit,
+  cancellingResume,
+  readPlan,
+  cancelReplacedInQueue,
+} from "../client/posted-messages-requests.js";
 import { branchPointAfter } from "../cluster/branch-search.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { ordinalOf } from "../cluster/deleted-thread-check.js";
@@ -64,16 +69,19 @@ import { replyIdOf, chosenReplyIds, sameCall } from "./to-ui-messages.js";
 export async function send(log, request, thread) {
   const last = request.messages.at(-1);
   if (!last) throw new TypeError("the chat has no message to send");
+  // A request that ends with a reply brings approvals or tool outputs for that reply.
   if (last.role === "assistant") {
     const reply = await sendDecisions(log, request, thread ?? (await threadOf(log, request)));
     if (!reply.runId) await checkAlreadyApproved(log, request.chatId, last);
     return reply;
   }
+  // A user message cancels the open interrupts. If another tab resumes one of them first, read the thread again and
+  // retry.
   for (let retries = 3; ; retries--) {
     try {
       return { runId: await sendUserMessage(log, request, thread), messageId: replyIdOf(last), parts: [] };
     } catch (error) {
-      if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
+      if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error;
       thread = undefined;
     }
   }
@@ -123,16 +131,21 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
     earlier: messages.slice(0, -1),
     oldChat,
     endIn: (logged) => endIn?.(logged),
+    // Compares the last message with its copy in the queue. The mark `answerId` is the id that was chosen for the
+    // reply.
     compare(queued) {
       if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
       return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
     },
+    // Only the last logged reply can get tool outputs.
     resultsFor: ({ logged }) =>
       logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
   };
   return readPlan(
     nodes,
     list,
+    // Logged turns after the end of the list are removed only if the caller can find that end. Any open call may get an
+    // output, and a user message cancels all open interrupts.
     { removesTurns: endIn ? "always" : "never", resultsForCalls: "open", dismissesInterrupts: true },
     {
       thread,
@@ -154,6 +167,7 @@ async function sendUserMessage(log, request, knownThread) {
   const { chatId, asking, signal } = request;
   const [thread, canQueue] = await Promise.all([knownThread ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread);
+  // `unqueued` has the queued runs that an edit replaces, and `repeats` is the existing run of a repeated request.
   const editsQueue = plan.unqueued.length > 0;
   let runId = plan.repeats;
   runId ??= await (editsQueue
@@ -163,7 +177,7 @@ async function sendUserMessage(log, request, knownThread) {
   // Cancel the runs ahead only with `interrupt`, because an app can let replaced runs finish. A repeated request
   // cancels them, too, because the first request may have failed at this point.
   if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
-    await cancelAhead(log, { runId, threadId: chatId }, signal);
+    await cancelRunsBeforeEdit(log, { runId, threadId: chatId }, signal);
   return runId;
 }
 
@@ -176,7 +190,7 @@ function editQueued(log, request, thread, { unqueued }) {
   const [{ messages }] = unqueued;
   const editedAt = messages.findIndex(({ id }) => id === last.id);
   const kept = messages.slice(0, editedAt);
-  return unqueue(thread, unqueued, {
+  return cancelReplacedInQueue(thread, unqueued, {
     ask: (branchPoint) => ask(log, request, { messages: [...kept, fromUserMessage(last)] }, branchPoint),
     cancel: (runId) => cancel(log, runId, request.signal),
   });
@@ -189,6 +203,8 @@ function editQueued(log, request, thread, { unqueued }) {
 async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
   const { asking, shown = [] } = request;
   const row = before.at(-1);
+  // `parent.to` returns the input that turns the branch into this conversation. It has a `branchPoint` if logged
+  // messages change.
   const { messages, branchPoint } = await parent.to([...before, ...added]);
   // The outputs of the frontend's tools follow their calls. On a new branch, the copies of those calls come first.
   messages.splice(branchPoint ? -1 : 0, 0, ...results);
@@ -201,7 +217,7 @@ async function startTurn(log, request, thread, { parent, before, results, added,
   return ask(
     log,
     request,
-    { messages, resume: cancelsOf(dismissed) },
+    { messages, resume: cancellingResume(dismissed) },
     { ...(branchPoint ?? appended), ...(asking && { onBusy: asking.onBusy }) },
   );
 }
@@ -234,9 +250,11 @@ async function sendDecisions(log, request, thread) {
   const replyMessage = request.messages.at(-1);
   const reply = { messageId: replyMessage.id, parts: replyMessage.parts };
   const [run] = thread.runs;
+  // A reply cannot be continued while a run is open, for example because another tab has continued it already.
   if (run && !run.ended) return reply;
   const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread);
   const { branch } = rewrite;
+  // Only an app with route handlers (`asking`) saves rows, so only its messages need a row version.
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
   // Case 1: an imported chat ends with approvals that no run has requested. The reply continues without those calls.
   const withoutImported = withoutOldApprovals(edited, replyMessage, thread);
@@ -246,10 +264,13 @@ async function sendDecisions(log, request, thread) {
     return ask(
       log,
       request,
-      { messages: versioned(messages), resume: cancelsOf(branch.interrupts) },
+      { messages: versioned(messages), resume: cancellingResume(branch.interrupts) },
       branchPoint ?? {},
     ).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
   }
+
+  // `input` has the new approvals and outputs, if the posted reply is the last one of the log. The frontend's edits are
+  // sent only if they end with the posted reply, and not if that reply is logged and has nothing new.
   const continues = rewrite.logged.at(-1)?.id === replyMessage.id;
   const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), replyMessage) : undefined;
   const isEdited = replaces || edited.length > rewrite.logged.length;
@@ -275,9 +296,11 @@ async function sendDecisions(log, request, thread) {
   try {
     return { ...reply, runId: await ask(log, request, input, branchPoint) };
   } catch (error) {
+    // Both codes usually mean that another tab was faster, which is no error. But the user must learn that an interrupt
+    // was replaced.
     if (!hasCode(error, "interrupt_not_pending", "thread_busy") || error.problem?.interruptStatus === "replaced")
       throw error;
-    return reply; // another tab was faster
+    return reply;
   }
 }
 
@@ -323,6 +346,8 @@ async function continuation(log, run, branch, logged, replyMessage) {
   const resume = resumeOf(branch, replyMessage.parts);
   const messages = outputsIn([replyMessage], logged);
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
+
+  // The frontend has nothing new. A run is still useful if both copies of the reply end with the same tool results.
   const haveSameResults =
     endsWithResults(logged) && endsWithResults(replyMessage) && callsOf(replyMessage).length === callsOf(logged).length;
   if (!haveSameResults) return undefined;

@@ -146,11 +146,14 @@ class ModelCall {
     this.#calledProvider = true;
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
+    // Until the tokens are known, the usage has only the name of the model.
     attempt.usage = [usageOf(this.#model)];
     // The record names the prompt's attachments, so that later runs can find one that the provider has rejected.
     attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
+
+    // Send the request. From then on, the SDK has a stream.
     const { stream, ...response } = await unlessAborted(
       Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
       abortSignal,
@@ -170,12 +173,15 @@ class ModelCall {
           if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
           throw error;
         }
+        // Record the part. The SDK gets it at once, unless it is a tool call or the end, or follows one of these.
         const part = recorder.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
         const mustWait = this.#bufferedParts.length > 0 || part.type === "tool-call" || part.type === "finish";
         if (mustWait) this.#bufferedParts.push(part);
         else this.#enqueue(part);
       }
       this.#liveReply = recorder.end(String(this.#model.provider));
+      // If the value and the events are too large for one append, `fitted` replaces long texts with references to the
+      // events.
       return attempt.fitted({ ...this.#liveReply, ...attempt.mark });
     } finally {
       reader.cancel().catch(() => {});

@@ -49,6 +49,7 @@ export class EditedCalls {
         messages = withInput(messages, call, input, call.editedArgs);
         this.events.set(id, editEvents(call, id, input, await this.#readHistory()));
       } else if (due.includes(call)) {
+        // An obstacle matters only for a call that has still to run.
         const decision = `The decision about the interrupt ${call.interrupt.id}`;
         throw this.#approved.rejectEdit(`${decision} has editedArgs, ${obstacle}`);
       }

@@ -35,6 +35,7 @@ export function fromUserMessage(message) {
     const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
     if (part.type === "text") return [{ type: "text", text: part.text, metadata: mark }];
     if (part.type !== "file") return [];
+    // A data URL becomes plain base64, and any other URL stays as it is.
     const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
     const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
     return [
@@ -45,6 +46,9 @@ export function fromUserMessage(message) {
       },
     ];
   });
+
+  // A single text becomes a plain string, and so does any system message. The text's provider metadata then moves into
+  // the metadata of the message.
   const isText = role !== "user" || (content.length === 1 && content[0].type === "text");
   const providerMetadata = isText
     ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata

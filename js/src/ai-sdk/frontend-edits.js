@@ -29,6 +29,9 @@ export class MessageBaseline {
   editsIn(shown) {
     const edits = new Edits(shown);
     const ids = new Set(shown.map(({ id }) => id));
+
+    // Find the removed, changed and added messages. A message without content, such as the placeholder of a reply, does
+    // not count as added.
     for (const id of this.#gists.keys()) if (!ids.has(id)) edits.removed.add(id);
     for (const message of shown) {
       const gist = this.#gists.get(message.id);
@@ -36,6 +39,8 @@ export class MessageBaseline {
       if (!this.#gists.has(message.id) && message.parts.some(({ type }) => type !== "step-start"))
         edits.added.add(message.id);
     }
+
+    // Compare the order of the messages that both sides have.
     const order = [...this.#gists.keys()].filter((id) => ids.has(id));
     const newOrder = [...ids].filter((id) => this.#gists.has(id));
     edits.reordered = newOrder.some((id, i) => id !== order[i]);
@@ -49,12 +54,15 @@ export class MessageBaseline {
    * @param {Edits} edits
    */
   show(logged, edits) {
-    const own = new Set(edits.shown);
-    const given = logged.filter((message) => !(own.has(message) && edits.added.has(message.id)));
+    // Unsent edits must stay edits. So a message that the frontend has added stays out of the baseline, and any other
+    // of its objects keeps its old gist.
+    const frontendObjects = new Set(edits.shown);
+    const given = logged.filter((message) => !(frontendObjects.has(message) && edits.added.has(message.id)));
     const before = this.#gists;
     this.#gists = new Map(
-      given.map((message) => [message.id, own.has(message) ? before.get(message.id) : gistOf(message)]),
+      given.map((message) => [message.id, frontendObjects.has(message) ? before.get(message.id) : gistOf(message)]),
     );
+    // A removed message keeps an entry, so that `editsIn` finds the removal again.
     for (const id of edits.removed) if (!this.#gists.has(id)) this.#gists.set(id, undefined);
     return edits.apply(given);
   }
@@ -73,6 +81,8 @@ export class MessageBaseline {
     const sent = new Map(messages.map((message) => [message.id, isOpen(message) ? undefined : gistOf(message)]));
     this.#gists = new Map(sent);
     return (lastId) => {
+      // There are three baselines here: `before` the request, as `sent`, and `now`. What has changed since the request,
+      // for example through a watcher, is newer than `before`, and is not undone.
       const now = this.#gists;
       const ids = [...before.keys()];
       const kept = lastId !== undefined && before.has(lastId) ? ids.slice(0, ids.indexOf(lastId) + 1) : ids;
@@ -123,7 +133,7 @@ export class Edits {
   }
 
   /**
-   * Reports whether the frontend has new messages beside its user message.
+   * Reports whether the frontend adds messages that the log lacks, other than a user message at the end of its list.
    * @param {Message[]} logged
    */
   addsHistoryTo(logged) {
@@ -149,6 +159,7 @@ export class Edits {
    * @param {Message[]} logged
    */
   compare(logged) {
+    // Without a baseline, every message of the frontend counts as added. `indexes` has their positions in the log.
     const indexes = logged.flatMap(({ id }, i) => (this.added.has(id) ? [i] : []));
     // If the frontend has got some of its messages from runlog, the baseline already covers it.
     const inBoth = logged.filter(({ id }) => this.shown.some((own) => own.id === id));
@@ -167,10 +178,14 @@ export class Edits {
    */
   apply(logged) {
     const own = new Map(this.shown.map((message) => [message.id, message]));
+
+    // Apply the removals and the changes.
     let result = logged
       .filter(({ id }) => !this.removed.has(id))
       .map((message) => (this.changed.has(message.id) && own.get(message.id)) || message);
     const ids = new Set(result.map(({ id }) => id));
+
+    // Fill the positions of the shared messages in the frontend's order. Messages of other tabs keep their positions.
     if (this.reordered) {
       const inOrder = [...own.keys()].flatMap((id) => result.find((message) => message.id === id) ?? []);
       result = result.map((message) => (own.has(message.id) && inOrder.shift()) || message);
@@ -202,6 +217,7 @@ export function addChunk(parts, chunk) {
   if (type === "text-delta") parts.findLast((part) => part.type === "text" && part.id === id).text += chunk.delta;
   if (type === "file") parts.push(chunk);
   if (type === "tool-input-available") {
+    // If the last model call has this call already, the chunk repairs its input.
     const repaired = parts
       .slice(parts.findLastIndex((part) => part.type === "step-start") + 1)
       .find((part) => part.toolCallId === toolCallId);
@@ -209,7 +225,8 @@ export function addChunk(parts, chunk) {
     else parts.push({ toolCallId, input: chunk.input });
   }
   if (type === "tool-input-delta") {
-    const edited = parts.findLast((part) => part.toolCallId === toolCallId); // by an approver
+    // runlog sends this chunk with a whole input, for example when an approver has edited the call.
+    const edited = parts.findLast((part) => part.toolCallId === toolCallId);
     if (edited) edited.input = JSON.parse(chunk.inputTextDelta);
   }
   if (type === "tool-output-available")
@@ -245,6 +262,7 @@ const gistOf = ({ role, parts }) => ({
  * @param {Gist} own
  */
 function differs(given, own) {
+  // An input or output that the baseline lacks matches any value.
   const isKept = (/** @type {Gist["calls"][number]} */ { id, input, output }) =>
     own.calls.some(
       (call) => call.id === id && (input ?? call.input) === call.input && (output ?? call.output) === call.output,

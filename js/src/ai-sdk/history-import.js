@@ -42,6 +42,8 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
   // If the rows begin in the middle of the chat, their first reply can have got the fallback id. The log has that reply
   // under its real id, so do not copy it.
   if (kept.length > 0 && !lacking.has(kept[0].id)) lacking.delete(replyIdOf());
+  // Drop the rows that the thread has, or must not get. The checks that need a request come last, and run only while
+  // rows remain.
   drop(logged);
   for (const run of thread.queued ?? []) drop(toUIMessages(run.messages));
   if (lacking.size > 0) drop(await summarizedRows(nodes, thread, rewrite, kept, rows));
@@ -81,6 +83,8 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const cut = Math.max(0, cutIndex);
   const older = new Set(ids.slice(0, cut));
   const newer = new Set(ids.slice(cut));
+  // The covered rows end at the first row from after the cut. If there is none, they end with the last row from before
+  // it.
   const firstNewer = rows.findIndex((row) => newer.has(row?.id));
   if (firstNewer >= 0) return rows.slice(0, firstNewer);
   const lastOlder = rows.findLastIndex((row) => older.has(row?.id));
@@ -127,7 +131,10 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
     mayBranch &&
     all.slice(start, endOfKept).some((message) => added.has(message)) &&
     bytesOf((await rewrite.to(withRowsFrom(start))).messages) <= room;
+  // Without a new branch, rows can only be added after the logged messages.
   const wanted = withRowsFrom(beginsBranch ? start : Math.max(start, endOfKept));
+  // Removing the rest of a purged reply needs a new branch, too. That is cheap if one begins anyway, or if the log has
+  // nothing else.
   const mayRemoveFirst = mayBranch && (beginsBranch || kept.length === 1);
   return mayRemoveFirst ? withoutRestOfReply(wanted, kept, rows) : wanted;
 }
@@ -154,9 +161,14 @@ function withoutRestOfReply(wanted, [first, second], rows) {
  */
 function insertRows(logged, rows, added) {
   const ids = new Set(logged.map(({ id }) => id));
+  /** The added rows since the last row that the log has. */
   const waiting = [];
-  const beginsWithRest = logged[0]?.id === replyIdOf(); // of a reply whose user message is purged
-  /** @type {Map<string, any[]>} */
+  // If the log begins with the rest of a purged reply, the first rows go before that rest.
+  const beginsWithRest = logged[0]?.id === replyIdOf();
+  /**
+   * The rows to insert before each logged message, by its id.
+   * @type {Map<string, any[]>}
+   */
   const before = new Map();
   for (const row of new Set(rows)) {
     if (added.has(row)) waiting.push(row);

@@ -18,7 +18,7 @@ export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
   if (last?.id !== replyMessage.id || !userMessage) return undefined;
   const hasInterrupt = (/** @type {any} */ { approval }) =>
     interrupts.some(({ interruptId }) => interruptId === approval?.id);
-  const isOld = (/** @type {any} */ part) => {
+  const isApprovedWithoutInterrupt = (/** @type {any} */ part) => {
     // An import denies open calls, so the state of such a call can also be `output-denied`.
     const frontendPart =
       ["approval-responded", "output-denied"].includes(part.state) && sameCall(replyMessage.parts, part);
@@ -29,8 +29,10 @@ export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
       !hasInterrupt(part)
     );
   };
+
+  // Only the last model call of the reply can have open approvals. Its parts follow the last `step-start`.
   const start = last.parts.findLastIndex((/** @type {any} */ { type }) => type === "step-start") + 1;
-  const others = last.parts.slice(start).filter((/** @type {any} */ part) => !isOld(part));
+  const others = last.parts.slice(start).filter((/** @type {any} */ part) => !isApprovedWithoutInterrupt(part));
   if (start + others.length === last.parts.length) return undefined;
   // A prompt must not end with the model's text. So if no tool call remains, the whole last model call is removed.
   const kept = others.some((/** @type {any} */ { toolCallId }) => toolCallId) ? others : [];

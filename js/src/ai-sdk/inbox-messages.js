@@ -51,6 +51,7 @@ export class TakeFinder {
    * @param {AbortSignal} [signal]
    */
   async inNewest({ runs: [run], hasNewerRuns }, signal) {
+    // A taken run is newer than the run that takes it. So without newer runs, there is no need to read the events.
     return hasNewerRuns && run?.tail > 0 ? this.#takesIn(run.runId, signal) : [];
   }
 
@@ -126,7 +127,9 @@ export class OverlapDetector {
  */
 export function splitAt({ messageId }, branch, first) {
   const messages = toUIMessages(branch);
+  // The reply may have no message yet. Then it belongs directly after its user message.
   const at = messages.findIndex(({ id }, i) => id === messageId || replyIdOf(messages[i - 1]) === messageId);
+  // The index of the reply before the first take.
   const start = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
   const idsWithResult = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
   // `toUIMessages` shows a call without a result as failed if a user message follows it. Undo that, because in an open

@@ -141,6 +141,7 @@ export class AgentLoop {
         if (!part.providerExecuted) this.#openCalls.set(toolCallId, part.toolName);
         break;
       case "tool-approval-request":
+        // The SDK decides an automatic request by itself, so only the others need an interrupt.
         if (!part.isAutomatic) {
           this.#approvals.set(part.approvalId, interruptFor(part));
           this.#openCalls.delete(toolCallId);
@@ -172,6 +173,7 @@ export class AgentLoop {
    */
   #handleOutcome(toolCallId, part) {
     if (part.providerExecuted || part.preliminary) {
+      // The model's step has stored the result of a provider's tool. A preliminary result is followed by a final one.
       this.#openCalls.delete(toolCallId);
     } else if (this.executed.has(toolCallId)) {
       this.executed.delete(toolCallId);
@@ -189,6 +191,7 @@ export class AgentLoop {
    */
   #failUnexecutedCalls(finishReason) {
     for (const [id, name] of this.#openCalls) {
+      // A tool without `execute` runs elsewhere, for example in the frontend, so its call stays open.
       if (!this.tools?.[name]?.execute) continue;
       this.#storeResult(id, `The tool did not run, because the answer ended with "${finishReason}".`, { failed: true });
     }

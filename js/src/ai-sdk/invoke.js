@@ -63,6 +63,8 @@ export async function invoke(run, agent, given = {}) {
   rejectMistakes("invoke of the AI SDK", given);
   rejectUnrecordedOptions(options);
   if (loop.scope.isStopped) await loop.scope.ready();
+
+  // Allow one `invoke` at a time. `runSteps` is the internal object behind all steps of the run.
   const runSteps = run[stepsSymbol];
   if (invoking.has(runSteps))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
@@ -71,6 +73,7 @@ export async function invoke(run, agent, given = {}) {
   try {
     await loop.scope.ready();
 
+    // The SDK takes messages in either of two options. `forModel` removes the system messages that a frontend has sent.
     for (const name of ["messages", "prompt"])
       if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
     /** @type {ReturnType<typeof run.history> | undefined} */
@@ -83,6 +86,7 @@ export async function invoke(run, agent, given = {}) {
     // Find the approved calls that this run has not executed yet. The program's own messages must not change them.
     const approved = await approvedCallsOf(run, history);
     const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
+    // `executions` knows which approved calls this run has executed.
     const due = approved.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
     for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
 
@@ -91,6 +95,8 @@ export async function invoke(run, agent, given = {}) {
       const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
       // An earlier `invoke` of this run can have taken messages from the inbox.
       const conversation = { messages: [...messages, ...steering.taken], interrupts };
+      // Two kinds of open calls get a result before the model is called: those that count as denied because the
+      // conversation has gone on, and those that this run decides on.
       const denied = implicitlyDeniedCalls(conversation);
       const decided = interrupts
         .filter(({ byRunId }) => byRunId === run.runId)
@@ -104,6 +110,7 @@ export async function invoke(run, agent, given = {}) {
         onlyClosesOlder(conversation, run.runId, await runSteps.decisions()) &&
         (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
+      // All other open calls stay open, so new calls must not reuse their ids.
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
     }
 
@@ -129,6 +136,7 @@ export async function invoke(run, agent, given = {}) {
       return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
+    // If the agent returns the SDK's result object, the run stores its output or text instead.
     loop.scope.answerWith(result, () => {
       const hasStructuredOutput = (options.output ?? agent.settings?.output) && !loop.isIdle;
       return hasStructuredOutput ? result.output : result.text;

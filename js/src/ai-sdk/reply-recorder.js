@@ -123,15 +123,20 @@ export class ReplyRecorder {
       this.#textsById.set(`${kind} ${id}`, block);
     }
     const { messageId, mark } = block;
+
+    // Stream the piece. Even an empty one counts if it has metadata, because reasoning can consist of its signature
+    // only.
     if (delta !== "" || providerMetadata) {
-      // reasoning can consist of its signature only
       this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
       if (kind === "TEXT") this.#parentMessageId = messageId;
     }
+    // Metadata can come with any piece. It is collected in the mark, which the END event of the message carries.
     if (providerMetadata || citations) {
       Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
       this.#attempt.endWith(messageId, marked(mark));
     }
+
+    // Add the piece to the record.
     const last = this.#parts.at(-1);
     const continuesLast = type.endsWith("-delta") && last?.type === type && last.id === id;
     if (!continuesLast) return this.#record(part);
@@ -237,8 +242,10 @@ export function recall(stored, events) {
   /** @type {Recorded} */
   const recorded = withTexts(stored, events);
   const parts = recorded.parts?.map(({ event: index, ...part }) => {
+    // JSON has turned the Date into a string.
     if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
     if (index === undefined) return part;
+    // The part has only the name of its format in `result` or `data`. The content is in the event.
     const { content } = events[index];
     if (part.type === "tool-result") return { ...part, result: part.result === "text" ? content : JSON.parse(content) };
     if (part.data === "url") return { ...part, data: { type: "url", url: new URL(content.url) } };

@@ -33,6 +33,7 @@ export async function answerOf(log, runId, options) {
   if (!run) return null;
   const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
   const id = log._tenant.inCluster(runId);
+  // A skipped run has left the queue without starting, so it has no reply.
   const atRunEnd = run.skipped
     ? undefined
     : await replyAfterRun(log, thread, id).catch(fallback(undefined, "run_deleted"));
@@ -74,6 +75,7 @@ async function replyAfterRun(log, thread, runId) {
   const runsOfReply = runIds.length - first;
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = turns.findLast(({ role }) => role === "user")?.id;
+  // If the reply was copied back from the table, its version continues from that of the row.
   const copied = turns
     .slice(-2)
     .flatMap((turn) => sources.get(turn))
@@ -111,9 +113,13 @@ async function updatedPreviousReply(log, thread, { row: next, turns, sources, ru
   const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
     parts.filter(({ toolCallId }) => toolCallId !== undefined);
   if (!message || callsOf(message).length === 0) return undefined;
+
+  // If the outcome was sent for a row of the table, it carries a version to continue from.
   const { rowVersion } = markOf(sources.get(message)?.at(-1));
   if (rowVersion !== undefined)
     return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
+
+  // Otherwise compare with the reply as its last run has left it. It has changed only if a call was still open then.
   if (!runBefore) return undefined;
   const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
   if (!row || row.message.id !== message.id) return undefined;

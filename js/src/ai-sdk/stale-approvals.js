@@ -17,6 +17,7 @@ export function checkShownCalls(replyMessage, logged, { interrupts }) {
   const last = logged.at(-1);
   for (const shown of approvedCalls(replyMessage)) {
     const entry = interrupts.find(({ interruptId }) => interruptId === shown.approval.id);
+    // An interrupt that is not open cannot be resumed, so no call can run because of it.
     if (entry?.status !== "pending") continue;
     if (last?.id !== replyMessage.id) throw outdated("the conversation has gone on without it");
     const call = entry.interrupt.toolCallId && sameCall(last.parts, entry.interrupt);

@@ -71,6 +71,8 @@ export class Steering {
     const model = scope.nextName("model");
     // The next model step has a name such as `model#3`. The read before it is named after it: `steer:3`.
     const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
+    // `scope.past` has the steps of earlier hosts. If one of them has made the model call without a read, this host
+    // must not read either.
     const hasReadBefore = scope.past.wasCalled(scope.nextName(name));
     const mustRead = hasReadBefore || (this.#options.steer && !scope.past.wasCalled(model));
     if (!mustRead) return [];
@@ -91,6 +93,7 @@ export class Steering {
     const { runId, retryOf } = this.#run;
     const isFromThisReply = (/** @type {any} */ { id, role }) => {
       if (role === "user") return false;
+      // The ids of the messages that a run writes contain the id of that run.
       if (String(id).includes(`${runId}-`)) return true;
       // The reply of a retry also has messages of the failed runs.
       return retryOf !== undefined && role !== "system" && role !== "developer";

@@ -212,13 +212,19 @@ export class ThreadWatcher {
       await conversation.stopped;
       const thread = await readThread(this.#nodes, conversation.threadId, this.#readOptions);
       const [run] = thread.runs;
+      // A reply that was finished before the watch began is shown as history, and not streamed.
       if (isFirst && run?.ended) this.streamed.add(run.runId);
       if (isFirst && !run) this.#isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
+
+      // Prepare the update. After a reload, the chat also gets the error of a failed last run.
       const [request] = conversation.requests;
       const update = await (request ? this.#updateAroundRequest(request, thread) : this.#updateWithoutRequest(thread));
       const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
+
+      // Apply the update, unless it is out of date.
       if (this.#stop.signal.aborted) return thread.cursor;
       if (conversation.version !== version) continue;
+      // If no request has changed since `#showOutage`, the chat's error is still that of the outage.
       if (this.#outageVersion === version) this.#chat.clearError();
       this.#outageVersion = undefined;
       this.#reportQueue(thread);
@@ -246,8 +252,11 @@ export class ThreadWatcher {
    */
   async #updateWithoutRequest(thread) {
     const [run] = thread.runs;
+    // `tail` is the number of the run's events. A run without events has nothing to stream yet.
     const joins = run?.tail > 0 && !this.streamed.has(run.runId);
     if (run && !run.ended && !joins) return undefined; // the end of the run refreshes again
+
+    // A run with takes has several replies. The chat streams the last one, and gets the others as history.
     const takes = joins ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
     if (takes.length > 0) {
       const reply = replyAfter(run.runId, takes[takes.length - 1]);
@@ -258,11 +267,14 @@ export class ThreadWatcher {
       };
     }
     const messages = toUIMessages(
+      // To join the run, the chat needs the history only up to its first event, which has the user message.
       await this.#conversation.loaded.read(thread, { ...this.#readOptions, at: joins ? 1 : undefined }),
     );
-    const waits = run?.status === "waiting" || run?.status === "completed";
+    // After such a run, the frontend can have approvals or tool outputs that it has not sent yet. They must stay.
+    const mayGetDecisions = run?.status === "waiting" || run?.status === "completed";
     if (!joins)
-      return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
+      return () =>
+        this.#show((shown) => this.#withQueue(mayGetDecisions ? withDecisions(messages, shown) : messages, thread));
     return () => {
       const reply = replyOf(run.runId, messages);
       this.#show(() => this.#withQueue(withReplyPlaceholder(messages, reply), thread));
@@ -277,6 +289,7 @@ export class ThreadWatcher {
    * @returns {Promise<Update | undefined>}
    */
   async #updateAroundRequest({ reply, streams, over }, thread) {
+    // The request has no run yet, or will stream nothing.
     if (!reply?.runId || reply.isSilent) return undefined;
     const { runId, messageId, from = 0 } = reply;
     const isNewest = runId === thread.runs[0]?.runId;
@@ -298,6 +311,9 @@ export class ThreadWatcher {
     // The run has left the queue without starting. If another run has taken its message, the request follows that run
     // by itself. Otherwise there is no reply, so end the request.
     if (skipped) return takenBy ? undefined : () => over.abort();
+
+    // The request is about to stream. Show the history up to the start of its reply. If a newer run exists, the chat
+    // keeps the user messages at its end, whose replies come later.
     const branch = await this.#conversation.loaded.read(thread, { ...this.#readOptions, runId, at: from + 1 });
     const messages = withReplyPlaceholder(toUIMessages(branch), reply);
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
@@ -362,6 +378,8 @@ export class ThreadWatcher {
       const edits = this.given.editsIn(shown);
       const logged = change(shown);
       for (const id of this.#queuedMessageIds) edits.removed.delete(id); // only a cancel takes it out of the queue
+      // On the first load, the history replaces the chat's initial messages. A deleted thread drops them, too, because
+      // the next request would otherwise bring them back.
       if (!this.hasLoaded && logged.length > 0) edits.dropInitial();
       if (!this.hasLoaded && this.#isDeleted) edits.added.clear();
       this.hasLoaded = true;

@@ -31,6 +31,7 @@ export async function toModelMessages(history, options) {
     if (role === "user") prompt.add(userMessage(parts, message === converted.at(-1)));
     if (role === "assistant") await prompt.addReply(parts);
   }
+  // A summary removes the older reasoning, unless the node has marked the history as keeping it.
   const hasLostReasoning = hasSummary(all) && !all.some(({ metadata }) => metadata?.["runlog.keepsReasoning"]);
   const messages = prompt.messages().map(withoutRoleOptions);
   return hasLostReasoning ? messages.map(withoutLooseIds) : messages;
@@ -196,6 +197,8 @@ class PromptBuilder {
     if (hasNewDecision || (providerExecuted && approval?.approved !== undefined)) addApproval(turn, position, part);
 
     const hasOutput = state === "output-available" || state === "output-error";
+    // A call with a new decision gets its result from the SDK. Any other call of our own tools needs one here, if only
+    // an error. A provider's tool gets only a result that it really had.
     const needsResult = providerExecuted ? hasOutput : !hasNewDecision;
     if (!needsResult) return;
 

@@ -154,6 +154,7 @@ export class ChunkTranslator {
   *#message(kind, edge, event) {
     const id = event.messageId;
     if (edge === "START") {
+      // A text with another role, such as a user message, is not part of the reply.
       if (kind === "text" && (event.role ?? "assistant") !== "assistant") return;
       yield* this.#newPart(event, { type: `${kind}-start`, id });
       this.#openMessageIds.add(id);
@@ -187,6 +188,7 @@ export class ChunkTranslator {
     const { toolCallId } = end;
     const call = this.#openCalls.get(toolCallId);
     this.#openCalls.delete(toolCallId);
+    // The log starts a call again when an approver has edited its input.
     if (markOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
     // A call that starts again with the input that its schema has parsed is skipped: `onToolCall` must not get it
     // twice.
@@ -235,6 +237,7 @@ export class ChunkTranslator {
     const { state, ...outcome } = resultState(event);
     const chunk = { type: `tool-${state}`, toolCallId, ...outcome, providerMetadata: markOf(event).providerMetadata };
     const isInLastStep = this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId);
+    // A result is kept only with its call, so that it is sent again after a `reset-step`.
     yield isInLastStep ? this.#addToStep(chunk) : chunk;
   }
 

@@ -76,14 +76,16 @@ export function sourcedMessages(history) {
    * any other message has the id for its reply in `chosen`.
    * @type {any[]}
    */
-  const converted = [];
+  const drafts = [];
   /** The reply that has made each call. */
   const callers = new Map();
   for (const message of messages) {
     const { id, role, content } = message;
+    // The mark of a copied or imported reply has the id of its UI message in `answer`. The mark of a user message can
+    // have the id for its reply in `answerId`.
     const { answer: replyId, answerId: chosen, metadata, providerMetadata } = markOf(message);
     if (role === "user" || role === "system" || role === "developer") {
-      converted.push({
+      drafts.push({
         id,
         role: role === "user" ? role : "system",
         metadata,
@@ -93,26 +95,27 @@ export function sourcedMessages(history) {
       });
     }
     for (const { from, part } of replyParts(message, calls)) {
-      const last = converted.at(-1);
+      const last = drafts.at(-1);
+      // A part continues the last reply, unless there is none, or the part's mark names another reply.
       const beginsReply = last?.role !== "assistant" || (replyId ?? last.id) !== last.id;
       if (beginsReply)
-        converted.push({
+        drafts.push({
           id: replyId ?? last?.chosen ?? replyIdOf(last),
           role: "assistant",
           metadata,
           steps: [],
           sources: [],
         });
-      addPart(converted.at(-1).steps, markOf(from), part);
-      if (part.toolCallId !== undefined) callers.set(part.toolCallId, converted.at(-1));
+      addPart(drafts.at(-1).steps, markOf(from), part);
+      if (part.toolCallId !== undefined) callers.set(part.toolCallId, drafts.at(-1));
     }
     // A tool result belongs to the reply with its call.
-    const owner = callers.get(message.toolCallId) ?? converted.at(-1);
+    const owner = callers.get(message.toolCallId) ?? drafts.at(-1);
     owner?.sources.push(message);
   }
   return new Map(
-    converted.map(({ steps, chosen, sources, ...message }, i) => {
-      const isLast = i === converted.length - 1;
+    drafts.map(({ steps, chosen, sources, ...message }, i) => {
+      const isLast = i === drafts.length - 1;
       const uiMessage = steps
         ? defined({ ...message, parts: partsOfSteps(steps, isLast) })
         : withReplyId(defined(message), chosen);
@@ -217,7 +220,8 @@ function partsOfSteps(steps, isLast) {
 }
 
 /**
- * Closes a call for which no result can come any more: it is denied or has failed. Other parts stay as they are.
+ * Closes a call for which no result can come any more: it is denied or has failed. Other parts stay as they are. So
+ * does a call that the provider executes, unless it was denied, because its result can come in a later model call.
  * @param {any} part
  */
 function closed(part) {
@@ -267,6 +271,10 @@ class CallOutcomes {
     } = markOf(call);
     const result = this.#results.get(toolCallId);
     const entry = this.#interrupts.get(toolCallId);
+
+    // A tool's schema can transform the arguments that the model has sent. The mark of an interrupt then has the
+    // `input` after that, and `inputSchemaInput` is the one before. If an approver has edited the call, its own
+    // arguments count.
     const sent = tryParseJson(args) ?? {};
     const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(entry?.interrupt);
     const isTransformed = entry && JSON.stringify(input) !== JSON.stringify(inputSchemaInput);
@@ -281,6 +289,9 @@ class CallOutcomes {
       callProviderMetadata: providerMetadata,
       resultProviderMetadata: markOf(result).providerMetadata,
     };
+
+    // Add the state. A denied call always needs an `approval`. If it had no interrupt, the approval gets the id of the
+    // call.
     if (!result) return { ...part, approval, state: stateWithoutResult(approval) };
     const outcome = resultState(result);
     if (outcome.state !== "output-denied")

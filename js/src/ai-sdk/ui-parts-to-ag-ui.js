@@ -134,6 +134,7 @@ export class PartTranslator {
   *endCall(chunk) {
     const { toolCallId, input = {} } = chunk;
     const streamed = this.#calls.get(toolCallId);
+    // The streamed call can be completed if it has the final name, and either no arguments or the final ones.
     const fits =
       streamed?.state === "streaming" &&
       streamed.toolCallName === chunk.toolName &&

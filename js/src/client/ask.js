@@ -36,6 +36,8 @@ const earliestStartMs = 1e11;
  */
 export async function ask(log, input, { key: given, signal, ...options }) {
   const { _nodes: nodes, _tenant: tenant, _level: level } = log;
+
+  // Check the arguments.
   const chosenKey = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
   warnOfJsonLoss("the input of ask", input);
@@ -47,6 +49,7 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting);
   const priority = priorityOf(options.priority);
 
+  // Newer options need a cluster that knows them. `level.need` throws if the cluster's version is too old.
   if (keepWaiting || priority)
     await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
@@ -56,9 +59,11 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   if (queueing.includes(options.onBusy ?? "")) queueOptions.push(`onBusy: "${options.onBusy}"`);
   if (queueOptions.length > 0) await level.need(claimsLevel, `the option ${queueOptions[0]}`, signal);
 
+  // Build the request. `tenant.sent` adds the tenant's prefix to the ids, and `tenant.received` removes it.
   const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
   fields.runId ??= await tenant.newRun(options.threadId, key, signal);
+  // Cache the attachments, so that this client need not download them when it reads the thread.
   if (attachments.length > 0) {
     const contents = attachments.map(({ base64 }) => base64);
     await conversationCacheOf(nodes).addAttachments(fields.threadId, contents);
@@ -77,7 +82,8 @@ export async function ask(log, input, { key: given, signal, ...options }) {
 }
 
 /**
- * Calls `ask` for a frontend. If its ticket fixes another value of `onBusy`, that value applies.
+ * Calls `ask` for a frontend. Its ticket (a short-lived credential) can allow only one value of `onBusy`. If the node
+ * rejects the given value, this sends the request again without it, so that the ticket's value applies.
  * @param {Client} log
  * @param {object} input
  * @param {import("../types.js").AskOptions} options
@@ -97,8 +103,10 @@ export function askAsAllowed(log, input, options) {
 function keyOf(key) {
   if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
   if (key === undefined || key === null || key === "") return undefined;
+  // Different values of these kinds give the same string, such as "[object Object]". All calls would then share one
+  // run.
   if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key)))
-    throw optionError("key", "a string", key); // all calls would share one run
+    throw optionError("key", "a string", key);
   return String(key);
 }
 

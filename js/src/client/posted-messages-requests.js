@@ -19,12 +19,17 @@ import { fallback } from "../errors.js";
  * @property {Thread} thread
  * @property {Branch} newest
  * @property {(branch: Branch) => V} convert gives a branch the format of the list
- * @property {(version: V) => Promise<Json[]>} [edit] returns the `edited` messages of the thread's state
+ * @property {(version: V) => Promise<Json[]>} [edit] returns the messages of a version with the changes that the app
+ *   has made to them, for example with `setMessages`
  * @property {AbortSignal} [signal]
  */
 
 /**
- * Returns the plan of a list. For a new message at the end of the newest branch, it reads nothing more.
+ * Reads what `planOf` needs to know about the thread, and returns the plan of a list. For a new message at the end of
+ * the newest branch, it reads nothing more.
+ *
+ * `list.sending` has the messages at the end of the list, which the user is sending now. `rules` has the differences
+ * between kinds of frontends.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -34,17 +39,28 @@ import { fallback } from "../errors.js";
 export async function readPlan(nodes, list, rules, inputs) {
   const { thread, convert, edit, signal } = inputs;
   const newest = convert(inputs.newest);
+
+  // The last message is in the thread's queue already, so the request repeats or edits a queued message. Other branches
+  // do not matter for that.
   if (hasMessage(queuedIn(thread), list.sending.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
+
+  // With a new message, the user may have gone back to an earlier turn, which can be on another branch.
   const versions = list.sending.length > 0 ? await readVersions(nodes, list, rules, inputs, newest) : {};
   /** @type {ThreadState<V>} */
   const state = { thread, newest, ...versions };
   state.edited = await edit?.(state.followed ?? newest);
+  // An empty thread imports the earlier messages of the list (`oldChat`). But if the thread is empty because it was
+  // deleted, an import would bring the deleted chat back.
   state.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
   const plan = planOf(list, state, rules);
+
+  // The list can also have results of tool calls. With the rule "open", a frontend may send a result for any open call.
+  // Otherwise it may do so only for the calls that the agent has left to it. The tool history of the branch shows which
+  // calls those are, so read it and plan again.
   const { runIds, interrupts } = plan.parent.branch;
   if (rules.resultsForCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
-  // The list has results of tools. The tool history shows which calls were left to the frontend.
-  const brief = interrupts.length === 0; // only the full form names the run of a call
+  // To match interrupts with calls, the plan needs the run of each call. The brief form of the history lacks it.
+  const brief = interrupts.length === 0;
   const { toolCalls } = await nodes.json(
     runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),
     { signal },
@@ -53,13 +69,13 @@ export async function readPlan(nodes, list, rules, inputs) {
 }
 
 /**
- * Finds the branches to which a list can return: the one that the frontend has loaded (`shown`), and the one that has
- * the end of the list (`followed`).
+ * Finds the branches on which the user may have gone back to an earlier turn. `shown` is the branch that the frontend
+ * has loaded. `followed` is the branch that has the "end" of the list, which is its last turn before the new messages.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
  * @param {Rules} rules
- * @param {PlanInputs<V>} reading
+ * @param {PlanInputs<V>} inputs
  * @param {V} newest
  * @returns {Promise<{ shown?: V, followed?: V }>}
  */
@@ -69,21 +85,30 @@ async function readVersions(nodes, { sending, shownRunId, endIn }, { removesTurn
     return branch && convert(branch);
   };
   const hasEnd = (/** @type {V | undefined} */ version) => version !== undefined && endIn(version.logged) !== undefined;
-  const search = async () =>
+  const findVersionWithEnd = async () =>
     versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));
+
+  // With the rule "always", the new message follows the end of the list, whatever the frontend has loaded.
   if (removesTurns === "always") {
-    const followsQueue = !hasEnd(newest) && hasEnd(convert({ messages: queuedIn(thread), interrupts: [], runIds: [] }));
-    return followsQueue ? {} : { followed: await search() };
+    // If that end still waits in the queue, no branch has it, and the new message just joins the queue. `convert` takes
+    // only branches, so the queued messages are wrapped in one.
+    const endsInQueue = !hasEnd(newest) && hasEnd(convert({ messages: queuedIn(thread), interrupts: [], runIds: [] }));
+    return endsInQueue ? {} : { followed: await findVersionWithEnd() };
   }
+
+  // There is nothing to search for if the frontend has received no run, or if the newest branch has the last message.
+  // In the second case, the id of that message gives the position of the edit.
   if (!shownRunId || hasMessage(newest.logged, sending.at(-1)?.id)) return {};
-  // The frontend's last run can be deleted. A list with one new message is then compared with the newest branch, so it
-  // can still cut turns. With several, an earlier message without a reply can be that of the deleted run.
-  const ifDeleted = sending.length === 1 ? newest.branch : undefined;
-  const branch = await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
-    fallback(ifDeleted, "run_not_found", "run_deleted"),
+
+  // The frontend's last run may have been deleted. If the list has one new message, the newest branch counts as the
+  // loaded one, so that the user can still remove turns from it. If the list has several, the first of them may be the
+  // message of the deleted run. Then no branch counts as loaded.
+  const branchIfDeleted = sending.length === 1 ? newest.branch : undefined;
+  const branch = await readShownBranch(nodes, thread, newest.branch, shownRunId).catch(
+    fallback(branchIfDeleted, "run_not_found", "run_deleted"),
   );
   const shown = versionOf(branch);
-  return { shown, followed: shown && !hasEnd(shown) ? await search() : undefined };
+  return { shown, followed: shown && !hasEnd(shown) ? await findVersionWithEnd() : undefined };
 }
 
 /**
@@ -94,28 +119,34 @@ async function readVersions(nodes, { sending, shownRunId, endIn }, { removesTurn
  * @param {Branch} newest
  * @param {string} runId
  */
-async function shownBranch(nodes, thread, newest, runId) {
+async function readShownBranch(nodes, thread, newest, runId) {
   if (runId === thread.runs[0]?.runId) return newest;
   const { threadId, skipped, wait, parentRunId } =
     thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
   if (threadId !== thread.threadId) return undefined;
+  // A skipped run has left the queue without starting, and a run that waits for "thread" is still in it. Such a run
+  // names its parent if it is an edit.
   if (skipped || wait?.for === "thread") return parentRunId ? newest : undefined;
   return readBranch(nodes, thread, { runId });
 }
 
 /**
- * Cancels the queued runs that an edit replaces, and resolves with undefined. The caller must then plan again.
+ * Handles the edit of a message that is still queued. It cancels the queued runs that the edit replaces, and resolves
+ * with undefined. The caller must then plan again.
  *
- * Nothing must be cancelled for an invalid request, or for a retry whose run exists already. So this first sends the
- * edit with `onBusy: "reject"`. If that returns a run instead of `thread_busy`, this resolves with the run's id.
+ * An invalid request must not cancel any run, and neither must a retry whose run exists already. So this first sends
+ * the edit as a trial, with `onBusy: "reject"`. Usually that fails with `thread_busy`, and the runs are cancelled. If
+ * it returns a run instead, this cancels nothing, and resolves with the run's id.
  * @param {Thread} thread
  * @param {Queued[]} replaced
  * @param {{ ask: (options: AskOptions) => Promise<string>, cancel: (runId: string) => Promise<unknown> }} requests
  */
-export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) {
-  // If the queue has run empty meanwhile, the edit begins a branch where the first replaced run began.
+export async function cancelReplacedInQueue({ runs, queued = [] }, replaced, { ask, cancel }) {
+  // The trial succeeds if the queue has run empty meanwhile. The edit must then take the position of the first replaced
+  // run, so it gets the same parent: the one that this run names, or else the run ahead of it.
   const [first] = replaced;
   const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
+  // A run that was created with `newBranch` is its own parent.
   const point = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
   const createdRunId = await ask({ ...point, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
   if (createdRunId) return createdRunId;
@@ -125,19 +156,22 @@ export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) 
 }
 
 /**
- * Cancels the runs that a queued edit replaces, the newest first. For any other run, it does nothing.
- * `onBusy: "interrupt"` is not enough: a ticket can turn it into `enqueue`, and it lets the approvals of those runs
- * reopen.
+ * If a run is an edit that waits in the queue, cancels the runs between its parent and itself, the newest first. For
+ * any other run, it does nothing.
+ *
+ * Creating the edit with `onBusy: "interrupt"` is not enough, for two reasons. A frontend's ticket (its short-lived
+ * credential) can force `enqueue` instead. And the interrupts that the cancelled runs have resumed would open again.
  * @param {Client} log
  * @param {{ runId: string, threadId: string }} run
  * @param {AbortSignal} [signal]
  */
-export async function cancelAhead(log, { runId, threadId }, signal) {
+export async function cancelRunsBeforeEdit(log, { runId, threadId }, signal) {
   const { activeRun, queued = [] } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
   const edit = queued.find((run) => run.runId === log._tenant.inCluster(runId));
   if (!edit?.parentRunId) return;
-  // The interrupt of a child must reopen, or its call cannot go on in the edit. An older cluster can only cancel the
-  // run, and not its interrupts.
+  // With `questions: true`, a cancel also keeps the run's interrupts closed. That is wrong for a child run (one with a
+  // `callerRunId`): its interrupt must open again, or its call cannot continue in the edit. And an older cluster lacks
+  // the option.
   const closesInterrupts = !activeRun?.callerRunId && (await log._level.has(changesLevel, signal));
   const json = closesInterrupts ? { questions: true } : {};
   for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {
@@ -149,10 +183,10 @@ export async function cancelAhead(log, { runId, threadId }, signal) {
 }
 
 /**
- * Returns the `resume` that cancels the open interrupts.
+ * Returns the `resume` of a run's input that cancels all open interrupts, or undefined if none is open.
  * @param {Branch["interrupts"]} interrupts
  */
-export function cancelsOf(interrupts) {
+export function cancellingResume(interrupts) {
   const open = interrupts.filter(({ status }) => status === "pending" || status === "expired");
   return open.length > 0 ? open.map(({ interruptId }) => ({ interruptId, status: "cancelled" })) : undefined;
 }

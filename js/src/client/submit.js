@@ -12,7 +12,7 @@ import { followsKey, hasMessage, isUser, lastTurnOf } from "../conversation/post
 import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { askAsAllowed } from "./ask.js";
-import { cancelAhead, cancelsOf, readPlan, unqueue } from "./posted-messages-requests.js";
+import { cancelRunsBeforeEdit, cancellingResume, readPlan, cancelReplacedInQueue } from "./posted-messages-requests.js";
 /** @import { List, Plan, Rules } from "../conversation/posted-messages-plan.js" */
 /** @import { AskOptions, Branch, Client, Json, Nodes, SubmitOptions, Thread } from "../types.js" */
 
@@ -34,6 +34,7 @@ const rules = { removesTurns: "ifShown", resultsForCalls: "pending", dismissesIn
 export async function submit(log, input, { shownRunId, ...options }) {
   const { _tenant: tenant } = log;
   const request = { log, input, options, list: listOf(input, tenant.inCluster(shownRunId)) };
+  // A `resume` that only cancels interrupts can come with a new message or an edit, so it takes the usual path.
   const hasDecisions = options.parentRunId || input.resume?.some(({ status }) => status !== "cancelled");
   const runId = await (hasDecisions ? sendDecisions(request) : send(request));
   return tenant.received({ runId: tenant.inCluster(runId), threadId: tenant.inCluster(options.threadId) });
@@ -73,12 +74,15 @@ async function readAndPlan({ log, list, options }) {
 async function send(request) {
   const { log, list, input, options } = request;
   const { threadId, signal } = options;
-  // A ticket can lack `read`. A list without new user messages is then sent without a plan.
+  // A frontend's credential can lack the permission `read`. A list without new user messages is then sent without a
+  // plan.
   const found = await (list.sending.length > 0
     ? readAndPlan(request)
     : readAndPlan(request).catch(fallback(undefined, "forbidden")));
   if (!found) return ask(request, { messages: [] }, { onBusy: input.resume?.length ? "reject" : "enqueue" });
   const { thread, newest, plan } = found;
+  // `repeats` is the existing run of a repeated request. `unqueued` has the queued runs that an edit replaces, and
+  // `replaces` says that the newest branch loses turns.
   let runId = plan.repeats;
   if (!runId) {
     const editsQueuedRun = plan.unqueued.length > 0;
@@ -87,8 +91,9 @@ async function send(request) {
   }
   // The edited runs have left the queue, so the list needs a new plan.
   if (!runId) return send(request);
-  // A retried request does this, too, because the first one may have failed before it got here.
-  await cancelAhead(log, { runId, threadId }, signal);
+  // If the run is an edit that has to wait, cancel the runs that it replaces. A retried request does this, too, because
+  // the first one may have failed before it got here.
+  await cancelRunsBeforeEdit(log, { runId, threadId }, signal);
   return runId;
 }
 
@@ -100,13 +105,17 @@ async function send(request) {
  */
 async function append(request, thread, { parent, before, results, added }) {
   const { list } = request;
+  // `before` is longer than the log if an empty thread imports the earlier messages of the list.
   const messages = [...before.slice(parent.logged.length), ...results, ...withFollowsKeys(added, list, thread)];
   if (list.resume?.length) return ask(request, { messages }, { onBusy: "reject" });
+
+  // The list has only a tool result, and the plan has not accepted it while the run that made the call is still open.
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
   const hasQueue = Boolean(thread.queued?.length);
   if (messages.length === 0 && thread.activeRun && !hasQueue && list.resultsFor(parent).some(isInLastTurn)) {
     throw new RunlogError("thread_busy", "Send the result of a tool after the run that has called it has ended.");
   }
+
   const hasOnlyResults = added.length === 0 && results.length > 0;
   if (!hasOnlyResults || thread.activeRun || hasQueue) return ask(request, { messages }, { onBusy: "enqueue" });
   // Another tab can send the same results at the same time. The slower one is rejected, and plans again.
@@ -144,7 +153,7 @@ function editQueued({ log, list: { earlier, sending }, input, options }, thread,
   let cutAt = messages.findIndex(({ id }) => id === sending.at(-1)?.id);
   if (cutAt < 0) cutAt = messages.findIndex((message) => isUser(message) && !hasMessage(posted, message.id));
   const kept = messages.slice(0, cutAt);
-  return unqueue(thread, unqueued, {
+  return cancelReplacedInQueue(thread, unqueued, {
     async ask(point) {
       const editedInput = { ...input, messages: [...kept, sending.at(-1)], resume: undefined };
       const { runId } = await log.ask(editedInput, { ...options, ...point });
@@ -162,12 +171,16 @@ function editQueued({ log, list: { earlier, sending }, input, options }, thread,
  * @param {Plan} plan
  */
 async function replace(request, thread, newest, { parent: { branch }, before, results, added, dismissed }) {
+  // Find the run after which the new branch begins. That run can lack some of the messages that stay (`missing`), so
+  // the new run brings them again.
   const isCut = before.length < branch.messages.length;
   const { point, missing } = isCut
     ? await branchPointFor(request.log._nodes, thread, branch, before)
     : { point: branchPointAfter(branch), missing: [] };
+
+  // Cancel the interrupts of all runs after that point, and those that the list itself cancels (`dismissed`).
   const keptRuns = "parentRunId" in point ? branch.runIds.slice(0, branch.runIds.indexOf(point.parentRunId) + 1) : [];
-  const resume = cancelsOf(
+  const resume = cancellingResume(
     newest.interrupts.filter((entry) => !keptRuns.includes(entry.runId) || dismissed.includes(entry)),
   );
   return ask(request, { messages: [...missing, ...results, ...added], resume }, { ...point, onBusy: "interrupt" });
@@ -181,6 +194,9 @@ async function replace(request, thread, newest, { parent: { branch }, before, re
 async function sendDecisions(request) {
   const { log, list, input, options } = request;
   const { threadId, parentRunId, signal } = options;
+
+  // If the last turn has tool results, a plan says which of them may be sent. It gets the list without its new
+  // messages, so that it replaces no turns. If the thread cannot be read, the decisions go without results.
   const afterLastUserMessage = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1);
   const hasResults = afterLastUserMessage.some(({ role }) => role === "tool");
   const readingResults = hasResults
@@ -188,6 +204,7 @@ async function sendDecisions(request) {
         fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
       )
     : undefined;
+  // At the same time, check that an explicit parent does not lead back to a replaced branch.
   const checkingApprovals =
     parentRunId &&
     checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden"));
@@ -221,6 +238,7 @@ async function checkApprovals(nodes, threadId, { resume }, signal) {
     .map(({ interruptId }) => interruptId);
   if (!ids?.length) return;
   const thread = await readThread(nodes, threadId, { signal });
+  // The newest run is always on the newest branch. So only the approvals of older runs need a look at that branch.
   const older = thread.interrupts.filter(
     ({ interruptId, interrupt, status, runId }) =>
       ids.includes(interruptId) && interrupt?.toolCallId && status === "pending" && runId !== thread.runs[0]?.runId,

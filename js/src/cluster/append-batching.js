@@ -91,9 +91,13 @@ export class AppendBatcher {
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return result;
     };
+
+    // Send a single request if the append is large, if sharing has just failed, or if the client is not busy.
     if (events.length > largeChars || performance.now() < this.#noSharingUntil) return sendAlone();
     const stream = this.#usableStream();
     if (!stream && this.#requests < maxRequests) return this.#trackRequest(sendAlone());
+
+    // Otherwise use the stream, or wait for the next shared request.
     const { signal } = init;
     // The fields of the append's line, without the braces.
     const fields = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
@@ -114,6 +118,7 @@ export class AppendBatcher {
     if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
     const now = performance.now();
     if (now > this.#recentAppends.since + 1000) this.#recentAppends = { count: 0, since: now };
+    // A stream has failed, and the pause after it is not over.
     if (now < this.#recentAppends.since) return undefined;
     this.#recentAppends.count++;
     if (this.#recentAppends.count < busyAppends || !this.#nodes.canUpload) return undefined;

@@ -30,6 +30,7 @@ export async function* otherBranches(nodes, thread, branch) {
       threadPath(thread.threadId, `?messages=false&consistency=linearizable&limit=1000${before}`),
     );
     for (const { runId, skipped, wait } of runs) {
+      // A run of a known branch gives nothing new. A skipped or queued run has no branch.
       if (seen.has(runId) || skipped || wait?.for === "thread") continue;
       const other = await readBranch(nodes, thread, { runId }).catch(fallback(undefined, "run_deleted"));
       if (!other) continue;
@@ -102,6 +103,8 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
       runId: runIds[i],
       page: from ? { turns: 1, from } : undefined,
     });
+    // If the run has only kept messages, it is a candidate, and a newer run may be a better one. Otherwise look at
+    // older runs.
     if (nextCursor !== from) {
       low = i + 1; // the run has ended before that cursor
     } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {

@@ -62,6 +62,7 @@ class ConversationCache {
    */
   of(threadId) {
     const chars = this.#threads.get(threadId)?.chars ?? 0;
+    // A cache that has grown too large begins anew.
     if (chars > maxThreadChars) {
       this.#threads.delete(threadId);
       this.#chars -= chars;
@@ -69,6 +70,7 @@ class ConversationCache {
     const threadCache =
       this.#threads.get(threadId) ??
       new ThreadCache(this.#nodes, threadId, this.#mark, (more) => {
+        // A reader can still use an evicted cache. Its growth no longer counts.
         if (this.#threads.get(threadId) === threadCache) this.#chars += more;
       });
     // The thread leaves the map during the eviction, and returns as its newest entry.
@@ -224,6 +226,8 @@ class ThreadCache {
     const knownQuery = scope ? `&known=${cached?.known ?? ""}` : "";
     const query = `&attachmentMark=${this.#mark}${knownQuery}`;
     const { known, messagesKept, runIdsKept, ...response } = await this.#nodes.json(path + query, init);
+    // The node has left out the unchanged start of each list. Restore it from the cache, and cache the whole lists. An
+    // older node returns no `known`.
     if (scope && known !== undefined) {
       response.messages = [...(cached?.messages.slice(0, messagesKept) ?? []), ...response.messages];
       if (response.runIds) response.runIds = [...(cached?.runIds?.slice(0, runIdsKept) ?? []), ...response.runIds];
@@ -274,6 +278,7 @@ class ThreadCache {
     const complete = (/** @type {string} */ text) =>
       text.split(this.#markPattern).reduce((before, piece, i) => before + (i % 2 === 1 ? attachmentOf(piece) : piece));
     const fill = () => mapStrings(value, (text) => (text.includes(this.#mark) ? complete(text) : text));
+    // The first pass also collects the missing digests. If there are any, load them and fill again.
     const filled = fill();
     if (missing.size === 0) return filled;
     return (await this.#load([...missing], init)) ? fill() : undefined;
@@ -304,6 +309,7 @@ class ThreadCache {
     for (;;) {
       names = names.filter((name) => !this.#attachments.has(name));
       if (names.length === 0) return true;
+      // If another reader is loading the first attachment, wait for it, and then check again what is missing.
       const otherRequest = this.#loading.get(names[0]);
       if (otherRequest) {
         const wait = settlesWithin(otherRequest, maxSharedLoadMs);

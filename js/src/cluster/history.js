@@ -77,6 +77,7 @@ export async function readThread(nodes, threadId, init) {
     conversationCacheOf(nodes)
       .of(threadId)
       .read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
+  // Usually the newest run is the one that is wanted. If it is queued or skipped, page back to one that has started.
   const thread = await read("limit=1");
   let page = thread;
   for (;;) {
@@ -172,6 +173,10 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
   const init = { signal, patienceMs: Infinity };
   const thread = await readThread(nodes, threadId, init);
   const run = { runId, resume: decisionsIn(input) };
+
+  // Get the branch up to the run's first event, which has the user message. If the agent has read a summarized
+  // conversation, `heldRun.view` has the options of that read, and they apply here, too. Otherwise an adapter can reuse
+  // the cached branch.
   const initial = forAdapter && !heldRun.view && initialBranches.get(heldRun);
   const branch = initial
     ? { ...deepCopy(initial), interrupts: interruptsOf(thread, initial.runIds.slice(0, -1)) }
@@ -185,6 +190,8 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
       (entry) => visible.has(entry) || entry.byRunId === runId || resolutionOf(entry, run),
     );
   }
+
+  // Complete the interrupts: with the deprecated field `cutOff`, and with the tool calls that this run decides on.
   const branchInterrupts = forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init);
   const interrupts = await withInterruptCalls(nodes, branchInterrupts, run, init);
   if (tail > 0) return { messages, interrupts };
@@ -241,6 +248,7 @@ export async function readMessages(nodes, heldRun, claimed) {
   if (!runIds) return messages;
   // The agent may modify the messages that it gets.
   initialBranches.set(heldRun, { messages: deepCopy(messages), runIds });
+  // For a retry, the branch that was read is that of the failed run, and not its own.
   if (firstRunOf(heldRun) === heldRun.runId) branchRuns.set(heldRun, runIds);
   return messages;
 }

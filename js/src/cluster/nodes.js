@@ -155,6 +155,7 @@ export class Nodes {
     let { isUnknown = false } = init;
     let deadline = Date.now() + patienceMs;
     let hasRenewedCredential = false;
+    // See `shortAttemptMs`. A caller's own `attemptMs` always wins.
     const startsShort = attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path)));
     let shortAttemptsLeft = startsShort ? shortAttempts : 0;
     /**
@@ -165,6 +166,7 @@ export class Nodes {
     let failures = 0;
     for (;;) {
       signal?.throwIfAborted();
+      // Wait for a request slot, and make one attempt.
       if (slots && !slots.take()) deadline = await slots.wait(deadline, signal);
       const at = this.#currentIndex;
       const timeoutMs = attemptMs ?? heldMs + transferTimeoutMs(bodySize, shortAttemptsLeft > 0);
@@ -196,6 +198,7 @@ export class Nodes {
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
           const result = await use(response, attempt);
+          // Record the success. `#classifyProxyResponses` needs it to tell a wrong address from a firewall.
           if (!once) {
             this.#hasReachedRunlog = true;
             this.#successSeries = { since: Date.now() - this.#successSeriesMs, last: Date.now() };
@@ -220,6 +223,7 @@ export class Nodes {
         slots?.release(failure);
       }
 
+      // The attempt has failed. A credential from a function may have expired, so get a new one, but only once.
       if (failure.status === 401 && typeof this.#access === "function" && !hasRenewedCredential) {
         hasRenewedCredential = true;
         this.#forgetCredential(access);
@@ -229,6 +233,8 @@ export class Nodes {
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
       isUnknown ||= hasUnknownOutcome(failure);
+
+      // If a proxy has responded at every address with a lasting status, further retries may be useless.
       if (isProxyResponse && isLasting(failure)) {
         proxyResponses ??= { count: 0, since: Date.now() };
         proxyResponses.count++;
@@ -240,6 +246,7 @@ export class Nodes {
         if (rejection) return resolveRejection(rejection, isUnknown, lookUp);
       }
 
+      // Retry at the next node, after a backoff.
       this.next(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
@@ -265,6 +272,7 @@ export class Nodes {
     const { status = 0, problem, message } = failure;
     if (status === 413 && bytes > smallBodyBytes)
       return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
+    // A firewall blocks this body if runlog has served other requests all the while. See `blockedMs`.
     const hasContent = bytes > "{}".length;
     if (hasContent && !polls && Math.min(ms, this.#successSeriesMs) >= blockedMs) {
       return new RunlogError(
@@ -273,6 +281,7 @@ export class Nodes {
         { problem },
       );
     }
+    // The proxy may only be in a deploy. After that time, the address counts as wrong, unless it has worked before.
     if (ms < wrongAddressMs) return;
     if (!this.#hasReachedRunlog) throw failure;
     warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);

@@ -36,9 +36,11 @@ export function connectThread(nodes, input, signal) {
 export async function connectBranch(nodes, input, signal) {
   const thread = await readThread(nodes, input.threadId, { signal });
   const run = thread.activeRun ?? thread.runs[0];
+  // Without a run that has events, there is no events route to join.
   if (!run?.tail) return connectThread(nodes, input, signal);
   const { threadId } = input;
   const { runId, ended } = run;
+  // After an ended run, the client must get all open interrupts of the branch. The newest page of the branch has them.
   const { interrupts } =
     ended && thread.interrupts.length > 0
       ? await readBranch(nodes, thread, { signal, page: { turns: 1 } })
@@ -95,8 +97,11 @@ function openEventStream(nodes, threadId, path, init) {
 function resetSnapshotFor(clientMessages, messages) {
   const sent = messages.filter(({ role }) => role !== "activity");
   if (messages.length === 0 || clientMessages.every(({ id }, i) => id === sent[i]?.id)) return [];
+  // If the branch has activities, this metadata makes the client drop its own activities, too.
   const metadata =
     sent.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
+  // The snapshot has one placeholder with the role "reasoning", so that the client drops its own reasoning. The real
+  // snapshot then replaces the placeholder, which has the id of its first message.
   return [{ type: "MESSAGES_SNAPSHOT", messages: [{ id: messages[0].id, role: "reasoning", content: "" }], metadata }];
 }
 
@@ -109,6 +114,7 @@ function resetSnapshotFor(clientMessages, messages) {
  */
 function withPendingInterrupts(event, ids, interrupts) {
   const finished = { type: "RUN_FINISHED", ...ids };
+  // If the run's interrupts are no longer open, the client must not see them.
   if (interrupts.length === 0) return [event.outcome?.type === "interrupt" ? finished : event];
   if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR")
     return [{ ...finished, outcome: { type: "interrupt", interrupts } }];

@@ -23,12 +23,14 @@ const isResult = (/** @type {Json} */ { role, toolCallId, content }) =>
  * @returns {import("./posted-messages-plan.js").List}
  */
 export function listOf({ messages, resume }, shownRunId) {
+  // A frontend may not write instructions. Empty replies are dropped, too. But one at the very end stays, so the user
+  // message before it does not count as being sent now.
   const list = messages
     .filter(({ role }) => role !== "system" && role !== "developer")
     .filter((message, i, { length }) => i === length - 1 || !isEmptyReply(message));
-  const start = list.findLastIndex((message) => !isUser(message)) + 1;
-  const earlier = list.slice(0, start);
-  const sending = list.slice(start);
+  const sendingStart = list.findLastIndex((message) => !isUser(message)) + 1;
+  const earlier = list.slice(0, sendingStart);
+  const sending = list.slice(sendingStart);
   return {
     sending,
     earlier,
@@ -37,12 +39,13 @@ export function listOf({ messages, resume }, shownRunId) {
     compare: ({ content }) => (JSON.stringify(content) === JSON.stringify(sending.at(-1)?.content) ? "same" : "edited"),
     endIn: (logged) => endIn(logged, lastTurnOf(earlier)),
     resultsFor: ({ logged }) => resultsFor(logged, earlier),
-    oldChat: start > 0 ? () => oldChatOf(earlier) : undefined,
+    oldChat: sendingStart > 0 ? () => oldChatOf(earlier) : undefined,
   };
 }
 
 /**
- * Returns the index after a posted turn, if the log has it in the same version.
+ * Returns the index in `logged` after a posted turn, or undefined if the log lacks that turn or has another reply in
+ * it. Two replies count as the same if they share the id of a message.
  * @param {Json[]} logged
  * @param {Json[]} posted
  */
@@ -80,25 +83,31 @@ function resultsFor(logged, posted) {
  * @param {Json[]} posted
  */
 function resultOf(callId, logged, posted) {
+  // `asSent` removes the suffix with which the log makes a reused id unique.
   const isSameCallId = (/** @type {string} */ id) => asSent(id) === asSent(callId);
   const resultsIn = (/** @type {Json[]} */ messages) =>
     messages.filter((message) => isSameCallId(String(message.toolCallId)) && isResult(message));
+
+  // Find the turn of the call in both lists. If the posted list lacks its user message, another tab has sent that turn.
   const userMessage = logged.findLast(isUser);
-  const start = logged.findLastIndex(isUser) + 1;
-  const from = posted.findIndex(({ id }) => id === userMessage?.id) + 1;
-  if (userMessage && from === 0 && posted.some(isUser)) return undefined; // the turn of another tab
+  const loggedStart = logged.findLastIndex(isUser) + 1;
+  const postedStart = posted.findIndex(({ id }) => id === userMessage?.id) + 1;
+  if (userMessage && postedStart === 0 && posted.some(isUser)) return undefined;
+
   const callsIn = (/** @type {Json[]} */ messages) =>
     messages
       .flatMap(({ toolCalls }) => toolCalls ?? [])
       .map(({ id }) => id)
       .filter(isSameCallId);
   // A late result can follow later turns, up to the first of them that uses the id again.
-  const next = posted.findIndex((message, i) => i >= from && isUser(message));
-  const end = posted.findIndex((message, i) => next >= 0 && i > next && callsIn([message]).length > 0);
-  const results = resultsIn(posted.slice(from, end < 0 ? undefined : end));
+  const nextTurnAt = posted.findIndex((message, i) => i >= postedStart && isUser(message));
+  const reuseAt = posted.findIndex((message, i) => nextTurnAt >= 0 && i > nextTurnAt && callsIn([message]).length > 0);
+  const results = resultsIn(posted.slice(postedStart, reuseAt < 0 ? undefined : reuseAt));
+
+  // A result with the log's unique id is certainly the right one. Otherwise the order decides.
   const hasUniqueId = callId !== asSent(callId);
   const exactMatch = results.find(({ toolCallId }) => hasUniqueId && toolCallId === callId);
-  const position = callsIn(logged.slice(start)).indexOf(callId);
+  const position = callsIn(logged.slice(loggedStart)).indexOf(callId);
   return exactMatch ?? results[position];
 }
 
@@ -114,6 +123,9 @@ function oldChatOf(posted) {
   );
   /** @type {Json[]} */
   const messages = [...texts].map((text) => JSON.parse(text));
+
+  // Pair each result with the newest open call of its id. `open` maps ids to calls, and `paired` gets both objects of
+  // each pair.
   const open = new Map();
   const paired = new Set();
   for (const message of messages) {
@@ -122,6 +134,8 @@ function oldChatOf(posted) {
     paired.add(message).add(open.get(message.toolCallId));
     open.delete(message.toolCallId);
   }
+
+  // Drop the unpaired results and calls, and then the replies of which nothing is left.
   return messages
     .filter((message) => message.role !== "tool" || paired.has(message))
     .map(({ toolCalls, ...message }) => {

@@ -102,15 +102,20 @@ export function planOf(list, state, rules) {
   // A message can be in both, because a run can take it from the queue between two reads.
   const isStillQueued = (/** @type {Json} */ { id }) =>
     hasMessage(queued, id) && !hasMessage(newest.branch.messages, id);
+
+  // Decide which logged messages stay. A list that sends a queued message again changes only the queue, so all stay.
   const { parent, kept } = list.sending.some(({ id }) => hasMessage(queued, id))
     ? { parent: newest, kept: newest.logged }
     : cutOf(list, state, rules);
   const before = kept.filter((message) => !isStillQueued(message));
   const added = list.sending.filter((message) => !isStillQueued(message) && !hasMessage(before, message.id));
+
+  // A tool result is sent only if the reply with its call (`caller`) stays, and if that call is the frontend's.
   const results = list
     .resultsFor(parent)
     .filter(({ caller, result }) => before.includes(caller) && maySendResult(result, parent, state, rules))
     .map(({ result }) => result);
+
   const isDismissed = (/** @type {Json} */ entry) =>
     rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === entry.interruptId);
   return {
@@ -133,21 +138,27 @@ export function planOf(list, state, rules) {
  */
 function planQueue(list, state) {
   const { queued = [] } = state.thread;
+  // The list concerns the queue in two cases: its last message is queued already, or the user has removed a queued
+  // message.
   const lastId = list.sending.at(-1)?.id;
   const queuedMessage = queuedIn(state.thread).find(({ id }) => id === lastId);
   const change = queuedMessage && list.compare(queuedMessage);
   const editedId = queuedMessage?.id ?? firstRemovedMessageId(list, state);
   const at = queued.findIndex(({ messages }) => hasMessage(messages, editedId));
   if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
+  // An unchanged message is a retry. A resent message needs another id for its reply, so only its own run is replaced.
   if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
   if (change === "resent") return { unqueued: [queued[at]] };
   return { unqueued: queued.slice(at).filter(({ messages }) => messages.length > 0) };
 }
 
 /**
- * Returns the id of the oldest user message that a frontend has sent and then removed from its list. It applies only if
- * the frontend's last run is queued. It follows the chain of `followsKey` back from that run, because other queued
- * messages that the list lacks come from other tabs.
+ * Returns the id of the oldest user message that a frontend has sent and then removed from its list. It returns
+ * undefined unless the frontend's last run is queued.
+ *
+ * A queued message that the list lacks can also come from another tab. So this begins at the message of the frontend's
+ * last run, and goes back through the messages that the same tab has sent before it (`followsKey`), as long as the list
+ * lacks them.
  * @param {List} list
  * @param {ThreadState} known
  * @returns {string | undefined}
@@ -155,15 +166,15 @@ function planQueue(list, state) {
 function firstRemovedMessageId({ earlier, sending, shownRunId }, { thread, newest }) {
   const messages = [...newest.branch.messages, ...queuedIn(thread)];
   const posted = [...earlier, ...sending];
-  let first;
-  let sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
+  let oldestRemovedId;
+  let soughtId = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
   for (const { id, metadata } of messages.reverse()) {
-    if (sought !== undefined && id === sought && !hasMessage(posted, id)) {
-      first = id;
-      sought = metadata?.[followsKey];
+    if (soughtId !== undefined && id === soughtId && !hasMessage(posted, id)) {
+      oldestRemovedId = id;
+      soughtId = metadata?.[followsKey];
     }
   }
-  return first;
+  return oldestRemovedId;
 }
 
 /**
@@ -177,6 +188,8 @@ function cutOf(list, state, rules) {
   const { newest, edited = newest.logged, isDeleted } = state;
   const returnPoint = list.sending.length > 0 ? returnPointOf(list, state, rules) : undefined;
   const { parent = newest, end } = returnPoint ?? {};
+  // Usually the whole conversation stays. If the user has gone back, it stays up to that turn. An empty thread imports
+  // the earlier messages of the list instead, unless it is empty because it was deleted.
   let messages = edited;
   if (end !== undefined) messages = parent.logged.slice(0, end);
   else if (newest.logged.length === 0 && !isDeleted) messages = list.oldChat?.() ?? edited;
@@ -217,11 +230,14 @@ function returnPointOf(list, state, { removesTurns }) {
 
   // With "ifShown", the list removes only turns that this frontend has loaded.
   const shown = state.shown ?? (hasMessage(newest.logged, firstRemovedMessageId(list, state)) ? newest : undefined);
+  // If the log has a message that is being sent, `editIndexIn` finds the position by its id, and no guess is needed.
   const isLocatedById = hasMessage(newest.logged, sending.at(-1)?.id) || editIndexIn(newest.logged, list) !== undefined;
   if (!shown?.logged.some(isUser) || isLocatedById || hasMissedReply(list, shown, state)) return undefined;
   const lastUserMessage = earlier.findLast(isUser);
   // Without an earlier user message, the user has gone back to the start.
   if (!lastUserMessage) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
+  // The user's last turn is on the loaded branch, or else on the one that the search has found. If that turn ends the
+  // loaded or the newest branch, the list only continues it.
   const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
   const end = turnIn(parent.logged, lastUserMessage)?.end;
   const continues = end === parent.logged.length && (parent === shown || parent === newest);
@@ -237,6 +253,8 @@ function returnPointOf(list, state, { removesTurns }) {
  */
 function hasMissedReply({ sending }, shown, { thread, newest }) {
   const [userMessage, ...reply] = lastTurnOf(shown.logged);
+  // Without a reply between them, two user messages are adjacent, and both are in `sending`. So the last reply is
+  // absent from the list only if the user message before it is among them.
   const resendsUserMessage = hasMessage(sending.slice(0, -1), userMessage.id);
   const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === sending.at(-2)?.id;
   if (!resendsUserMessage && !followsNewestUserMessage) return false;
@@ -267,9 +285,14 @@ export function turnIn(messages, userMessage) {
  * @param {Rules} rules
  */
 function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
+  // With the rule "open", any call of an ended run qualifies.
   if (resultsForCalls === "open") return parent !== newest || thread.runs[0].ended;
+
+  // The call must be in the tool history, and no result for it may wait in the queue.
   const call = calls.find((logged) => logged.toolCallId === toolCallId);
   if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
+
+  // A call with an interrupt needs a decision, and not a result.
   const interruptsOfRun = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
   const callIdsOfRun = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
   // A later run can raise an interrupt about the call, too.
@@ -278,6 +301,8 @@ function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, {
     ({ interrupt }) => interrupt?.toolCallId && findCall(callIdsOfRun, interrupt.toolCallId) === toolCallId,
   );
   if (hasInterrupt) return false;
+
+  // "pending" means that the run has ended and left the call to the frontend.
   if (call.status === "pending") return true;
   // A run that ends with interrupts does not mark its other calls as pending, so they count, too. The exception is an
   // approval of TanStack AI, which holds its own tools back until the decision.
@@ -298,6 +323,8 @@ function runWithResult({ sending, earlier, resume, shownRunId }, { thread, newes
   const sendsOnlyResult = sending.length === 0 && !resume?.length && toolCallId;
   const hasMissedRun = shownRunId && run && run.runId !== shownRunId;
   if (!sendsOnlyResult || !hasMissedRun) return undefined;
+  // The newest turn must be the one of the list, and have that result. `asSent` removes the suffix with which the log
+  // makes a reused call id unique.
   const turn = lastTurnOf(newest.logged);
   const isLogged =
     hasMessage(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));

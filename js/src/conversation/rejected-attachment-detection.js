@@ -153,6 +153,8 @@ export class AttachmentVerdicts {
     const files = this.files.filter(({ at }) => at <= end);
     // A retry of the same turn has sent the attachment again.
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn);
+
+    // For each attachment that was sent, find out whether it has worked, or was in a prompt that failed.
     const callHadFile = matcherOf(all, sent);
     /** @type {Suspect[]} */
     const failed = [];
@@ -173,6 +175,9 @@ export class AttachmentVerdicts {
         Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
       }
     }
+
+    // Bring back the left-out attachments that this run has cleared. Then count the failure against the most likely
+    // causes.
     const suspects = this.#suspects(failed);
     const leftOut = files.filter((file) => !sent.includes(file));
     this.#restoreFiles(calls, leftOut, suspects);
@@ -190,9 +195,13 @@ export class AttachmentVerdicts {
   #suspects(failed) {
     /** @type {Array<(suspect: Suspect) => unknown>} */
     const signs = [
+      // The error quotes the attachment's link.
       ({ file, call }) => isQuoted(file, call),
+      // The attachment is a link, and the error is about a download.
       ({ file, call }) => linkOf(file) && /download|fetch|expired|not (exist|found)/i.test(call.text),
+      // No whole run of this model has worked with it.
       ({ file }) => !file.isAccepted,
+      // No model at all has replied to a prompt with it.
       ({ file }) => !file.isReadable,
       ({ file, call }) => this.#isAtNamedIndex(file, call),
     ];
@@ -222,6 +231,8 @@ export class AttachmentVerdicts {
    */
   #blame(file, call, turn, hasWorked) {
     const { blames, reason } = call;
+    // The surer it is that the attachment is the cause, the fewer failures it is allowed. An error is "unrelated" if
+    // prompts without attachments have got it, too.
     const isUnrelated = this.#unrelatedReasons.includes(reason);
     const isSure = !isUnrelated && (blames === "attachment" || (blames === "size" && !hasWorked));
     const isUnlikely = !isSure && (isUnrelated || blames === "setting" || file.isAccepted);
@@ -243,6 +254,7 @@ export class AttachmentVerdicts {
   #restoreFiles(calls, leftOut, suspects) {
     const hasReplied = calls.some(({ isAnswered }) => isAnswered);
     const reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
+    // No attachment is to blame for the errors of this run. Store them as unrelated, unless the model has also replied.
     if (calls.length > 0 && suspects.length === 0) this.#unrelatedReasons = hasReplied ? [] : reasons;
     for (const file of leftOut) {
       const { rejection } = file;
@@ -255,9 +267,9 @@ export class AttachmentVerdicts {
         if (rejection.replies === repliesBeforeLastTry && !rejection.isFinal) {
           Object.assign(file, { rejection: undefined, isLastTry: true });
         }
-        // The error persists without this file. Either no attachment is the cause (rule 3), or the rejection is less
-        // certain.
       } else if (rejection.replies === 0) {
+        // The error persists without this file, and no run has worked since the file was left out. Either no attachment
+        // is the cause (rule 3), or the rejection is less certain.
         if (this.#unrelatedReasons.length > 0 && suspects.length === 0) {
           Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
         } else if (suspects.every((other) => other.file.isAnswered && !isQuoted(other.file, other.call))) {

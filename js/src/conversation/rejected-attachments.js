@@ -174,7 +174,8 @@ async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
     const calls = allCalls.filter(({ models }) => !model || models.length === 0 || models.includes(model));
     const allReplied = calls.every(({ isAnswered }) => isAnswered);
     let end = lastReplyIndexes.get(runId) ?? -1;
-    // An attachment can have come from the inbox after the last reply. So find the run's very last message.
+    // `end` is the index of the run's last message. Its last reply is not enough if the run has failed: an attachment
+    // can have come from the inbox after that reply. `earlier.once` caches the read.
     if (end < 0 || !allReplied) {
       const lastId = await earlier.once(
         `last ${runId}`,
@@ -219,9 +220,14 @@ async function readCalls(earlier, runId) {
     if (modelStep.test(record.step)) calls.push(callOf(record));
     else if (cause) others.push({ ...callOf({ error: "", cause }), isOther: true });
   }
-  // A model that has replied keeps its attachments, unless another one has failed the run with them.
+
+  // A call counts for the called model (`models[0]`), and for the models whose history it got. Remove those of the
+  // latter that have replied in this run, so that they keep their attachments. If the run has failed, none is removed.
   const repliedModels = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
   for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !repliedModels.includes(model));
+
+  // If no model step has failed, the agent's own code may have called a model. Its errors count only if they clearly
+  // blame an attachment.
   if (calls.every(({ isAnswered }) => isAnswered))
     calls.push(...others.filter(({ status, blames }) => rejectionStatuses.includes(status) && blames === "attachment"));
   return calls.filter(({ isAnswered, blames }) => isAnswered || blames);

@@ -60,6 +60,7 @@ export async function conversationOf(steps) {
  */
 async function readCalls(steps) {
   const messages = await conversationOf(steps);
+  // The calls whose tool has begun in an earlier run that did not finish.
   const begun = steps.earlier.callIds;
   const resultIsDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
   const callsByReply = messages
@@ -69,6 +70,8 @@ async function readCalls(steps) {
   // A call is open if its tool has begun, if it has no result, or if its result is a denial.
   const open = callsByReply.flat().filter(({ id }) => begun.has(id) || (resultIsDenial.get(id) ?? true));
   if (open.length === 0) return [];
+
+  // Work out what the interrupts and this run's decisions say about each open call.
   const { interrupts, resume } = await steps.history();
   const decisions = objectsIn(resume);
   const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
@@ -177,6 +180,7 @@ function stateOf(status, decision) {
  */
 export async function storeDenials(steps, scope) {
   const calls = await earlierCallsOf(steps);
+  // Reports whether an earlier host of this run has begun the step with this name.
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
   const denied = calls.filter(
     ({ interruptState, hasBegun }) => (interruptState === "denied" || interruptState === "cancelled") && !hasBegun,
@@ -184,6 +188,7 @@ export async function storeDenials(steps, scope) {
   for (const call of denied) {
     // An older version has passed this point without storing a denial. The replay must do the same.
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
+    // The step is always made, but it adds no result if the call has a denial already, or if its tool has begun.
     const events =
       call.hasDenial || steps.toolPlaces.has(call.id)
         ? []

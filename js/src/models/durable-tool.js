@@ -74,11 +74,11 @@ export async function expectCalls(scope, made) {
   const calls = callsOf(scope);
   const reply = { at: 0, calls: made };
   const newCalls = made.map((call) => ({ ...call, reply }));
-  const isAhead = (/** @type {ExpectedCall} */ other) =>
+  const needsHeadStart = (/** @type {ExpectedCall} */ other) =>
     durableNames.has(other.name) &&
     performance.now() < other.reply.at + headStartMs &&
     newCalls.some(({ name, args }) => name === other.name && canonicalJson(args) === canonicalJson(other.args));
-  while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
+  while (calls.expected.some(needsHeadStart) && !scope.isStopped) await pause(5);
   reply.at = performance.now();
   calls.expected.unshift(...newCalls);
 }
@@ -114,6 +114,8 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     // Outside all runs, the function just runs, with a stand-in for the step.
     if (!caller)
       return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markSymbol]: null });
+
+    // Match the invocation to a tool call, in the order that the top of this file gives.
     const runner = caller.scope.forUsers();
     const id = context.map(idIn).find((found) => typeof found === "string");
     const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonicalJson(args))).slice(0, 8)}` };
@@ -126,6 +128,8 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     choice ??= matchCallOfThisRun(caller, use);
     choice ??= await matchEarlierByArguments(caller, use);
     choice ??= { step: use.ownStep };
+
+    // Run the function as a standalone step, or as the tool of the matched call.
     if ("step" in choice) return runner.step(choice.step, work, options).catch(asToolResult);
     // A denied call gets here only if its tool has begun in an earlier run. It must not run a second time.
     const settings = choice.isRefused ? { ...options, repeat: false } : options;
@@ -173,10 +177,14 @@ function matchCallOfThisRun({ steps, scope }, { name, args, id, ownStep }) {
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
   // The run knows the id, but this scope does not expect it: the call is of another scope, or was matched before.
   const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id);
+  // A request has given that call its result already, so this invocation cannot be stored as its result.
   if (isElsewhere && pairingOf(steps).hasResultFromRequest(id) && !isRecorded(scope, `tool:${id}`))
     return { step: ownStep };
+  // Otherwise trust the id, and add a candidate for it, unless this scope has run that call or is inside a tool.
   if (isElsewhere && !calls.begun.has(id) && !isInTool(scope))
     withId.push({ id, name, args, isSilent: false, reply: { at: 0, calls: [] } });
+
+  // A unique id decides. Otherwise the calls of this tool with the most similar arguments are the candidates.
   const candidates = named.filter((call) => withId.length === 0 || withId.includes(call));
   const best = withId.length === 1 ? withId : closestCalls(args, candidates);
   if (best.length === 0) return undefined;
@@ -185,6 +193,7 @@ function matchCallOfThisRun({ steps, scope }, { name, args, id, ownStep }) {
     best.find((candidate) => isRecorded(scope, stepNameOf(candidate))) ??
     best.find(({ mayHaveRun }) => !mayHaveRun) ??
     best[0];
+  // This run has raised an interrupt about the call, so only a later run can have its approval.
   if (steps.asksAbout(call.sentId || call.id)) throw notApprovedError(call.id, "pending");
 
   // An ambiguous match becomes a standalone step, so that no call gets a wrong result. If an earlier host has decided
@@ -258,6 +267,7 @@ async function matchEarlierById(caller, sentId, { ownStep }) {
       `This run has called the tool of ${call.id} already. To try again, use the option retry.`,
     );
   if (call) return assignEarlierCall(caller, call, ownStep);
+  // No open call has this id. But if an interrupt about it still lacks its approval, the tool must not run.
   const state = !isInTool(caller.scope) && (await undecidedInterruptAbout(caller.steps, id));
   if (state) throw notApprovedError(id, state);
 }
@@ -296,9 +306,11 @@ async function matchEarlierByArguments(caller, { name, args: given, ownStep }) {
  * @param {boolean} [isTied] whether a call with other arguments fits equally well
  */
 function assignEarlierCall({ steps, scope }, { id, hasBegun, payloads, interruptState = "approved" }, ownStep, isTied) {
+  // A call is new if neither an earlier run nor this one has begun its tool.
   const isNew = !hasBegun && !steps.toolPlaces.has(id);
   if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
   if (!hasBegun && interruptState !== "approved") throw notApprovedError(id, interruptState);
+  // An ambiguous invocation becomes a standalone step, so that no call gets a wrong result.
   if (isNew && isTied) return undefined;
   if (isNew && !payloads.every(approves))
     warnOnce(

@@ -141,11 +141,15 @@ export class ModelCall {
     const scope = this.#scope;
     const { format, body, streams } = this.#request;
     const { attempts, delayMs } = this.#settings;
+
+    // The request has results for some tool calls, so no durable tool must be matched to those calls any more.
     const results = resultsIn(format.inputsOf(body));
     closeCalls(
       scope,
       results.map(({ id }) => id),
     );
+
+    // Compute the digests that identify the request, while the scope loads its step records.
     const [digests, position, setup] = await Promise.all([
       digestsOf(this.#request),
       resultsDigestOf(results),
@@ -160,13 +164,16 @@ export class ModelCall {
       when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient,
     };
     await this.#storeResults(results);
-    // Choosing the name can take time. The run must stay open until the step has begun.
+
+    // Choose the name of the step, and run it. Choosing can take time, and the run must stay open until the step has
+    // begun.
     const stopKeepingRun = scope.keepRun();
     return namesIn(scope).start(digests, (name) => {
       this.#stepName = name;
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
       stopKeepingRun();
       return new Promise((resolve, reject) => {
+        // A job of a queue can outlive its run. Its request must then fail, or it would wait for ever.
         const onAbandoned = () => {
           if (this.#isJob) reject(new Error("runlog: the step or the agent around this request has ended"));
         };
@@ -274,11 +281,15 @@ export class ModelCall {
     if (this.#stream && !reply.frames) throw new Error("the reply is no stream, unlike that of an earlier attempt");
     const body = bodyOf(request, reply);
     const calls = callsIn(request, reply);
+
+    // OpenAI can reply in the background. There is nothing to emit yet: a later poll brings the reply.
     if (isUnfinished(request, reply.body)) {
       const background = { id: body.id, model, isSilent: this.#isSilent };
       backgroundsOf(steps).set(body.id, background);
       return { ...reply, background };
     }
+
+    // The texts have been streamed already. Emit the rest of the reply, unless it is silent.
     if (!liveEvents) return reply;
     const extras = emitExtras(
       { steps, attempt, liveEvents },
@@ -369,6 +380,8 @@ export class ModelCall {
         bodyOf(this.#request, reply),
         reply.signedWith ?? this.#setupDigest,
       );
+    // An earlier host has got this reply with another system prompt or other tools, so later requests must drop its
+    // thinking.
     if (reply.signedWith !== this.#setupDigest) expectStale(this.#steps, bodyOf(this.#request, reply));
     if ("events" in body) return this.#writeStream(body.events, reply.headers);
     this.#respond(new Response(body.json, { headers: { ...reply.headers, "content-type": "application/json" } }));
@@ -397,6 +410,8 @@ export class ModelCall {
         return this.#respond(await runEndedResponse(this.#scope));
       throw error;
     }
+    // The library gets the failure in the form in which it happened: as an abort, as an error inside the stream, or as
+    // an error response.
     const cause = /** @type {Cause} */ (error.cause);
     const failure =
       cause.name === "ModelError"

@@ -164,6 +164,7 @@ class StepNames {
     for (const [index, { begin, step, retried }] of scope.past.records.entries()) {
       // A step has a start record, with its full name in `begin`, and an outcome record, with that name in `step`.
       const numbered = step ?? begin;
+      // Skip the steps of other scopes, and those nested in a step of this one.
       if (!numbered?.startsWith(scope.prefix) || numbered.includes("/", scope.prefix.length)) continue;
       steps.add(numbered);
       if (!isModelCall(numbered)) continue;

@@ -68,6 +68,12 @@ const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isB
  */
 const resultKey = (call) => `result ${call?.reply} ${call?.id}`;
 
+/**
+ * Reports whether a call is from a silent reply, and so is not in the conversation.
+ * @param {PairableCall} call
+ */
+const isSilentCall = (call) => call.reply === undefined;
+
 /** Tracks the tool calls of one run, and pairs results with them. */
 class ResultPairing {
   #steps;
@@ -97,7 +103,7 @@ class ResultPairing {
     for (const call of this.#callsIn(request, reply, isReplayed)) {
       const known = this.#add(call);
       Object.assign(known, { askedAt, isDelivered: true });
-      if (call.reply === undefined) continue;
+      if (isSilentCall(call)) continue;
       this.callsWithoutResult.add(call.id);
       // A new call can reuse the id of a finished one. Forget which scope ran the tool of that one.
       if (known === call) this.#steps.toolPlaces.delete(call.id);
@@ -109,6 +115,7 @@ class ResultPairing {
    * @param {string} id
    */
   hasResultFromRequest(id) {
+    // `toolPlaces` has the calls whose durable tool has begun. Their results come from its step.
     return !this.#steps.toolPlaces.has(id) && this.#newest(id)?.hasResult === true;
   }
 
@@ -121,6 +128,8 @@ class ResultPairing {
   async storeResults(scope, results, sender) {
     if (!this.#hasAddedSkipped && !scope.isReplaying) this.#addSkipped();
     await this.#addEarlier();
+    // A request repeats the whole conversation. Only the results of its newest turn matter, and those of unpaired
+    // calls.
     const openIds = new Set([...this.#calls.values()].filter(({ isPaired }) => !isPaired).map(({ sentId }) => sentId));
     const paired = [];
     for (const sent of results.filter(({ id, isNewest }) => isNewest || openIds.has(id))) {
@@ -167,7 +176,7 @@ class ResultPairing {
    * @param {string} id
    */
   #newest(id) {
-    return [...this.#calls.values()].findLast((call) => call.id === id && call.reply !== undefined);
+    return [...this.#calls.values()].findLast((call) => call.id === id && !isSilentCall(call));
   }
 
   /** Adds the calls from the steps that this host has skipped. Only after the replay is it clear which these are. */
@@ -176,10 +185,10 @@ class ResultPairing {
     const calls = earlierReplies(this.#steps)
       .filter(({ background }) => !background || background.hasEnded)
       .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));
-    const newest = new Map(calls.filter(({ reply }) => reply !== undefined).map((call) => [call.id, call]));
+    const newest = new Map(calls.filter((call) => !isSilentCall(call)).map((call) => [call.id, call]));
     for (const call of calls) {
       // If a newer call has the same id, this call must have got its result: only then can an id be reused.
-      const hasResult = call.hasResult || (call.reply !== undefined && newest.get(call.id) !== call);
+      const hasResult = call.hasResult || (!isSilentCall(call) && newest.get(call.id) !== call);
       this.#add({ ...call, hasResult, isPaired: hasResult });
     }
   }
@@ -215,7 +224,9 @@ class ResultPairing {
     let calls = all.filter((call) => hasId(call) || (call.key === key && !(id && call.sentId)));
     calls = preferring(calls, hasId);
     calls = preferring(calls, (call) => call.key === key);
-    calls = preferring(calls, ({ reply }) => (reply === undefined) === isSilent);
+    // A silent request more likely has the result of a silent call, and any other request that of a visible call.
+    calls = preferring(calls, (call) => isSilentCall(call) === isSilent);
+    // A retry of the request whose reply has made a call cannot have that call's result.
     calls = calls.filter(({ isPaired, askedAt }) => !isPaired && askedAt !== position);
     calls = preferring(calls, ({ isDelivered }) => isDelivered === true);
     return calls.every(({ reply }) => reply === calls[0].reply) ? calls[0] : undefined;
@@ -231,7 +242,9 @@ class ResultPairing {
     const content = contentOf(result);
     if (earlier && (await this.#isFromHistory([id, sentId], content))) return false;
     call.isPaired = true;
-    if (call.reply === undefined || this.#hasOpenInterrupt(call) || this.#hasStep(call)) return false;
+    if (isSilentCall(call) || this.#hasOpenInterrupt(call) || this.#hasStep(call)) return false;
+
+    // Store the result, unless the log has it already.
     const isDenied = earlier?.interruptState === "denied" || earlier?.interruptState === "cancelled";
     let metadata;
     if (isDenied) metadata = { denied: true };
@@ -241,8 +254,10 @@ class ResultPairing {
     const outcome = await this.#steps.storeOnce(resultKey(call), events);
     if (outcome === "too_large")
       warnOnce("the result of a tool is too large for the conversation, so its call has none");
-    const isDeclined = isDenied || durableNames.has(name);
-    if ((outcome === "stored" || outcome === "too_large") && !isDeclined) {
+
+    // Warn about a tool that is not durable. The tool of a denied call has not run at all.
+    const needsNoWarning = isDenied || durableNames.has(name);
+    if ((outcome === "stored" || outcome === "too_large") && !needsNoWarning) {
       warnOnce(
         `the tool ${name} is not durable. Outside a step, it runs again after a crash. Wrap it in durableTool or run.tool`,
       );
@@ -277,7 +292,9 @@ class ResultPairing {
    */
   #hasStep({ id, earlier, hasResult }) {
     const { toolPlaces, executions, past } = this.#steps;
+    // A durable tool has begun for this call: in this run, in an unfinished earlier run, or after an approval.
     if (toolPlaces.has(id) || earlier?.hasBegun || (earlier && executions.has(id))) return true;
+    // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it.
     const isOpen = (/** @type {string} */ step) => `/${step}`.includes(`/tool:${escaped(id)}#`) && !past.recordOf(step);
     return !hasResult && past.records.some(({ begin }) => begin && isOpen(begin));
   }

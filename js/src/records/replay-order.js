@@ -121,6 +121,7 @@ export class ReplayOrder {
     this.#open++;
     const step = this.#replaying ? this.#recorded.get(name) : undefined;
     const dropped = this.replies.call(name);
+    // The call is early if the earlier host had got more results when it made this call.
     const isEarly = step !== undefined && !step.optional && this.#seen < this.#entries[step.at].seen;
     this.earlyCalls.call(name, isEarly);
     if (step) {
@@ -129,6 +130,9 @@ export class ReplayOrder {
       this.#advance();
       return {}; // an earlier host has stored these fields
     }
+
+    // The step is new. If no other step is open, the position of its record implies `seen`. The time of the record
+    // implies `ms`, unless this host has spent a second or more in a scope that it has replayed.
     const ms = Math.round(performance.now() - this.#entered);
     return {
       seen: isAlone ? undefined : this.#seen,
@@ -373,6 +377,7 @@ function entriesOf(records, prefix) {
       const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
       step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 };
       steps.set(name, step);
+      // `records.length` is more than any number of results, so it sorts such a call to the end.
       const seen = onceDropped.has(name) ? records.length : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });

@@ -69,11 +69,13 @@ export class StepRunner {
     const { drainGate, heldRun, journal, outbox } = this.#parts;
     const { clock } = heldRun;
     const key = keyOf();
+    // Continue where earlier hosts have stopped: `past` has their attempts, and the time of a retry that is due.
     let until = past.untilOf(name, clock);
     let attempt = past.attemptsOf(name) + 1;
     let failures = past.failuresOf(name);
     for (;;) {
       if (until !== undefined) await this.#delay(task, until);
+      // Make one attempt. During a drain, the gate can leave it to the next host.
       const end = await drainGate.admit(task, async () => {
         const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
@@ -196,6 +198,7 @@ export class StepRunner {
       timeout?.stop();
       if (!inner.ended) steps.end(inner, "failed");
       this.working--;
+      // If the host has stopped, the call and the attempt stay in their sets, because no record of them will be stored.
       if (call && !heldRun.signal.aborted) this.calls.delete(call.id);
       if (!heldRun.signal.aborted) this.unrecorded.delete(attempt);
       attempt.close();
@@ -227,8 +230,10 @@ export class StepRunner {
   async #fail(state, error) {
     const { task, attempt, inner, timeout } = state;
     const { outbox } = this.#parts;
+    // The scope around the step has stopped. The error is then no failure of the step, and is not stored.
     if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(state);
     if (timeout?.failure) await inner.stepsEnded();
+    // After a timeout, the function may have had its effect. A step that must not be repeated is stored as interrupted.
     if (timeout?.failure && !task.repeat)
       return this.#throw(task, await storeInterruption(outbox, subjectOf(state), attempt, timeoutCode), error);
     if (await mayRetry(state, error)) return this.#retry(state, error);

@@ -182,6 +182,7 @@ export class ModelCalls {
       // The step must also end if middleware has stopped reading the reply.
       this.#recorder = undefined;
       if (!failure) recorder.end(chunks.findLast(isEnd));
+      // The stored value is a list of chunks, so its first chunk carries the mark.
       Object.assign(chunks[0] ?? {}, attempt.mark);
       await (failure ? fail(failure.error) : end(chunks));
     }
@@ -310,6 +311,7 @@ class ReplyRecorder {
       this.#addText(kind, edge, chunk);
     } else if (type === "TOOL_CALL_START") {
       const parentMessageId = chunk.parentMessageId ? this.#uniqueId(chunk.parentMessageId) : this.#parentMessageId;
+      // A repeated start of a known call is ignored.
       if (call) return;
       this.#layout.add({ type: "tool-call", of: parentMessageId });
       this.#calls.set(toolCallId, {
@@ -361,6 +363,7 @@ class ReplyRecorder {
     const { type, subtype, encryptedValue } = chunk;
     const entityId = subtype === "message" ? this.#uniqueId(chunk.entityId) : chunk.entityId;
     this.#otherChunks = this.#otherChunks.filter((other) => other.type !== type || other.entityId !== entityId);
+    // A long signature that the metadata of its tool call has already is not stored again.
     const isInCall =
       encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
     if (!isInCall) this.#otherChunks.push({ ...chunk, entityId });

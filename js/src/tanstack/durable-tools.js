@@ -128,6 +128,8 @@ export class ToolCalls {
     };
     /** @type {Record<string, unknown> | undefined} */
     let metadata;
+
+    // The work of the step. The tool can add metadata to its result.
     const run = async (/** @type {Attempt} */ { step }) => {
       this.worked = true;
       const setResultMetadata = (/** @type {object} */ more) => {
@@ -143,6 +145,7 @@ export class ToolCalls {
       }
     };
     try {
+      // There are three cases: the run has the output already, an `execute:` step, or a `tool:` step.
       const earlierExecution = this.#steps.reuse(toolCallId);
       const { scope } = this.#steps;
       if (earlierExecution) {
@@ -163,6 +166,8 @@ export class ToolCalls {
         );
         return outputOf(stored, context);
       }
+      // The metadata of the result says whether the output was a text or a list of content parts, because the log
+      // stores each output as a string.
       const describe = (/** @type {unknown} */ output) =>
         typeof output === "string"
           ? { ...metadata, tanstack: { toolResultKind: "text" } }

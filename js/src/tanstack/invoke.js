@@ -61,6 +61,8 @@ export async function invoke(run, chat, given) {
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new ChatLoop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
+
+  // Read the history, and restore the values that the tools of earlier runs have put into the context object.
   const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), run.runId));
   scope.restoreEarlier(loop.tools.context);
@@ -73,6 +75,7 @@ export async function invoke(run, chat, given) {
   const decided = interruptedCalls(
     history.interrupts.filter((entry) => entry.byRunId === run.runId || passedOver.includes(entry)),
   );
+  // `chat` names an interrupt after its call. So a new call must not reuse the id of an interrupted or open call.
   const interruptedIds = interruptedCalls(history.interrupts).map(({ idInChat }) => idInChat);
   loop.model.takenIds = new Set([...interruptedIds, ...openCallIds(history.messages)]);
   history.messages = withResults(
@@ -115,6 +118,7 @@ export async function invoke(run, chat, given) {
       loop.tools.edits.set(idInChatOf(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
   }
 
+  // Run `chat`, with each model call and tool call as a step.
   const releaseRun = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
@@ -351,10 +355,12 @@ class ChatLoop {
     if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
     if (type === "TEXT_MESSAGE_CONTENT") this.#text += chunk.delta;
     if (this.model.busy) {
+      // `chat` is reading a reply of the model, so the chunk belongs to the step of that model call.
       if (type === "TOOL_CALL_START") this.tools.idsWithResult.delete(toolCallId); // some models use an id again
       if (type === "TOOL_CALL_RESULT") this.tools.idsWithResult.add(toolCallId);
       this.model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
     } else if (type === "TOOL_CALL_RESULT") {
+      // Store the result, with an approver's edit of the call, unless the step of the tool has stored it.
       const events = [...(this.tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
       if (!this.tools.idsWithResult.has(toolCallId))
         await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));

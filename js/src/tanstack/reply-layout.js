@@ -40,6 +40,7 @@ export class ReplyLayout {
   metadata(tanstack) {
     const blocks = this.#blocks;
     const messageIds = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
+    // The transcript is enough if the texts and calls are in one message, and the blocks come in the usual order.
     const isUsual =
       messageIds.size < 2 &&
       blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
@@ -126,6 +127,7 @@ function segmentsOf(head, blocks, byId) {
       last.toolCalls ??= [];
       last.toolCalls.push(rest.calls.shift());
     } else if (rest.text || byId.get(of)?.encryptedValue) {
+      // The block is reasoning. Reasoning with neither a text nor a signature is left out.
       if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted)) {
         last = empty();
         segments.push(last);

@@ -59,6 +59,7 @@ export function merge(saved, others) {
       const id = hasCall(merged[at]) ? message.toolCallId : asSent(message.toolCallId);
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {
+      // Add an assistant message, unless a saved message that has no match yet is the same.
       const taken = new Set(indexes.values());
       const at = saved.findLastIndex((candidate, i) => !taken.has(i) && isSame(candidate, message, i > lastUserIndex));
       if (at < 0) merged.push(message);
@@ -91,11 +92,13 @@ function isSame(saved, logged, isRecent) {
   // A call without a parent gives its id to its message. Such an id proves nothing, because models repeat call ids.
   const hasSameId = saved.id === logged.id && logged.id !== loggedCall?.id;
 
+  // The saved message is only text. Without the same id, equal texts count only within the last turn.
   if (!savedCall) {
     if (hasSameId) return typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content);
     return isRecent && !loggedCall && saved.content === logged.content;
   }
 
+  // The saved message has tool calls, so compare the first call of each message.
   if (!isRecent && !hasSameId) return false;
   if (loggedCall === undefined || asSent(savedCall.id) !== asSent(loggedCall.id)) return false;
   if (savedCall.function?.name !== loggedCall.function.name) return false;
