@@ -43,6 +43,7 @@ class RunCreator:
     async def ask(self, fields: JsonObject, key: str | None) -> str:
         """Creates a run with the fields that are not None, and returns its id."""
         body = without_none(fields)
+        # Some options need a newer cluster. The error for an old cluster names the options.
         queue_options: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
         if body.get("onBusy") in ("enqueue", "interrupt"):
             queue_options.append(f"onBusy: {body['onBusy']}")
@@ -61,7 +62,9 @@ class RunCreator:
         except RunlogError as error:
             if error.code != "forbidden" or "onBusy" in body:
                 raise
-        return await self._create(body, headers)  # the credential can fix another `onBusy` than this package's default
+        # A credential can prescribe another `onBusy`, and then forbids this package's default. The caller has not
+        # chosen a value, so try again without one.
+        return await self._create(body, headers)
 
     async def retry(self, run_id: str, *, force: bool, from_step: str | None, retry_kept: bool) -> JsonObject:
         """Creates the retry of a run, unless it exists. Returns the response."""

@@ -56,7 +56,8 @@ def _inline_files(input: Any) -> Iterator[_File]:
             if not isinstance(value, str):
                 continue
             prefix = _DATA_URL.match(value)
-            if prefix or source.get("type") == "data" or value is part.get("data"):
+            is_inline = prefix or source.get("type") == "data" or value is part.get("data")
+            if is_inline:
                 name = metadata.get("filename") or part.get("filename")
                 kind = source.get("mimeType") or part.get("mimeType") or part.get("type")
                 base64_length = len(value) - (prefix.end() if prefix else 0)

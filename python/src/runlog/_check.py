@@ -17,7 +17,7 @@ from ._cluster._append_batching import AppendBatcher
 from ._cluster._nodes import logger
 from ._cluster._paginated_lists import read_rows
 from ._errors import RunlogError, describe
-from ._hosting import Host, Hosting
+from ._hosting import Host, Hosting, Outcome
 from ._lease._leases import HeldRun, Leases
 from ._records._same_name_warning import REORDERED
 from ._run import Agent, Run
@@ -80,16 +80,19 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
             if not _has_prefix(run, tenant):
                 continue
             its_name = run.get("agent") or None
-            if its_name != name or not _has_prefix(run, prefix) or len(tasks) == limit:
+            is_selected = its_name == name and _has_prefix(run, prefix)
+            if not is_selected or len(tasks) == limit:
                 left_out[its_name] += 1
                 continue
             await slots.acquire()
             replay = _Replay(host, run, agent)
             replay.slot_freed.add_done_callback(lambda _: slots.release())
             tasks.append(asyncio.create_task(replay.run()))
+        # A check that selects nothing finds no fault, and could be mistaken for a success.
         if left_out and not tasks:
             warning = "check has left out all %d open runs. The oldest has agent=%r. `agent` and `prefix` select runs"
             logger.warning(warning, left_out.total(), next(iter(left_out)))
+        # A skipped run has None instead of a finding.
         findings = [one for one in await asyncio.gather(*tasks) if one]
         diverged = [one.diverged for one in findings if one.diverged]
         reordered = [one.reordered for one in findings if one.reordered]
@@ -120,7 +123,8 @@ class _Replay(AppendBatcher):
         as_next_host = {"holder": "check", "epoch": max(run["epoch"], 1) + 1}
         self._held_run = HeldRun(cast(LeasedRun, run | as_next_host), leases.lease, time.monotonic(), claimed=False)
         self._held_run.is_read_only = True
-        self._agent, self._is_held = agent, (run.get("lease") or {}).get("state") == "held"
+        self._agent = agent
+        self._is_held = (run.get("lease") or {}).get("state") == "held"  # whether a real host has the run now
         self._execution: Execution | None = None
         self.slot_freed: asyncio.Future[None] = self._held_run.loop.create_future()
         """Is done when the replay no longer counts for `_MAX_PARALLEL_REPLAYS`."""
@@ -133,37 +137,46 @@ class _Replay(AppendBatcher):
     async def run(self) -> _Finding | None:
         """Replays the run up to the end of its records. Returns None if the run is skipped."""
         hosting = asyncio.create_task(Hosting(self._host, self._held_run).run(self._call))
-        deadline, pause = time.monotonic() + _AGENT_TIMEOUT, 0.005
         try:
-            while not hosting.done() and not self._is_complete():
-                if not self._execution:
-                    deadline = time.monotonic() + _AGENT_TIMEOUT
-                elif time.monotonic() > deadline:
-                    break
-                await asyncio.wait([hosting], timeout=pause)
-                if self._execution:
-                    pause = min(2 * pause, 0.5)
-                if pause > _SLOT_TIME:
-                    self.slot_freed.cancel()
+            await self._wait_for_end_of_records(hosting)
         finally:
             self.slot_freed.cancel()
             self._held_run.stop(_check_over_error())
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([hosting])
         outcome = hosting.result()
+        # `fenced` is how the check itself stops a replay, so it is no error of the agent.
         error = None if outcome.status == "fenced" else outcome.error
         if not (execution := self._execution):
+            # The agent never began. A run that was deleted since it was listed is skipped.
             if error and getattr(error, "code", None) not in ("run_not_found", "run_deleted"):
                 raise error
             return None
         diverged = self._divergence(execution, error)
+        # There was nothing to compare if the run has no steps, or if the agent has not replayed its graph's records.
         if not diverged and (execution.owes_graph or not _has_steps(execution)):
             return None
         return _Finding(diverged, self._reordering(execution))
 
+    async def _wait_for_end_of_records(self, hosting: asyncio.Task[Outcome]) -> None:
+        """Polls until the agent has repeated all records, has ended, or has used up `_AGENT_TIMEOUT`."""
+        deadline = time.monotonic() + _AGENT_TIMEOUT
+        pause = 0.005
+        while not hosting.done() and not self._is_complete():
+            if not self._execution:  # the host still reads the records, which does not count as the agent's time
+                deadline = time.monotonic() + _AGENT_TIMEOUT
+            elif time.monotonic() > deadline:
+                break
+            await asyncio.wait([hosting], timeout=pause)
+            if self._execution:
+                pause = min(2 * pause, 0.5)
+            if pause > _SLOT_TIME:
+                self.slot_freed.cancel()  # a cancelled future is done, too
+
     async def _call(self, run: Run) -> object:
+        """Calls the agent, unless the run has no steps to compare."""
         self._execution = run._execution
-        self._execution.fatal.is_hurried = True
+        self._execution.fatal.is_hurried = True  # wait only briefly for a recorded call that is missing
         if not _has_steps(self._execution):
             self._held_run.stop(_check_over_error())
             return None
@@ -171,8 +184,11 @@ class _Replay(AppendBatcher):
 
     def _is_complete(self) -> bool:
         """Returns whether the agent has reached the end of the records."""
+        # The agent is `behind` while it has not repeated all recorded steps.
         if not (execution := self._execution) or execution.scopes.agent.behind:
             return False
+        # The records of a LangGraph graph are replayed apart from the steps. The agent must have reached their end,
+        # too, unless the check cannot compare that graph.
         return not execution.owes_graph or execution.skips_graph
 
     def _reordering(self, execution: Execution) -> Reordered | None:
@@ -181,13 +197,15 @@ class _Replay(AppendBatcher):
 
     def _divergence(self, execution: Execution, error: BaseException | None) -> Diverged | None:
         """Returns how the agent differs from the records, if it does. `error` is what it has raised."""
-        entry, fatal_error = execution.scopes.agent.missing, execution.fatal.error
+        entry = execution.scopes.agent.missing  # the first recorded call or cancel that the agent has not repeated
+        fatal_error = execution.fatal.error
         if entry and entry.kind == "cancel" and not fatal_error and not error:  # a long timeout may still cancel it
             return None
         # A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
         if fatal_error and fatal_error.code == "context_lost" and self._is_held:
             return None
-        if not entry and not (execution.owes_graph and (fatal_error or error)):
+        has_failed_in_graph = execution.owes_graph and (fatal_error or error)  # before the end of the graph's records
+        if not entry and not has_failed_in_graph:
             return None
         step = entry.name if entry else _GRAPH
         if fatal_error:

@@ -50,22 +50,24 @@ class Decision:
 async def read_decisions(execution: Execution) -> tuple[list[Decision], list[JsonObject]]:
     """Returns the decisions of a run, and all interrupts of the runs that it follows."""
     held_run, journal, branch = execution.held_run, execution.journal, execution.branch
+    # The execution lacks the ids of the branch's runs in a retry, and if the agent reads its conversation itself.
     if held_run.is_retry or "runIds" not in branch:
         branch = await read_branch(
             execution.nodes, held_run.first_run_id, messages=0, retry_timeout=held_run.retry_timeout
         )
     interrupts = await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout)
-    run_ids = {*branch["runIds"][:-1]}
+    earlier_run_ids = {*branch["runIds"][:-1]}  # the last id is that of this run, or of a retry's first run
     by_id = {one["interruptId"]: one for one in interrupts}
+    # The decisions are in the input of RUN_STARTED.
     resume = (journal.started or {})["input"]["resume"] if journal.has_decisions else ()
     decisions = []
     for resumed in resume:
         id = resumed["interruptId"]
-        entry = by_id.get(id, {})
+        entry = by_id.get(id, {})  # is empty if the interrupted run was deleted
         is_cancel = resumed["status"] != "resolved"
         payload = None if is_cancel else resumed.get("payload")
-        decisions.append(Decision(id, is_cancel, payload, entry, is_in_branch=entry.get("runId") in run_ids))
-    return decisions, [one for one in interrupts if one["runId"] in run_ids]
+        decisions.append(Decision(id, is_cancel, payload, entry, is_in_branch=entry.get("runId") in earlier_run_ids))
+    return decisions, [one for one in interrupts if one["runId"] in earlier_run_ids]
 
 
 async def read_interrupts(execution: Execution) -> list[JsonObject]:
@@ -74,6 +76,7 @@ async def read_interrupts(execution: Execution) -> list[JsonObject]:
     for one in decisions:
         if one.call_id and one.approves_replaced:
             raise outdated_error(one.id)
+    # The agent gets a call only with a decision that resolves its interrupt in this branch.
     calls = {one.id: await reviewed_call(execution, one) for one in decisions if one.is_in_branch and not one.is_cancel}
     for entry in interrupts:
         entry.pop("toolCall", None)

@@ -37,17 +37,18 @@ class Serving:
         idle: float,
     ) -> None:
         self._claims, self._leases, self._execute_run = claims, leases, execute_run
-        self._slots, self._idle = ConcurrencySlots(concurrency), idle
-        self._tasks: dict[asyncio.Task[None], HeldRun] = {}
-        self._last_end = time.monotonic()
-        self._count = 0
+        self._slots = ConcurrencySlots(concurrency)
+        self._idle = idle
+        self._tasks: dict[asyncio.Task[None], HeldRun] = {}  # one for each run in progress
+        self._last_end = time.monotonic()  # when the last run ended. The idle time counts from here
+        self._count = 0  # of all claimed runs
 
     async def run(self) -> int:
         """Serves until the client drains or has been idle, and returns the number of runs.
 
         If its task is cancelled, it releases the runs.
         """
-        has_claims = not self._leases.stopping.done()
+        has_claims = not self._leases.stopping.done()  # a client that has stopped already sends no claim
         with self._leases.serving():
             try:
                 with self._leases.claiming():
@@ -84,18 +85,22 @@ class Serving:
         while not self._leases.stopping.done():
             await self._wait_for_free_slot()
             began, was_idle = time.monotonic(), not self._tasks
+            # The long poll must not outlast the idle time.
             wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
             runs = await self._claims.claim(self._slots, wait)
             self._count += len(runs)
             for run in runs:
-                self._start(self._leases.adopt(run, began + run["waitedMs"] / 1000, claimed=True))
+                # The node has waited for work, so the lease began at least `waitedMs` after the request.
+                lease_began = began + run["waitedMs"] / 1000
+                self._start(self._leases.adopt(run, lease_began, claimed=True))
             if runs:  # the first lines of the agents run before the next claim is made
                 await asyncio.sleep(0)
                 await asyncio.sleep(0)
             else:
                 if was_idle and self._idle_time_left() <= 0:
                     return
-                await asyncio.sleep(began + min(wait, 0.05) - time.monotonic())  # a node that shuts down responds early
+                # A node that shuts down responds at once. This pause prevents a busy loop.
+                await asyncio.sleep(began + min(wait, 0.05) - time.monotonic())
 
     async def _wait_for_free_slot(self) -> None:
         if self._slots.free:
@@ -118,7 +123,9 @@ class Serving:
     def _start(self, held_run: HeldRun) -> None:
         held_run.slots = self._slots
         held_run.has_lasting_host = self._idle == math.inf and not self._leases.is_invocation
-        if held_run.claim and self._idle == math.inf:  # a run that stays would keep this host from ending
+        # A run that only waits for its children may stay on its host for a while. A host with an idle time does not
+        # allow that, because such a run would keep it from ending.
+        if held_run.claim and self._idle == math.inf:
             held_run.stay_time = (held_run.claim.get("stayMs") or 0) / 1000
         self._slots.request(held_run)
         task = asyncio.create_task(self._execute(held_run))
@@ -128,7 +135,7 @@ class Serving:
     def _give_back(self, held_run: HeldRun) -> None:
         """Releases a run whose agent has not begun. It must not wait until its lease expires."""
         held_run.release("the host stops")
-        self._start(held_run)
+        self._start(held_run)  # the run has stopped, so its task only tells the cluster
 
     def _forget(self, task: asyncio.Task[None]) -> None:
         held_run = self._tasks.pop(task)

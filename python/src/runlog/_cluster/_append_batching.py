@@ -110,8 +110,8 @@ class AppendBatcher:
         """
         path = run_path(run_id, "/events")
         headers = {_HEADERS[name]: value for name, value in numbers.items()}
-        handle = None
-        fits_batch = len(events) <= LARGE_BYTES and b"\n" not in events
+        handle = None  # is set if this request counts as in progress
+        fits_batch = len(events) <= LARGE_BYTES and b"\n" not in events  # in a batch, a newline ends the append
         if fits_batch and not was_batched and time.monotonic() >= self._no_batches_until:
             if len(self._requests) < _MAX_REQUESTS:
                 handle = self._track_request()
@@ -120,14 +120,15 @@ class AppendBatcher:
                 self._waiting.append(waiting)
                 if result := await waiting.result:
                     return result
-                was_batched = True
+                was_batched = True  # the batch has not confirmed the append, but may have stored it
+        # Send the append as a request of its own.
         send = partial(self._nodes.send, "POST", path, retry_timeout=retry_timeout, extra_time=extra_time)
-
         try:
             look_up = partial(look_up_append, send, headers, on_fence)
             response = await send(events, headers=headers, look_up=look_up, is_outcome_unknown=was_batched)
             return cast(AppendResult, response)
         except RunlogError as error:
+            # A field in snake case suggests a pydantic event that was dumped without its aliases. Add that hint.
             if error.code == "invalid_event" and (name := _snake_case_field_in(events)):
                 detail = f"{error.detail}. An event has the field {name}. {BY_ALIAS}"
                 raise RunlogError(error.code, detail, error.problem) from None
@@ -238,7 +239,8 @@ class AppendBatcher:
                     result = json.loads(line.decode())
                     append = pending.pop(result.pop("id"))
                     result.pop("token", None)  # a single append has it in a header
-                    append.on_batch_result(result if "tail" in result else None)
+                    is_stored = "tail" in result  # otherwise the line is an error, and the append is repeated alone
+                    append.on_batch_result(result if is_stored else None)
             if pending:  # some results are missing, for example in a proxy response
                 self._pause_batching(_PAUSE_AFTER_FAILURE)
         except (RunlogError, ValueError, LookupError, TypeError, AttributeError):

@@ -81,19 +81,20 @@ class Connections:
             connection = idle.pop()
             if connection.loop is not asyncio.get_running_loop():  # only that loop would get the response
                 connection.abort()
-            elif connection in self._open:
+            elif connection in self._open:  # otherwise the peer has closed it while it was idle
                 return connection
         return None
 
     async def _connect(self, address: httpx.URL) -> "_Connection":
+        """Opens a connection, or raises NoAnswer."""
         tls_context = self._tls_context if address.scheme == "https" else None
         host = address.raw_host.decode()
         port = address.port or (443 if tls_context else 80)
         loop = asyncio.get_running_loop()
         connection = _Connection(self._open)
         options: dict[str, Any] = {"ssl": tls_context}
-        is_name = ":" not in host and not host.replace(".", "").isdigit()
-        if is_name and isinstance(loop, asyncio.BaseEventLoop):  # uvloop does not have this option
+        is_host_name = ":" not in host and not host.replace(".", "").isdigit()  # neither IPv6 nor IPv4
+        if is_host_name and isinstance(loop, asyncio.BaseEventLoop):  # uvloop does not have this option
             options["happy_eyeballs_delay"] = _NEXT_ADDRESS_TIME
 
         async def connect() -> None:
@@ -170,7 +171,7 @@ class _Connection(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         self._open.discard(self)
         self._failure = error
-        self._http.receive_data(b"")
+        self._http.receive_data(b"")  # tells h11 that the stream has ended
         self._wake(True)
 
     async def send(self, head: h11.Request, body: bytes, read_timeout: float) -> h11.Response:
@@ -194,6 +195,7 @@ class _Connection(asyncio.Protocol):
         is_done = self._http.our_state is h11.DONE and self._http.their_state is h11.DONE
         if not is_done or self not in self._open:
             return False
+        # Unsent bytes of this request, or bytes after its response, would be mixed into the next exchange.
         unexpected_data, _ = self._http.trailing_data
         if self._socket.get_write_buffer_size() or unexpected_data:
             return False
@@ -214,16 +216,19 @@ class _Connection(asyncio.Protocol):
                 self.loop.call_soon_threadsafe(self._socket.abort)
 
     async def _next_event(self) -> object:
+        """Returns h11's next part of the response, and waits for data if necessary. It raises NoAnswer on a failure."""
         while True:
             try:
                 event = self._http.next_event()
             except h11.RemoteProtocolError as error:
+                # h11 reports a broken connection as a protocol error. The socket's own error says more, if it has one.
                 cause = self._failure or ("the connection was closed" if self not in self._open else error)
                 raise NoAnswer(str(cause) or type(cause).__name__) from self._failure or error
             if event is h11.PAUSED or isinstance(event, h11.ConnectionClosed):
                 raise NoAnswer("the connection was closed")
             if event is not h11.NEED_DATA:
                 return event
+            # h11 needs more data. Wait until some arrives, or until the read timeout.
             self._resume_reading()
             self._arrival = self.loop.create_future()
             timer = self.loop.call_later(self._read_timeout, self._wake, False, context=contextvars.Context())

@@ -184,12 +184,14 @@ class Nodes:
         slots = self._slot_pools.slots_for(method, path, headers, at_once=urgent or wait > 0)
         deadline = time.monotonic() + retry_timeout
         proxy_responses = ProxyResponseStreak()
+        # A poll that is retried for ever loses nothing by leaving a silent node early. So it begins with a short
+        # response time, which grows after each silence in case the network is only slow.
         is_endless_poll = wait and retry_timeout == math.inf
         response_time = _POLL_GRACE_TIME if is_endless_poll else _RESPONSE_TIME
         short_attempts = self._short_attempts(path)
-        failures = 0
+        attempts = 0
         while True:
-            failures += 1
+            attempts += 1
             deadline = await slots.take(deadline)
             url = self.current
             time_after_wait = min(response_time, _SHORT_TIME) if short_attempts else response_time
@@ -202,6 +204,7 @@ class Nodes:
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
+                # The connection has failed or stayed silent. The node may have got the request all the same.
                 failure = _unreachable(url, error)
                 is_outcome_unknown = True
                 is_silent = isinstance(error, Silence)
@@ -209,14 +212,16 @@ class Nodes:
                     response_time = min(1.5 * response_time, _RESPONSE_TIME)
                 proxy_responses.record(None)
                 untrusted = "CERTIFICATE_VERIFY_FAILED" in failure.detail  # time does not correct this
-                if untrusted and failures >= self.count:
+                if untrusted and attempts >= self.count:
                     raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
             else:
+                # A response has arrived: the result, the error of a node, or a proxy response.
                 if (value := json_of(method, path, response, data)) is not None:
                     self.record_success()
                     return value
                 failure = self.error_of(response, data, proxy_responses, len(content))
                 is_outcome_unknown |= _may_be_carried_out(response.status)
+                # A 504 of a proxy means that the node behind it is silent.
                 is_silent = failure.code == "unreachable" and response.status == HTTPStatus.GATEWAY_TIMEOUT
                 if rejection := self._rejection(response.status, proxy_responses, len(content), polls=wait > 0):
                     return await resolve_rejection(rejection, is_outcome_unknown, look_up)
@@ -227,12 +232,12 @@ class Nodes:
             if is_silent:  # behind the address of a proxy, the retries of waiting requests can reach another node
                 await self._transport.abandon(url, only_movable=True)
             if short_attempts and isinstance(failure.__cause__, Silence):
-                short_attempts -= 1
-            elif failures >= self.count:
+                short_attempts -= 1  # this attempt had little time, so the next one follows without a pause
+            elif attempts >= self.count:  # each node has had its turn
                 is_overdue = time.monotonic() >= deadline + extra_time()
                 if is_overdue or failure.code == "archive_damaged":  # no wait repairs the archive
                     raise failure
-                await self._pause(failures - self.count, failure)
+                await self._pause(attempts - self.count, failure)
 
     async def when_upgraded(self, request: Callable[[], Awaitable[T]], warning: str) -> T:
         """Repeats a request until a node is new enough for it. It logs the warning once."""
@@ -264,6 +269,8 @@ class Nodes:
         self._has_reached_node |= not is_from_proxy
         if not is_from_proxy and response.status not in TRANSIENT_STATUSES:
             raise failure
+        # If each address gives only proxy responses such as 404, and no node has ever responded, the addresses are
+        # probably wrong. A 413 for a large body is no such sign: `_rejection` handles it.
         may_be_wrong_address = (
             proxy_responses.count >= self.count
             and not self._has_reached_node
@@ -277,10 +284,12 @@ class Nodes:
         self, status: int, proxy_responses: ProxyResponseStreak, size: int, *, polls: bool
     ) -> RunlogError | None:
         """Returns an error if a proxy rejects a request of this size for good."""
-        if proxy_responses.count < self.count:
+        if proxy_responses.count < self.count:  # another address may still pass the request on
             return None
         if _is_over_limit(status, size):
             return RunlogError("too_large", "a proxy rejected the request as too large")
+        # A firewall that objects to the body blocks this request while other requests succeed. So only the time counts
+        # in which both were true. The error has the same code as for a large body, because callers treat both alike.
         has_content = size > len("{}")
         blocked_time = min(time.monotonic() - proxy_responses.since, self._served_time())
         if has_content and not polls and blocked_time >= BLOCKED_TIME:

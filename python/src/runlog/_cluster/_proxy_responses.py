@@ -55,10 +55,12 @@ def json_of(method: str, path: str, response: Response, body: bytes) -> JsonObje
     """Returns the JSON of a successful response of runlog, or None for any other response."""
     if not response.is_success:
         return None
+    # For example, "/v1/runs/r1/events?from=0" has the route "runs/*/events".
     route = _ID_SEGMENT.sub("/*", path.partition("?")[0].removeprefix("/v1/"), 1)
     expected = _EXPECTED_FIELDS.get(route)
     if response.status == HTTPStatus.NO_CONTENT:
-        return {} if expected is None or method == "DELETE" or route in _WITHOUT_CONTENT else None
+        may_be_empty = expected is None or method == "DELETE" or route in _WITHOUT_CONTENT
+        return {} if may_be_empty else None
     value = parse_object(body)
     if value is None or expected is None:
         return value
@@ -70,6 +72,7 @@ def problem_of(response: Response, body: bytes) -> RunlogError:
     problem = parse_object(body) or {}
     if str(problem.get("type")).startswith("urn:runlog:problem:") and isinstance(problem.get("code"), str):
         return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
+    # This is a proxy response. Describe it by the target of its redirect, or by the beginning of its body.
     location = response.header(b"location").partition("?")[0]
     if location:
         text = f"redirect to {location}"

@@ -38,6 +38,7 @@ async def resolve_rejection(rejection: RunlogError, is_outcome_unknown: bool, lo
     try:
         response = await look_up(rejection, is_outcome_unknown)
     except RunlogError as error:
+        # The proxy has rejected the small look-up, too. So nothing new is known about the write.
         if error.code == "too_large" and not isinstance(error, CallInDoubt):
             raise fallback_error from error
         raise
@@ -73,19 +74,22 @@ async def look_up_append(
                 raise
             return error.problem
 
-    code = (await post_fence(headers, writes=is_outcome_unknown and on_fence is not None)).get("code")
+    # First find out whether the append is stored. Write a fence only if an earlier attempt can still arrive.
+    needs_fence = is_outcome_unknown and on_fence is not None
+    code = (await post_fence(headers, writes=needs_fence)).get("code")
     # Without a code, the fence is stored, so the append never will be.
     if code is None and on_fence:
         on_fence()
         return None
     if code in _NOT_STORED:
+        # The append is not stored now. But without a fence, an earlier attempt can be stored until the run ends.
         if is_outcome_unknown and code != "run_ended":
             raise _unknown_outcome_error(rejection)
         return None
     # The append is stored. A request without its producer finds the run's tail.
     run = await post_fence({name: value for name, value in headers.items() if name == "Run-Epoch"})
     tail = run["terminalOffset"] + 1 if "terminalOffset" in run else run.get("tail", 0)
-    # As a node responds to an old duplicate.
+    # The first offset is unknown. A node gives the same response for a duplicate whose offset it has forgotten.
     return {"firstOffset": 0, "tail": tail, "duplicate": True, "forgotten": True}
 
 
@@ -106,14 +110,17 @@ async def look_up_calls(
         if is_outcome_unknown:
             raise unknown_outcome from error
         raise
+    # A child that does not exist now can still be created by an earlier attempt that is on its way.
     if is_outcome_unknown and not all(map(_has_child, states)):
         raise unknown_outcome
     if not any(map(_has_child, states)):
         return None
+    # Some children exist. Their calls continue, and only the other calls fail.
     return {"calls": [state if _has_child(state) else state | {"error": str(rejection)} for state in states]}
 
 
 def _has_child(state: JsonObject) -> bool:
+    """Returns whether a call has a child run. The state of a rejected call is `ended`, but has no `endedAt`."""
     return not state["ended"] or "endedAt" in state
 
 

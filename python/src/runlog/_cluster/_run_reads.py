@@ -58,6 +58,7 @@ async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelo
             await nodes.read(run_path(run_id, "/events"), from_=offset, limit=_LARGEST_PAGE, records="false"),
         )
         found += page["events"]
+        # A response without `next` comes from an older node. Then continue after the last event.
         offset = page.get("next", found[-1]["offset"] + 1 if found else 0)
         if offset >= page["tail"]:
             return found, offset
@@ -146,6 +147,8 @@ async def read_step_records(
             "retried": wants_other_runs,
         }
         page = cast(RecordsPage, await nodes.read(path, query, retry_timeout=retry_timeout))
+        # An older node does not report earlier runs. That is harmless only if no earlier run has resumed the
+        # interrupts.
         lacks_earlier_runs = resumes and not offset and "earlier" not in page
         if lacks_earlier_runs and not await _is_first_resume(nodes, run_id, thread_id):
             raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
@@ -177,9 +180,10 @@ async def _is_first_resume(nodes: Nodes, run_id: str, thread_id: str) -> bool:
     """Returns whether a run directly follows the run whose interrupts it resumes."""
     thread = await read_thread_page(nodes, thread_id, limit=2)
     newest, *before = [run["runId"] for run in thread["runs"]]
-    return newest == run_id and all(
-        one["runId"] in before for one in thread["interrupts"] if one.get("byRunId") == run_id
-    )
+    if newest != run_id:
+        return False
+    resumed_interrupts = (one for one in thread["interrupts"] if one.get("byRunId") == run_id)
+    return all(interrupt["runId"] in before for interrupt in resumed_interrupts)
 
 
 async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[ThreadRecord]:

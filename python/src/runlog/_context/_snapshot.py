@@ -66,7 +66,7 @@ def is_transparent(cls: type) -> bool:
 def get_part(holder: Any, key: Key) -> Any:
     """Returns a part of an object."""
     kind, name = key
-    if kind == "member":
+    if kind == "member":  # returns the set's own object that equals `name`
         return {member: member for member in holder}[name]
     if kind == "slot":
         return object.__getattribute__(holder, name)
@@ -94,10 +94,11 @@ def remove_part(holder: Any, key: Key) -> None:
     elif kind == "item":
         while len(holder) > name:
             holder.pop()
-    elif kind != "slot":
+    elif kind == "slot":
+        if hasattr(holder, name):
+            object.__delattr__(holder, name)
+    else:
         (vars(holder) if kind == "attribute" else holder).pop(name, None)
-    elif hasattr(holder, name):
-        object.__delattr__(holder, name)
 
 
 def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
@@ -109,12 +110,13 @@ def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
         yield from ((("member", member), None) for member in list(value))
     elif isinstance(value, list | tuple | deque | bytearray):
         yield from ((("item", index), part) for index, part in enumerate(list(value)))
+    # Any object, also a container, can have attributes and slots. `__dictoffset__` is 0 if it has no `__dict__`.
     cls: type = type(value)
     slots, caches = _slots_and_caches_of(cls)
     attributes = getattr(value, "__dict__", {}) if cls.__dictoffset__ else {}
     yield from ((("attribute", name), part) for name, part in list(attributes.items()) if name not in caches)
     for name in slots:
-        with suppress(AttributeError):
+        with suppress(AttributeError):  # the slot has no value
             yield ("slot", name), object.__getattribute__(value, name)
 
 
@@ -124,6 +126,7 @@ def _slots_and_caches_of(cls: type) -> tuple[list[str], set[str]]:
     attributes = [item for base in cls.__mro__ for item in vars(base).items()]
     slots = [name for name, value in attributes if isinstance(value, types.MemberDescriptorType) and name != "__dict__"]
     caches = {name for name, value in attributes if isinstance(value, functools.cached_property)}
+    # `typing` sets `__orig_class__` on an instance of a generic class. It is not data either.
     return slots, {"__orig_class__", *caches}
 
 

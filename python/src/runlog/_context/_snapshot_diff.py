@@ -48,6 +48,8 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
     """
     unmoved: dict[int, Path] = {}  # the paths of the objects that have stayed where they were, by their ids
     edits: list[_Edit] = []
+    # Walk breadth-first through the objects that have stayed where they were. An object that can be reached by several
+    # paths is compared only at the first one.
     queue = deque([_Comparison((), olds, now)])
     while queue:
         path, old_nodes, node = queue.popleft()
@@ -67,6 +69,7 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
                 edits.append(_Edit("set", (*path, key), part))
         if any(_is_reordered(old, parts) for old in old_parts):
             edits += [_Edit("last", (*path, key)) for key in _dict_keys(parts)]
+    # Encode only now, because a new value can refer to any unmoved object.
     encoder = Encoder(unmoved)
     return [_encode(edit, encoder) for edit in edits]
 
@@ -91,10 +94,10 @@ def carry_changes(root: object, changes: list[Change]) -> bool:
         holder = decoder.at(path[:-1])
         key = decode_key(path[-1])
         values = [decoder.value(one) for one in encoded]
-        if holder is None:
+        if holder is None:  # this root lacks the object to change
             continue
         _, name = key
-        if action == "last" and name not in holder:
+        if action == "last" and name not in holder:  # this root's dict lacks the key to move
             continue
         _apply(action, holder, key, *values)
     return decoder.has_found_all
@@ -109,6 +112,7 @@ def mark_as_changed(old: Node, changes: list[Change]) -> None:
         if action != "set":
             continue
         *parent_keys, last_key = map(decode_key, path)
+        # Descend to the parts of the holder. A path that the snapshot lacks leads to an empty dict.
         parts = old.parts or {}
         for key in parent_keys:
             parts = (parts[key].parts or {}) if key in parts else {}
@@ -182,6 +186,7 @@ def _same(old: Node, new: Node) -> bool:
         return False
     if isinstance(new.value, tuple | frozenset) and old.parts is not None and new.parts is not None:
         return old.parts.keys() == new.parts.keys() and all(_same(old.parts[key], new.parts[key]) for key in new.parts)
+    # `repr` tells apart values that `==` does not, such as Decimal("1.0") and Decimal("1.00").
     return is_scalar(new.value) and repr(old.value) == repr(new.value)
 
 

@@ -84,23 +84,29 @@ class Encoder:
     def value(self, node: Node, depth: int = 0) -> Any:
         """Returns the JSON for a value, or raises Unstorable."""
         value, cls = node.value, type(node.value)
+        # Values without parts. JSON has no NaN and no infinity, so such a float is stored as a text.
         if cls in _JSON or (cls is float and math.isfinite(value)):
             return value
         if cls in _TEXTS:
             write, _ = _TEXTS[cls]
             return {"type": cls.__name__, "text": write(value)}
         if isinstance(value, enum.Enum):
+            # A combination of flags has no single name, so its number is stored.
             return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
         if isinstance(value, type):
             return {"class": class_name(value)}
+        # Objects that the reader has already: in its root, or from an earlier part of this encoding.
         if id(value) in self._paths:
             return {"at": encode_path(self._paths[id(value)])}
         if id(value) in self._numbers:
             return {"same": self._numbers[id(value)]}
+        # A new object. The snapshot has no parts for an object that it cannot look into.
         if node.parts is None:
             raise Unstorable(f"a {cls.__name__} is not data")
         if depth > _MAX_DEPTH:
             raise Unstorable(f"the data has more than {_MAX_DEPTH} levels")
+        # The number is assigned before the parts are encoded, so that a part can refer back to its owner. An immutable
+        # container gets none, because the reader can create it only after its parts.
         if not isinstance(value, tuple | frozenset):
             self._numbers[id(value)] = len(self._numbers)
         parts = [[*_encode_key(key), self.value(part, depth + 1)] for key, part in node.parts.items()]
@@ -115,7 +121,7 @@ class Decoder:
 
     def __init__(self, root: object) -> None:
         self._root = root
-        self._objects: list[Any] = []
+        self._objects: list[Any] = []  # the mutable objects created so far. {"same": N} is an index into this list
 
     def value(self, encoded: Any) -> Any:
         """Returns a value. It can raise any exception if the classes or the root differ from those of the writer."""
@@ -186,6 +192,7 @@ def _encode_key(key: Key) -> list[Any]:
     if type(name) in _JSON:
         return [kind, name]
     encoded = encode(name)
+    # A key that compares by identity is not equal to its copy, so the reader could never look it up.
     if decode(encoded) != name:
         raise Unstorable(f"a {type(name).__name__} is a key that no other process can find")
     return [kind, encoded]

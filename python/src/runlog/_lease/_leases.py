@@ -177,7 +177,7 @@ class Leases:
         """Whether these are the leases of one invocation of a handler."""
         self.last_requests = LastRequests()
         self._nodes, self._holder_name = nodes, holder
-        self._acquiring: set[str] = set()
+        self._acquiring: set[str] = set()  # the ids of the runs for which a request for a lease is in progress
         self._held_runs: dict[str, HeldRun] = {}  # by run id, each with its newest lease
         self._pending: set[asyncio.Event] = set()  # each is set when a run is dropped, or when a `serve` claims no more
         self._servings: set[asyncio.Event] = set()  # each is set when a `serve` has told the cluster that it leaves
@@ -223,6 +223,7 @@ class Leases:
             except RunlogError as error:
                 if error.code in ("unavailable", "outcome_unknown"):
                     raise RunlogError("unreachable", error.detail, error.problem) from error
+                # The problem has the field `wait` if the run is not ready yet.
                 is_temporary = error.code in ("lease_held", "thread_busy") or "wait" in error.problem
                 if not is_temporary or time.monotonic() >= deadline:
                     raise
@@ -242,6 +243,7 @@ class Leases:
             raise RunlogError("run_ended", f"run {run['runId']} has ended")
         held_run = HeldRun(run | {"holder": self._holder}, self.lease, requested_at, claimed=claimed)
         self._pending.add(held_run.dropped)
+        # Of two leases for one run, the one with the higher epoch wins, and the work under the other one stops.
         other = self._held_runs.get(held_run.run_id)
         fenced = RunlogError("fenced", f"run {held_run.run_id} has a newer lease")
         if other and other.epoch >= held_run.epoch:
@@ -251,6 +253,7 @@ class Leases:
             other.stop(fenced)
         self._held_runs[held_run.run_id] = held_run
         held_run.replaced = other
+        # The lease can arrive after a drain or a close has begun. Then it is treated like the runs before it.
         if self.stopping.done():
             held_run.drain()
         if self._releasing:

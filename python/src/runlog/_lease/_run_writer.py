@@ -110,9 +110,12 @@ class RunWriter:
     def stream_or_drop(self, event: JsonObject) -> None:
         """Like `stream`, for an event that may be too large or too deep. A rejection concerns no other event."""
         data = to_bytes(event)
-        if len(data) <= _MAX_SHARED_BYTES and data.count(b"[") + data.count(b"{") <= _MAX_DEPTH:
+        # The number of brackets is a cheap upper bound of the nesting depth.
+        is_surely_accepted = len(data) <= _MAX_SHARED_BYTES and data.count(b"[") + data.count(b"{") <= _MAX_DEPTH
+        if is_surely_accepted:
             self._add_shared(data)
         elif len(data) <= _MAX_LARGEST_BYTES:
+            # The log may reject the event, so it gets an append of its own. An even larger event is dropped here.
             with self._lock:
                 if not self.held_run.has_stopped:
                     self._queue.append(_Append([data], len(data), sealed=True, may_be_rejected=True))
@@ -170,7 +173,8 @@ class RunWriter:
         If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
         """
         self.held_run.raise_if_stopped()
-        stored, cancel = self._enqueue(events, is_inbox=True), None
+        stored = self._enqueue(events, is_inbox=True)
+        cancel = None
         while not stored.done() and not self.held_run.has_stopped:
             try:
                 await asyncio.wait([stored])
@@ -196,6 +200,7 @@ class RunWriter:
 
     def add_after_stop(self, event: JsonObject) -> None:
         """Adds an event although the run has stopped. `drain` waits for it, and a rejection is ignored."""
+        # The callback reads the exception, so that asyncio does not log it as never retrieved.
         self._enqueue([event]).add_done_callback(lambda stored: stored.cancelled() or stored.exception())
 
     async def drain(self) -> None:
@@ -203,6 +208,7 @@ class RunWriter:
         self._start_sender()
         while self._sender and not self._sender.done():
             await asyncio.wait([self._sender])
+            # The sender has left text for a batch. A drain does not wait for that batch, and sends the text itself.
             if self._is_in_batch_queue:
                 self._start_sender()
 
@@ -221,7 +227,7 @@ class RunWriter:
             is_batchable = self._can_send() and self._has_only_text()
             if is_batchable:
                 self._queue[0].sealed = True
-        if not is_batchable:
+        if not is_batchable:  # the queue has changed while the writer waited for the batch
             self._start_sender()
             return None
         self._sender = self.held_run.loop.create_future()
@@ -246,7 +252,7 @@ class RunWriter:
             if self.held_run.has_stopped:
                 return None
             append = self._add(data)
-            append.last_delta_index.clear()
+            append.last_delta_index.clear()  # a later delta must not overtake this event
             return append
 
     def _add(self, data: bytes) -> _Append:
@@ -316,26 +322,24 @@ class RunWriter:
         # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
         # The next sender then repeats the same request.
         while self._queue:
-            with self._lock:
-                append = self._queue[0]
-                if not append.sealed:
-                    append.sealed = True
-                    append.includes_next = len(self._queue) > 1 and _can_join(append, self._queue[1])
-            sent = [append, self._queue[1]] if append.includes_next else [append]
+            sent = self._seal_next_request()
+            append = sent[0]
             try:
-                if append.first:
+                if append.first:  # all earlier events are stored now, so the first events can be computed
                     first_events = await append.first()
                     append.events[:0] = map(to_bytes, first_events)
                     append.first = None
                     _check_size(append.events)
                 await self._send([event for one in sent for event in one.events], was_batched=bool(append.batched_at))
             except RunlogError as error:
+                # The run can continue only if the log has rejected the content of an append that allows for that.
                 if not sent[-1].may_be_rejected or error.code not in REJECTIONS:
                     self.held_run.stop(error)
                     self._broken |= error.code != "too_large"  # after too_large, the host can still end the run
                     self._drop_queue()
                     return
-                if append.includes_next:  # the rejection must concern only the append that has caused it
+                # Live events and a commit were rejected together. Send them apart, so that only the cause fails.
+                if append.includes_next:
                     append.includes_next = False
                     continue
                 if append.stored and not append.stored[0].done():
@@ -347,13 +351,26 @@ class RunWriter:
                 self.held_run.stop(failure)
                 self._drop_queue()
                 return
+            # The appends are stored, or their caller has got the rejection.
             for one in sent:
                 for stored in one.stored:
                     if not stored.done():
                         stored.set_result(None)
                 self._queue.popleft()
-            if self._waits_for_batch():
+            if self._waits_for_batch():  # only text is left, and a batch will take it
                 return
+
+    def _seal_next_request(self) -> list[_Append]:
+        """Returns the appends of the next request: the first of the queue, and the commit after it if both fit.
+
+        The choice is made once and stored in the first append, because a repeated request must have the same events.
+        """
+        with self._lock:
+            append = self._queue[0]
+            if not append.sealed:
+                append.sealed = True
+                append.includes_next = len(self._queue) > 1 and _can_join(append, self._queue[1])
+        return [append, self._queue[1]] if append.includes_next else [append]
 
     def _numbers(self) -> AppendNumbers:
         epoch = self.held_run.epoch  # each epoch has one writer, so all hosts can use the same producer

@@ -52,7 +52,8 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
     """Awaits some work inside the hook of a run."""
     if not held_run.around_hook:
         return await work()
-    manager, stack = held_run.around_hook(attempt, False), AsyncExitStack()
+    manager = held_run.around_hook(attempt, False)  # False: not in a thread
+    stack = AsyncExitStack()  # gives both kinds of context manager the same exit
     if isinstance(manager, AbstractAsyncContextManager):
         await stack.enter_async_context(manager)
     elif isinstance(manager, AbstractContextManager):
@@ -67,7 +68,7 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
         raise
     else:
         if attempt:
-            attempt.is_in_hook_exit = True
+            attempt.is_in_hook_exit = True  # the step has its result, so a slow exit must not time it out
         return value
     finally:
         cancels_before = cancels()
@@ -78,6 +79,7 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
             is_own_cancel = (
                 isinstance(error, asyncio.CancelledError) and cancels_before is not None and cancels_before == cancels()
             )
+            # A real request to stop, such as a cancel or KeyboardInterrupt, passes. Other exceptions are only logged.
             if not (is_accident(error) or is_own_cancel):
                 raise
             _report(held_run, error, raised)

@@ -45,11 +45,12 @@ class OpenSteps:
 
     def __init__(self, held_run: HeldRun) -> None:
         self._held_run = held_run
-        self._tasks: dict[object, _OpenStep] = {}
+        self._tasks: dict[object, _OpenStep] = {}  # by the key that `begin_step` has returned
         self._step_ended = asyncio.Event()
-        self._is_over = False
+        self._is_over = False  # whether the agent has returned, and all its steps have ended
         self._rejections: weakref.WeakKeyDictionary[asyncio.Task[Any], int] = weakref.WeakKeyDictionary()
-        self._all_rejections, self._first_rejection = 0, 0.0
+        self._all_rejections = 0  # of all tasks together. `_rejections` counts for each task
+        self._first_rejection = 0.0  # its monotonic time, or 0 if there was none
 
     @property
     def tasks(self) -> set[asyncio.Task[Any]]:
@@ -58,6 +59,7 @@ class OpenSteps:
 
     def rejection(self, outer: Attempt | None) -> BaseException | None:
         """Returns what a call raises if no step may begin any more. `outer` is the step around the caller."""
+        # The caller is left over from an attempt that a newer attempt has replaced, or that was cancelled.
         if outer and (outer.is_superseded or outer.is_cut_off):
             return asyncio.CancelledError()
         if self._is_over:
@@ -130,7 +132,7 @@ class OpenSteps:
             try:
                 while self._tasks:
                     await self.wait_until(lambda: not self._tasks)
-                    await asyncio.sleep(0)
+                    await asyncio.sleep(0)  # a task whose step has just ended can begin its next step
             finally:
                 warning.cancel()
         self._is_over = True

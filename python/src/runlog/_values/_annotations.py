@@ -42,6 +42,7 @@ def classes_in(annotation: Any) -> list[type]:
     found = []
     with suppress(NameError):  # a `type` statement can name something that only type checkers import
         found.append(_unwrapped(annotation, {}))
+        # A breadth-first walk: the loop also visits the type arguments that it appends.
         for one in found:
             found += [inner for arg in get_args(one) if (inner := _unwrapped(arg, {})) not in found]
     classes = []
@@ -62,33 +63,43 @@ def field_annotations(cls: Any) -> dict[str, Any]:
 
 
 def _read(data: Any, annotation: Any, location: Location, arguments: Arguments) -> Any:
+    """Does the work of `from_json`, with one case for each kind of annotation."""
     annotation = _unwrapped(annotation, arguments)
+    # For `list[Order]`, `cls` is `list` and `args` is `(Order,)`.
     cls, args = get_origin(annotation) or annotation, get_args(annotation)
+
+    # Annotations that are not a single class.
     if cls in (Any, object):
         return data
     if cls in (typing.Union, types.UnionType):
         return _read_union(data, args, location, arguments)
     if cls is typing.Literal:
         for option in args:
+            # Compare the JSON texts, because `True == 1` in Python.
             if to_text(to_json(option)) == to_text(data):
                 return option
         raise Mismatch(f"{location} must be one of {', '.join(map(repr, args))}")
     if not isinstance(cls, type):
         raise Mismatch(f"{location} has the annotation {annotation!r}, which runlog cannot read")
+    # Classes that know how to read their own JSON.
     if issubclass(cls, enum.Enum):
         return member_of(cls, data)
     if is_model(cls):
         return typing.cast(Any, cls).model_validate_json(to_text(data))
     if scalar := scalar_of(cls):
         return scalar.read(data)
+    # Containers, whose parts are read recursively.
     is_typed_dict = hasattr(cls, "__required_keys__")
     if isinstance(data, dict) and (dataclasses.is_dataclass(cls) or is_typed_dict):
+        # For a generic class such as `Page[Order]`, bind its type variables to the arguments.
+        type_variables = getattr(cls, "__parameters__", ())
         given = (_unwrapped(arg, arguments) for arg in args)
-        return _read_fields(data, cls, location, dict(zip(getattr(cls, "__parameters__", ()), given, strict=False)))
+        return _read_fields(data, cls, location, dict(zip(type_variables, given, strict=False)))
     if isinstance(data, dict) and issubclass(cls, Mapping):
         return _read_mapping(data, cls, args, location, arguments)
     if isinstance(data, list) and issubclass(cls, collections.abc.Iterable) and not issubclass(cls, str | Mapping):
         return _read_items(data, cls, args, location, arguments)
+    # Plain JSON values. JSON does not tell 1 from 1.0, so an int is a valid float.
     if type(data) is cls or (cls is float and type(data) is int):
         return data
     raise Mismatch(f"{location} must be {_name_of(annotation)}, not {_name_of(type(data))}")
@@ -105,7 +116,8 @@ def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
         return _unwrapped(get_args(annotation)[0], arguments)
     if type(annotation).__name__ == "TypeAliasType":
         return _unwrapped(annotation.__value__, arguments)
-    return _unwrapped(annotation.__supertype__, arguments) if hasattr(annotation, "__supertype__") else annotation
+    is_new_type = hasattr(annotation, "__supertype__")
+    return _unwrapped(annotation.__supertype__, arguments) if is_new_type else annotation
 
 
 def _read_union(data: Any, options: tuple[Any, ...], location: Location, arguments: Arguments) -> Any:
@@ -138,7 +150,8 @@ def _read_fields(data: dict[str, Any], cls: Any, location: Location, arguments: 
         required = {name for name in cls.__required_keys__ if "NotRequired[" not in repr(marked[name])}
         if missing := sorted(required - data.keys()):
             raise Mismatch(f"{location} lacks {', '.join(missing)}")
-        return data | converted
+        return data | converted  # the keys without an annotation stay as they are
+    # A dataclass. Its constructor does not take fields with `init=False`, so they are set afterwards.
     fields = [field for field in dataclasses.fields(cls) if field.name in converted]
     value = typing.cast(Any, cls)(**{field.name: converted[field.name] for field in fields if field.init})
     for field in fields:
@@ -154,6 +167,7 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], location: Loca
         hints = typing.get_type_hints(cls)
         args = tuple(hints.get(name, Any) for name in cls._fields)
     elif cls is not tuple or not args or args[-1] is ...:
+        # All items have one type, as in `list[int]` or `tuple[int, ...]`. Only `tuple[int, str]` lists each item.
         args = (args[0] if args else Any,) * len(data)
     if len(args) != len(data):
         raise Mismatch(f"{location} must have {len(args)} items, not {len(data)}")
@@ -173,9 +187,10 @@ def _read_mapping(
         _read_key(key, keys, location, arguments): from_json(part, values, Part(location, f"[{key!r}]"), arguments)
         for key, part in data.items()
     }
-    if issubclass(dict, cls):
+    if issubclass(dict, cls):  # a dict satisfies the annotation, for example Mapping
         return converted
     if cls is collections.defaultdict:
+        # JSON has no factory. The class of the values serves as one if it is built in, as in `defaultdict[str, list]`.
         factory = get_origin(values) or values
         return cls(factory if factory in FACTORIES.values() else None, converted)
     return cls(converted)

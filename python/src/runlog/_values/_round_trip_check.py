@@ -46,14 +46,17 @@ def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *,
 def _check_fields(sent: Any, data: JsonObject, cls: type, location: Location) -> None:
     """Compares the fields that `cls` can read, for a value that it cannot read as a whole."""
     fields = field_annotations(cls)
+    # A pydantic field can have three names: its attribute, the key that it writes, and the key that it reads.
     names_by_alias = {field.alias: name for name, field in _model_fields(cls).items()}
     json_keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}
     is_dict_for_class = isinstance(sent, Mapping) and not issubclass(cls, Mapping)
     for sent_name, part in (_fields_of(sent) or {}).items():
         key = json_keys.get(sent_name) or sent_name
         name = names_by_alias.get(key, key)
-        if name not in fields or key not in data or (is_dict_for_class and not _has_objects(part)):
-            continue
+        if name not in fields or key not in data:
+            continue  # `cls` does not read this field, or the sender has not written it
+        if is_dict_for_class and not _has_objects(part):
+            continue  # a plain value in a dict is constructor input, which the class may change
         try:
             got = _read_field(data[key], cls, name)
         except Exception:  # whoever reads the whole value gets the error
@@ -85,33 +88,42 @@ def _warn_of_factories(sent: Any, got: Any, location: Location, seen: set[int]) 
 
 def _compare(sent: Any, got: Any, named: list[type], location: Location) -> None:
     """Raises TypeError if the values differ. `named` has the classes in the annotation of the nearest field."""
+    # Without an `__eq__` of its class, `==` compares identities. Then "not equal" says nothing about the value.
     has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])  # apart from `object`
     try:
         if sent == got:
             return
     except ValueError:  # an array compares each of its items
         has_equality = False
+    # The values are not equal. The class may differ only if the annotation asks for that.
     is_converted = type(sent) is not type(got)
     is_secret = isinstance(got, str) and hasattr(sent, "get_secret_value")
-    if is_secret and got == str(sent) != sent.get_secret_value():  # only its mask has arrived
+    if is_secret and got == str(sent) != sent.get_secret_value():  # only its mask, "**********", has arrived
         raise _changed(location)
     if is_converted and not _is_wanted_conversion(sent, got, named):
         why = f"its class would change from {type(sent).__name__} to {type(got).__name__}"
         raise TypeError(f"{location} cannot travel as JSON: {why}. Give it an annotation that allows only its class")
+    # Containers are compared part by part, which finds the location and allows wanted conversions inside.
     if _fields_of(sent) is not None and _fields_of(got) is not None:
         _compare_fields(sent, got, named, location)
     elif isinstance(sent, list | tuple) and isinstance(got, list | tuple) and len(sent) == len(got):
+        # A named tuple has annotations of its own for its items.
         named = [*named, *(cls for field in field_annotations(type(got)).values() for cls in classes_in(field))]
         for at, (one, other) in enumerate(zip(sent, got, strict=True)):
             _compare(one, other, named, Part(location, f"[{at}]"))
-    elif has_equality and not is_converted and not (scalar_of(type(sent)) and to_json(sent) == to_json(got)):
-        raise _changed(location)
+    elif has_equality and not is_converted:
+        # A scalar can be unequal to its exact copy, as a Decimal NaN is. Then its JSON decides.
+        is_same_scalar = scalar_of(type(sent)) and to_json(sent) == to_json(got)
+        if not is_same_scalar:
+            raise _changed(location)
 
 
 def _compare_fields(sent: Any, got: Any, named: list[type], location: Location) -> None:
     """Compares two dataclasses, models or mappings field by field."""
     arrived = _fields_of(got) or {}
-    owners = [cls for cls in named if hasattr(cls, "__required_keys__")] if isinstance(got, dict) else [type(got)]
+    # `owners` are the classes that annotate the fields. A TypedDict is a plain dict at run time, so only the enclosing
+    # annotation can name its class.
+    owners = [cls for cls in named if _is_typed_dict(cls)] if isinstance(got, dict) else [type(got)]
     fields = {name: field for cls in owners for name, field in field_annotations(cls).items()}
     is_dict_for_class = isinstance(sent, Mapping) and not isinstance(got, Mapping)
     model_fields = _model_fields(type(got)) if is_dict_for_class else {}
@@ -122,21 +134,30 @@ def _compare_fields(sent: Any, got: Any, named: list[type], location: Location) 
             continue  # a plain value in a dict is constructor input, which the class may rename, drop or change
         if name not in arrived:
             raise _changed(f"a field of {location}")
-        _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, Part(location, f".{name}"))
+        part_classes = classes_in(fields[name]) if name in fields else named
+        _compare(part, arrived[name], part_classes, Part(location, f".{name}"))
+    # The loop has seen only the fields that were sent. The rebuilt value must not have more.
     if type(sent) is type(got) and len(arrived) != len(_fields_of(sent) or {}):
         raise _changed(location)
 
 
 def _is_wanted_conversion(sent: Any, got: Any, named: list[type]) -> bool:
     """Returns whether the annotation asks for the other class: a list for a tuple, or a dataclass for a dict."""
-    if isinstance(sent, dict) and isinstance(got, dict):
+    if isinstance(sent, dict) and isinstance(got, dict):  # for example, an OrderedDict for a dict
         return True
-    classes = [dict if hasattr(cls, "__required_keys__") else cls for cls in named]
+    classes = [dict if _is_typed_dict(cls) else cls for cls in named]
+    # If the annotation allows the sender's class or a base of it, another class is a loss, as when a subclass arrives
+    # as its base. Built-in containers are exempt, because JSON cannot tell a list from a tuple or a set.
     fits_without_conversion = type(sent) not in (dict, *_ITEMS) and any(cls in type(sent).__mro__ for cls in classes)
+    # The annotation names the receiver's class, or an abstract class of it, such as Sequence.
     is_wanted = type(got) in classes or any(
         cls.__module__ == "collections.abc" and isinstance(got, cls) for cls in classes
     )
     return is_wanted and not fits_without_conversion
+
+
+def _is_typed_dict(cls: type) -> bool:
+    return hasattr(cls, "__required_keys__")
 
 
 def _fields_of(value: Any) -> Mapping[Any, Any] | None:

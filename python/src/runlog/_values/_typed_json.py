@@ -82,12 +82,14 @@ class Shapes:
             return value, self._subclass_of(value)
         if isinstance(value, dict | list | tuple | set | frozenset):
             data, shape = self._split_dict(value) if isinstance(value, dict) else self._split_items(value)
-            return data, shape if "class" in shape else shape | self._subclass_of(value)
+            is_named_tuple = "class" in shape  # its shape names its class already
+            return data, shape if is_named_tuple else shape | self._subclass_of(value)
         if dataclasses.is_dataclass(cls):
             return self._split_dataclass(value)
         if is_model(cls):
             return self._split_model(value)
         if scalar := scalar_of(cls):
+            # The text of a time has only its UTC offset. So the shape keeps the name of a ZoneInfo.
             zone = getattr(getattr(value, "tzinfo", None), "key", None)
             scalar_shape = {"scalar": scalar.cls.__name__}
             if zone:
@@ -100,17 +102,15 @@ class Shapes:
         if not shape:
             return data
         if "scalar" in shape:
-            value = SCALARS_BY_NAME[shape["scalar"]].read(data)
-            if "zone" not in shape:
-                return value
-            zone = ZoneInfo(shape["zone"])
-            return value.astimezone(zone) if hasattr(value, "astimezone") else value.replace(tzinfo=zone)
+            return _join_scalar(data, shape)
+        # First join the parts.
         parts = shape.get("parts", {})
         if isinstance(data, list):
             data = [self.join(item, shape.get("each") or parts.get(str(at))) for at, item in enumerate(data)]
         elif isinstance(data, dict):
             keys = shape.get("keys", {})
             data = {self._key(name, keys.get(name)): self.join(part, parts.get(name)) for name, part in data.items()}
+        # Then give the list, the dict or the plain value its class.
         if "factory" in shape:
             return defaultdict(FACTORIES.get(shape["factory"]), data)
         if "subclass" in shape:
@@ -122,12 +122,14 @@ class Shapes:
     def _subclass_of(self, value: Any) -> JsonObject:
         """Returns the shape that keeps the class of a subclass of a built-in class, or {} if the class is not kept."""
         cls = type(value)
+        # A built-in class itself needs no shape. A subclass of the user is kept only if an annotation names it.
         if cls not in _COMMON_SUBCLASSES and (cls in _BASES or not self._is_annotated(cls)):
             return {}
         if not _is_only_its_base(value):
             warn_once(_BASE_ONLY, cls.__name__)
             return {}
         self.subclasses.add(cls)
+        # A shape can name only a built-in factory, such as `list`. Any other factory, such as a lambda, is lost.
         if cls is defaultdict and value.default_factory in FACTORIES.values():
             return {"factory": value.default_factory.__name__}
         if isinstance(value, defaultdict) and value.default_factory:
@@ -135,12 +137,14 @@ class Shapes:
         return {"subclass": self.prefer(cls)}
 
     def _split_dict(self, value: dict[Any, Any]) -> tuple[JsonObject, JsonObject]:
+        """Splits a dict. A key that is not a string becomes a text, and `keys` in the shape says how to restore it."""
         data, part_shapes, keys = {}, {}, {}
         for key, part in value.items():
             name = key if type(key) is str else _key_text(key)
             if name in data:
                 raise ValueError("two keys of a dict are the same in JSON")
             if type(key) is not str:
+                # `is_text` tells a key whose JSON is a string, such as a date, from one that must be parsed, such as 1.
                 written, shape = self.split(key)
                 name = as_text(written)
                 keys[name] = shape | {"is_text": isinstance(written, str)}
@@ -160,7 +164,7 @@ class Shapes:
         if parts:
             is_uniform = all(other == items[0][1] for _, other in items)
             shape = {"each": items[0][1]} if is_uniform else {"parts": parts}
-        if hasattr(value, "_fields"):
+        if hasattr(value, "_fields"):  # a named tuple
             shape["class"] = self.prefer(type(value))
         elif not isinstance(value, list):
             shape["built_in"] = next(name for name, cls in _BUILT_IN.items() if isinstance(value, cls))
@@ -169,6 +173,7 @@ class Shapes:
     def _split_dataclass(self, value: Any) -> tuple[JsonObject, JsonObject]:
         cls = type(value)
         fields = [field.name for field in dataclasses.fields(cls) if hasattr(value, field.name)]
+        # Attributes that are not fields are not stored. A cached property is no loss, because it is computed again.
         for name in getattr(value, "__dict__", {}).keys() - fields:
             if not name.startswith("__") and not isinstance(getattr(cls, name, None), functools.cached_property):
                 self.lost.add(f"{cls.__name__}.{name}")
@@ -176,6 +181,7 @@ class Shapes:
         return data, shape | {"class": self.prefer(cls)}
 
     def _split_model(self, model: Any) -> tuple[Any, JsonObject]:
+        """Splits a pydantic model field by field. If a field is not data, the model writes its own JSON instead."""
         cls = type(model)
         self.lost.update(f"{cls.__name__}.{name}" for name in _lost_private_attributes(model))
         for name, field in cls.model_fields.items():
@@ -215,12 +221,23 @@ class _Portable(Shapes):
 
 def to_json(value: Any) -> Any:
     """Returns a copy of a value as JSON. It raises TypeError or ValueError for a part that has no such form."""
+    # The fast path: most values are plain JSON already.
     with suppress(TypeError):
         return json.loads(to_text(value))
     try:
         return json.loads(to_text(_Portable().split(value)[0]))
     except RecursionError:
         raise ValueError("Circular reference detected") from None
+
+
+def _join_scalar(data: Any, shape: JsonObject) -> Any:
+    """Returns a value such as a date or a UUID, in its time zone if the shape names one."""
+    value = SCALARS_BY_NAME[shape["scalar"]].read(data)
+    if "zone" not in shape:
+        return value
+    zone = ZoneInfo(shape["zone"])
+    is_datetime = hasattr(value, "astimezone")  # otherwise it is a time of day
+    return value.astimezone(zone) if is_datetime else value.replace(tzinfo=zone)
 
 
 def _lost_private_attributes(model: Any) -> list[str]:
@@ -267,7 +284,7 @@ def _subclass_instance(cls: type, data: Any) -> Any:
     if base is None:
         raise LookupError(f"{cls.__name__} is no longer a class for data")
     value = base.__new__(cls, data)
-    if issubclass(base, dict | list | set):
+    if issubclass(base, dict | list | set):  # a mutable container gets its content in `__init__`, not in `__new__`
         base.__init__(value, data)
     return value
 
@@ -281,11 +298,17 @@ def _instance(cls: Any, data: Any, shape: JsonObject) -> Any:
     if is_model(cls):
         if missing := [name for name, field in cls.model_fields.items() if field.is_required() and name not in data]:
             raise LookupError(f"the stored {cls.__name__} lacks the field {missing[0]}")
-        return cls.model_construct(data.keys() - shape.get("unset", ()), **data)
-    if issubclass(cls, tuple) and hasattr(cls, "_make"):
+        set_fields = data.keys() - shape.get("unset", ())
+        return cls.model_construct(set_fields, **data)
+    if issubclass(cls, tuple) and hasattr(cls, "_make"):  # a named tuple
         return cls._make(data)
     if not hasattr(cls, "__dataclass_fields__"):
         raise LookupError(f"{cls.__name__} is no longer a class for data")
+    return _dataclass_instance(cls, data)
+
+
+def _dataclass_instance(cls: Any, data: JsonObject) -> Any:
+    """Creates a dataclass without its constructor. A field that the data lacks gets its default."""
     value = object.__new__(cls)
     for field in dataclasses.fields(cls):  # newer code can have more fields
         if field.name in data:

@@ -34,7 +34,7 @@ _SEQUENCES = (list, tuple, deque)
 def describe_unset(value: Any) -> list[JsonObject]:
     """Returns the description of a value. It is empty if all fields were set."""
     entries: list[JsonObject] = []
-    indexes: dict[str, int] = {}
+    indexes: dict[str, int] = {}  # by the JSON of an entry: its index in `entries`
 
     def add(part: Any) -> int | None:
         """Adds the entries of a part, and returns the index of its own. It returns None if the part needs none."""
@@ -71,15 +71,21 @@ def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) ->
         entry = entries[at]
         if not isinstance(entry, dict):
             return
-        described, fields = object_in(entry, "members"), _fields_of(part)
+        index_by_field = object_in(entry, "members")
+        fields = _fields_of(part)
         names = {name: _names_of(part, name) for name in fields}
         applying = [name for name in fields if not any(one in skipped for one in names[name])]
+
+        # Mark the fields of this model. Only an optional field can be unset, whatever the entry says.
         if is_model(type(part)) and isinstance(unset := entry.get("unset"), list):
             part.model_fields_set.difference_update(_optional_fields(part).intersection(applying, map(str, unset)))
+        # Descend into the fields. The sender may have used a model or a mapping, so the entry can have a field under
+        # its name, an alias, or the hash of either.
         for name in applying:
             keys = (key for one in names[name] for key in (one, _hash_of(one)))
-            index = next((described[key] for key in keys if key in described), entry.get("values"))
+            index = next((index_by_field[key] for key in keys if key in index_by_field), entry.get("values"))
             restore(fields[name], index)
+        # Descend into the items.
         items = _items_of(part)
         indexes = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
         for item, index in zip(items, indexes, strict=False):
@@ -99,7 +105,7 @@ def can_have_unset(value: Any) -> bool:
 def _describe_fields(indexes: dict[str, int | None], *, is_mapping: bool) -> JsonObject:
     """Returns the `values` or `members` of an entry. `indexes` names the entry of each field, if it has one."""
     distinct = set(indexes.values())
-    if distinct <= {None}:
+    if distinct <= {None}:  # no field has an entry
         return {}
     if is_mapping and len(distinct) == 1:
         return {"values": distinct.pop()}
@@ -110,7 +116,7 @@ def _describe_fields(indexes: dict[str, int | None], *, is_mapping: bool) -> Jso
 def _describe_items(indexes: list[int | None]) -> JsonObject:
     """Returns the `each` or `items` of an entry. `indexes` names the entry of each item, if it has one."""
     distinct = set(indexes)
-    if distinct <= {None}:
+    if distinct <= {None}:  # no item has an entry
         return {}
     return {"each": indexes[0]} if len(distinct) == 1 else {"items": indexes}
 
@@ -136,6 +142,7 @@ def _fields_of(value: Any) -> JsonObject:
 
 
 def _items_of(value: Any) -> list[Any]:
+    """Returns the items of a sequence or a set. A set is sorted by JSON, so that both sides see the same order."""
     if isinstance(value, set | frozenset):
         return sorted(value, key=lambda item: to_text(_json_of(item)))
     return [*value] if isinstance(value, _SEQUENCES) else []
