@@ -108,6 +108,7 @@ export class Claims {
     const key = crypto.randomUUID();
     this.#hasClaimed = true;
     try {
+      // The node can hold the request for `waitMs`, so the timeout of one attempt must be longer.
       const attemptMs = Math.max(waitMs, 5000) + 2000;
       const claim = this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs, polls: true });
       const runs = await this.#unlessHurried(key, max, claim);
@@ -115,6 +116,7 @@ export class Claims {
       return runs;
     } catch (error) {
       if (!signal.aborted) throw await explainClaimError(this.#nodes, error, this.#claimFields.prefix);
+      // The signal has aborted. A claim for no runs cannot have got any.
       if (max === 0) return [];
       // The response may be on its way. A retry ends the claim, and gets its runs. If it fails, their leases expire.
       return this.#retry(key);
@@ -165,6 +167,7 @@ export class Claims {
     const hurry = () => {
       retrying ??= retryUntilResponse();
     };
+    // A claim for no runs has reserved no slot, so nobody needs to end it early.
     this.hurry = max === 0 ? undefined : hurry;
     runs.push(...(await claim.finally(() => responded.abort())));
     await retrying;
@@ -210,6 +213,8 @@ export class Claims {
       if (!(await this.#renew(ownLeases, init.signal))) return [];
       return this.#send(key, max, 0, init, ownLeases.length > 0 ? nothingConfirmed : confirmation);
     }
+    // The remaining fields are a reading of the cluster's clock. The round trip excludes the time that the claim
+    // waited.
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a retry gets the leases of an earlier request
     return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));

@@ -202,6 +202,7 @@ export class HeldRun {
    */
   stop(why) {
     this.#stop.abort(why);
+    // A host that releases the run no longer waits for the functions of its steps. See `awaitFunctions`.
     if (hasCode(why, "released")) this.#mayEnd.abort(why);
   }
 
@@ -214,6 +215,7 @@ export class HeldRun {
   async awaitFunctions(returned) {
     const { signal } = this.#mayEnd;
     const end = () => this.#mayEnd.abort();
+    // `cancelWaits` is the cluster's statement that the end of this run would let other work begin.
     const waits = () =>
       readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
         (run) => run.cancelWaits,
@@ -237,6 +239,8 @@ export class HeldRun {
     const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then(
       (run) => run.endWaits?.includes(status) && returned,
     );
+    // If the work has stopped already, the run's signal would end the wait at once. Then only `#mayEnd` ends it early,
+    // and `awaitsFunctions` keeps the lease renewed.
     this.awaitsFunctions = this.signal.aborted;
     const signal = this.awaitsFunctions ? this.#mayEnd.signal : this.signal;
     await settlesWithin(unlessAborted(Promise.race([returned, waited]), signal), endWithinMs);
@@ -282,6 +286,7 @@ export class HeldRun {
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
     const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
+    // The run waits for a time, a message or children. The cluster stores that, and makes the run ready when it comes.
     if (this.wake) {
       // If this request fails, the lease expires, and the cluster counts a takeover. So it is retried for longer.
       const patienceMs = Math.max(this.leaseMs, lastRequestMs);
@@ -330,11 +335,13 @@ export class HeldRun {
         ...init,
       });
     } catch (error) {
+      // A node of an older version does not have the route, and responds with `not_found`.
       if (hasCode(error, "not_found", "upgrade_pending"))
         throw new RunlogError(
           "upgrade_pending",
           "inbox and call need a cluster with level 8. Upgrade all nodes of runlog",
         );
+      // The caller can handle `not_ready` and a rejected event. Any other error of the cluster stops the run's work.
       if (error instanceof RunlogError && error.code !== "not_ready" && !isRefusedEvent(error)) this.stop(error);
       throw error;
     }
@@ -386,6 +393,7 @@ export class HeldRun {
       await this.#write(events);
       return { tail: this.tail, exact: true };
     }
+    // During a replay, the alignment compares each event with the log. Only what the log lacks (`missing`) is written.
     const before = this.tail;
     try {
       for (const event of events) {
@@ -398,6 +406,7 @@ export class HeldRun {
     }
     await this.#write(alignment.missing());
     if (alignment.done) this.#alignment = undefined;
+    // If nothing was written, report how far the replay has come in the log.
     return { tail: this.tail > before ? this.tail : alignment.covered, exact: false };
   }
 
@@ -421,6 +430,7 @@ export class HeldRun {
       try {
         await this.#send(batch);
       } catch (error) {
+        // `index` is the position of the invalid event in the batch.
         const index = hasCode(error, "invalid_event") ? error.problem?.index : 0;
         if (index > 0) await this.#send(batch.slice(0, index)); // a batch is rejected as a whole
         throw error;

@@ -47,6 +47,7 @@ export function extrasOf({ format, body: requestBody }, body) {
   for (const extra of readers[format.name](body, requestBody)) {
     const { activity, id, name, result, failed } = extra;
     if (activity?.sourceId) {
+      // This is a source. A reply can cite it several times.
       if (!sourceIds.has(activity.sourceId)) extras.push(extra);
       sourceIds.add(activity.sourceId);
     } else if (activity || name) {
@@ -191,6 +192,7 @@ function readBuiltInItem(item) {
   const resultIsAnotherItem = item.call_id || type === "tool_search_call";
   if (resultIsAnotherItem) return [call];
   if (type === "image_generation_call" && item.result) {
+    // The result is the image as base64. It becomes a file, so the tool call gets only a status as its result.
     const image = base64FileExtra(`image/${item.output_format ?? "png"}`, item.result);
     return [{ ...call, result: { status: "completed" } }, image];
   }
@@ -215,6 +217,7 @@ export const isBuiltInBlock = ({ type }) => String(type).endsWith("_tool_use");
  */
 function readAnthropicBlock(block) {
   if (isBuiltInBlock(block)) return [{ id: block.id, name: String(block.name), args: block.input }];
+  // A block that names a tool call is the result of a built-in tool.
   if (block.tool_use_id) {
     const failed = Boolean(block.is_error || block.content?.error_code);
     return [{ id: block.tool_use_id, result: block.content ?? "", failed }];

@@ -50,6 +50,8 @@ export const chat = {
   *streamOf([{ choices, usage, ...head }], request) {
     // With `include_usage`, the usage has a last chunk without choices. Other programs do not expect such a chunk.
     const hasUsageChunk = Boolean(request.stream_options?.include_usage);
+    // Each choice becomes some chunks with its content, and a closing chunk with its `finish_reason`. Without a usage
+    // chunk, the closing chunk of the last choice has the usage.
     for (const [at, { index, delta, logprobs, ...end }] of choices.entries()) {
       for (const [n, part] of splitDelta(delta).entries())
         yield { ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] };
@@ -196,6 +198,7 @@ class ChunkJoiner {
     if (this.#choices.size === 0) return false;
     const hasUsageIfRequested = this.#head.usage || !request.stream_options?.include_usage;
     if (isDone && !hasTruncatedArguments && hasUsageIfRequested) return true;
+    // A reply with audio can end without a `finish_reason`. Its last delta then has `expires_at`.
     return [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at);
   }
 }
@@ -226,6 +229,7 @@ function mergeDelta(into, delta) {
   for (const [name, value] of Object.entries(delta)) {
     const before = into[name];
     if (value === null || value === undefined) {
+      // A null never erases a value of an earlier delta.
       if (before === undefined) into[name] = value;
     } else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before))) {
       into[name] = mergeLists(listOf(before), listOf(value));

@@ -110,22 +110,17 @@ export async function readReply(request, response, step, liveEvents, taken = new
   const whole = isEventStream(request, response) ? undefined : await response.json();
   const sent = new StreamFrames(format.deltas);
   if (isObject(whole)) {
+    // A response is unfinished while the provider still works on it in the background.
     if (!isUnfinished(request, whole)) countTokens(step, request, whole);
-    if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
-    if (!format.isReply(whole) && whole.usage)
-      throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, false);
-    if (!format.isReply(whole)) throw new Error("the body is not the reply of a model");
+    throwUnlessReply(request, whole);
     reply.body = whole;
     if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) liveEvents?.stream(piece);
   } else {
-    reply.frames = await joined(
-      request,
-      Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)),
-      sent,
-      step,
-      liveEvents,
-    );
+    // The frames come as server-sent events, or as one JSON list.
+    const frames = Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body));
+    reply.frames = await joined(request, frames, sent, step, liveEvents);
   }
+
   // Replace the ids of tool calls that the provider has used before. The library sees these new ids.
   const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
   const hasNewIds =
@@ -149,8 +144,23 @@ export async function readReply(request, response, step, liveEvents, taken = new
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
   const canBeRebuilt = (/** @type {Json[]} */ frames) =>
     canonicalJson(sent.frames) === canonicalJson(streamOf(request, frames));
+  // If ids were replaced, the original frames still have the old ids. So they must not be stored.
   if (!reply.frames || hasNewIds || canBeRebuilt(reply.frames)) return reply;
   return { ...reply, sent: await packed(sent.frames, reply.frames) };
+}
+
+/**
+ * Throws if a JSON body is an error, or is not a reply in the format of its request.
+ * @param {ModelRequest} request
+ * @param {Json} body
+ */
+function throwUnlessReply({ format, retrieves }, body) {
+  // A program that retrieves a background response gets it even if it has failed, because the program expects that.
+  if (!retrieves) throwErrorIn(body);
+  if (format.isReply(body)) return;
+  // A body with `usage` does come from a model, but has a form that this package does not know.
+  if (body.usage) throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, false);
+  throw new Error("the body is not the reply of a model");
 }
 
 /**
@@ -174,7 +184,9 @@ function setEchoes(responses, names, values) {
  * @param {Array<{ id: string }>} earlier
  */
 function replaceRepeatedIds({ body }, reply, newId, earlier) {
-  if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return false;
+  const providerKeepsConversation = body.previous_response_id || body.conversation || body.thread;
+  const hasSeveralChoices = body.n > 1;
+  if (providerKeepsConversation || hasSeveralChoices) return false;
   const used = new Set([
     ...findToolCalls(body.messages ?? body.input).map(([call, name]) => call[name]),
     ...earlier.map(({ id }) => asSent(id)),
@@ -214,6 +226,7 @@ function findToolCalls(value) {
  * @param {Parameters<typeof readReply>[3]} liveEvents
  */
 async function joined(request, frames, sent, step, liveEvents) {
+  // The joiner merges the frames. For each frame, it returns the pieces of the reply that readers see live.
   const joiner = request.format.joiner();
   let isDone = false;
   try {
@@ -279,6 +292,7 @@ export const callsIn = (request, reply) =>
  * @returns {Promise<{ json: string } | { events: string[] }>}
  */
 export async function rebuilt(request, stored) {
+  // `setEchoes` changes its argument, and the stored value must stay as it is.
   const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
   let stream;
   if (frames) {
@@ -286,6 +300,7 @@ export async function rebuilt(request, stored) {
     stream = canUnpack ? await unpacked(sent, frames) : streamOf(request, frames);
   }
   setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
+  // With `isList`, the library expects the frames as one JSON list instead of server-sent events.
   return stream && !request.isList
     ? { events: request.format.eventsOf(stream) }
     : { json: JSON.stringify(stream ?? body) };

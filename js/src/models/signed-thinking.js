@@ -22,6 +22,12 @@ const signedWithKey = "runlog.signedWith";
 const isThinking = ({ type }) => type === "thinking" || type === "redacted_thinking";
 
 /**
+ * Returns what identifies a thinking block. A redacted block has its encrypted `data` instead of a signature.
+ * @param {Json} block
+ */
+const signatureOf = ({ signature, data }) => signature ?? data;
+
+/**
  * Returns the blocks of all messages, each with its role.
  * @param {unknown} messages
  * @returns {Json[]}
@@ -79,6 +85,7 @@ const threadsIn = perObject(() => new Map());
  */
 async function digestOf(scope, { messages, thread }) {
   const previous = thread?.previous_message_id;
+  // The chain begins with "". If this scope has not seen the continued thread, "unknown" stands for its messages.
   let all = previous ? ((await threadsIn(scope).get(previous)?.all) ?? "unknown") : "";
   for (const block of blocksOf(messages)) all = await extendDigest(all, block);
   return all;
@@ -125,7 +132,7 @@ async function* thinkingIn(messages, all) {
   let beforeThinking = all;
   for (const block of blocksOf(messages)) {
     all = await extendDigest(all, block);
-    if (isThinking(block)) yield [block.signature ?? block.data, beforeThinking];
+    if (isThinking(block)) yield [signatureOf(block), beforeThinking];
     else beforeThinking = all;
   }
 }
@@ -170,6 +177,7 @@ const withoutBlocks = (messages, isUnwanted) =>
 const bySignature = (conversation, key) =>
   new Map(
     conversation.map(({ encryptedValue, metadata }) => [
+      // The key is the signature. The AI SDK has the data of redacted thinking in its own metadata.
       encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData,
       metadata?.[key],
     ]),
@@ -190,8 +198,8 @@ const setupsOf = perObject(() => new Map());
  */
 export function expectThinking(steps, exported, conversation) {
   const setups = bySignature(conversation, signedWithKey);
-  for (const { signature, data } of blocksOf(exported).filter(isThinking))
-    setupsOf(steps).set(signature ?? data, setups.get(signature ?? data));
+  for (const signature of blocksOf(exported).filter(isThinking).map(signatureOf))
+    setupsOf(steps).set(signature, setups.get(signature));
 }
 
 /**
@@ -200,8 +208,7 @@ export function expectThinking(steps, exported, conversation) {
  * @param {Json} reply
  */
 export function expectStale(steps, { content }) {
-  for (const { signature, data } of objectsIn(content).filter(isThinking))
-    setupsOf(steps).set(signature ?? data, "stale");
+  for (const block of objectsIn(content).filter(isThinking)) setupsOf(steps).set(signatureOf(block), "stale");
 }
 
 /**
@@ -214,9 +221,10 @@ export async function withoutStaleThinking(steps, { body, headers: given }) {
   const setups = setupsOf(steps);
   // The signature of an AWS request covers the body, so the body must not change.
   if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body };
-  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data);
+  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(signatureOf(block));
   const setup = await setupOf(body);
-  const fitsSetup = (/** @type {Json} */ { signature, data }) => (setups.get(signature ?? data) ?? setup) === setup;
+  // A block whose setup is unknown counts as fitting.
+  const fitsSetup = (/** @type {Json} */ block) => (setups.get(signatureOf(block)) ?? setup) === setup;
   if (blocksOf(body.messages).filter(isEarlier).every(fitsSetup)) return { body };
   const fresh = { ...body, messages: withoutBlocks(body.messages, isEarlier) };
   const headers = new Headers(given);
@@ -231,7 +239,10 @@ export async function withoutStaleThinking(steps, { body, headers: given }) {
  */
 export async function isAsSigned(exported, conversation) {
   const signed = bySignature(conversation, signedAfterKey);
-  for await (const [signature, before] of thinkingIn(exported, ""))
-    if ((signed.get(signature) ?? before) !== before) return false;
+  for await (const [signature, before] of thinkingIn(exported, "")) {
+    // Thinking without a stored digest passes.
+    const signedAfter = signed.get(signature) ?? before;
+    if (signedAfter !== before) return false;
+  }
   return true;
 }

@@ -53,15 +53,18 @@ export class StreamFrames {
 
   /** @param {Json} given */
   add(given) {
+    // Later deltas are merged into the frame, so work on a copy.
     const frame = JSON.parse(JSON.stringify(given));
     const delta = deltaIn(frame, this.#form);
     const last = delta && this.#lastDeltas.get(delta.lane);
     if (!last || last.kind !== delta.kind) {
       this.frames.push(frame);
+      // A frame that is not a delta is a barrier: no later delta is merged into a frame before it.
       if (delta) this.#lastDeltas.set(delta.lane, delta);
       else this.#lastDeltas.clear();
       return;
     }
+    // Merge the frame into the last delta of its lane. Deltas of one kind have the same slots, in the same order.
     for (const [at, { holder, name, grows }] of last.slots.entries()) {
       const value = delta.slots[at].holder[name];
       if (grows && Array.isArray(value)) holder[name].push(...value);
@@ -94,6 +97,7 @@ function deltaIn(frame, form) {
       const hasExpectedType = path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string";
       const grows = isGrowingField && hasExpectedType;
       kind.push([name, grows]);
+      // The field is a slot, so its value is not a part of `kind`.
       if (grows || form.counts?.test(path)) {
         slots.push({ holder, name, grows });
         if (!grows) return true;
@@ -101,13 +105,16 @@ function deltaIn(frame, form) {
         grown.add(path);
         return true;
       }
+      // Any other list or object is walked in turn. In a list of text parts, neighbours are joined first.
       if (Array.isArray(value) && form.grows.test(`${path}.text`)) joinParts(value);
       if (!isEmpty && typeof value === "object") return isKnown(value, path);
+      // Any other value must be equal in deltas that are merged. If it is output of the model, the frame is not merged.
       kind.push(value);
       if (form.lanes?.test(path)) lane += ` ${value}`;
       return isEmpty || !form.says.test(path) || labels.test(path);
     });
-  return isKnown(frame, "") && grown.size > 0 ? { kind: JSON.stringify(kind), lane, slots } : undefined;
+  const isDelta = isKnown(frame, "") && grown.size > 0;
+  return isDelta ? { kind: JSON.stringify(kind), lane, slots } : undefined;
 }
 
 /**
@@ -115,6 +122,7 @@ function deltaIn(frame, form) {
  * @param {any[]} parts
  */
 function joinParts(parts) {
+  // Returns a part's JSON without its text, or false if the part has more than a text and labels.
   const kindOf = (/** @type {any} */ part) =>
     typeof part?.text === "string" &&
     Object.keys(part).every((name) => name === "text" || labels.test(`.${name}`)) &&
@@ -137,6 +145,7 @@ export async function packed(sent, joined) {
   if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${referenceField}":`)) return undefined;
   /** @type {Map<string, Array<string | number>>} */
   const paths = new Map();
+  // This first walk replaces nothing. It only collects the path of each long value, by the value's JSON.
   replaceLongValues(joined, [], (json, path) => {
     paths.set(json, path);
   });

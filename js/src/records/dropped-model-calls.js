@@ -44,6 +44,7 @@ export class RecordedModelCalls {
   constructor(prefix, records, recorded) {
     this.#prefix = prefix;
     this.#recorded = recorded;
+    // Each `dropped` lists all dropped calls of the scope, without the prefix. So only the last list counts.
     const dropped = records.findLast(({ record }) => record.dropped)?.record.dropped ?? [];
     this.#dropped = new Set(dropped.map((name) => prefix + name));
     if (prefix) this.#droppable = droppableAmong(recorded.keys());
@@ -56,6 +57,7 @@ export class RecordedModelCalls {
   call(name) {
     const isRecorded = this.#recorded.has(name);
     if (isModelCall(name)) this.#recordModelCall(name, isRecorded);
+    // A recorded step has its start record already, so the list waits for the next new step.
     if (isRecorded || !this.#isUnstored) return undefined;
     this.#isUnstored = false;
     return [...this.#dropped].map((dropped) => dropped.slice(this.#prefix.length));
@@ -83,7 +85,9 @@ export class RecordedModelCalls {
     const wasDropped = this.#dropped.delete(name); // the old prompt is back, as after a rollback
     this.#hasCalledModel = true;
     this.#droppable.delete(name);
-    if (isRecorded && !wasDropped) return;
+    if (isRecorded && !wasDropped) return; // an ordinary replay
+
+    // The request is new, so it replaces all droppable calls that this host has not made.
     this.hasNewRequest = true;
     this.#isUnstored ||= wasDropped || this.#droppable.size > 0;
     for (const step of this.#droppable) this.#dropped.add(step);

@@ -102,6 +102,8 @@ export class Journal {
     this.#heldRun = heldRun;
     /** Whether the run resumes an interrupt. */
     this.resumes = resumes;
+    // A claimed run (`served`) gets its input from the cluster, and a new run from its caller. After any other
+    // takeover, only the RUN_STARTED in the log tells the input.
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
     // A `blank` claim says that there are no records to read.
     if (!again && heldRun.claim?.blank) this.clusterHasRecords = this.#complete = true;
@@ -145,7 +147,11 @@ export class Journal {
       this.#nodes.next();
       await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
     }
-    const withdrawals = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
+
+    // The first event is RUN_STARTED, so a log with one event has nothing to withdraw.
+    const needsEvents = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0;
+    const withdrawals = needsEvents ? await this.#readEvents() : [];
+    // Take over the tool results of the earlier runs, unless this run or a retried run has stored them already.
     const isUnstored = (/** @type {Json} */ { toolCallId }) =>
       !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isUnstored)];
@@ -169,9 +175,10 @@ export class Journal {
       threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
       { signal, patienceMs: Infinity },
     );
-    return (
-      runs[0]?.runId === runId && interrupts.every((entry) => entry.byRunId !== runId || entry.runId === runs[1]?.runId)
-    );
+    const [newestRun, previousRun] = runs;
+    if (newestRun?.runId !== runId) return false;
+    // In an entry, `runId` is the run that has raised the interrupt, and `byRunId` the run that resumes it.
+    return interrupts.every((entry) => entry.byRunId !== runId || entry.runId === previousRun?.runId);
   }
 
   /**
@@ -198,6 +205,7 @@ export class Journal {
     }
     if (this.#complete) return; // another read was faster
     const [{ earlier, ...first }] = pages;
+    // `read` can call this method several times. Only the first successful call adds the run's own records.
     if (!this.clusterHasRecords) {
       this.#addRetried(first);
       for (const { records } of pages) for (const row of records) this.#addRow(Array.isArray(row) ? row : rowOf(row));
@@ -239,13 +247,18 @@ export class Journal {
     // `told` marks a record of model instructions, and `shown` has the key of `Steps.storeOnce`.
     if (record.told && typeof record.instructions === "string") this.storedInstructions.add(record.digest);
     if (record.shown) this.storedOnce.add(record.shown);
+    // `cutOff` marks the end of a serverless invocation, and `released` a host that has released the run on purpose.
+    // `past.add` reports false for any other record that is not about a step.
     if (record.cutOff === true) this.cutOffs++;
     if (record.released === true) this.#leasesWithoutTakeover++;
     else if (!this.past.add({ record, epoch, time, joined })) return;
     this.hasRecords = true;
+    // The rest concerns only outcomes. A tool's outcome (`result`) refers to the one event before it, and another
+    // outcome to `emitted` events.
     if (typeof record.step !== "string") return;
     const referredEvents = record.result ? 1 : (record.emitted ?? 0);
     for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
+    // An interrupted step is not progress.
     if (record.interrupted) return;
     // A step has finished, so the counts of takeovers and cut-offs start again.
     this.#leasesWithoutTakeover = epoch % epochsPerCycle;
@@ -267,6 +280,8 @@ export class Journal {
         const record = this.#referring.get(offset);
         if (record) attachEvents(record, [event]);
         this.#trackEvent(event);
+        // Track which messages and tool calls are open. TEXT_MESSAGE_START gives `message` TEXT and `edge` START.
+        // TOOL_CALL_END gives no `message`, and `edge` END.
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
         const kind = /** @type {Kind | undefined} */ (message) ?? "CALL";

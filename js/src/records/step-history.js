@@ -83,6 +83,8 @@ export class StepHistory {
       this.#cancelled.add(name);
       return true;
     }
+
+    // Update the state of the step.
     let step = this.#steps.get(name);
     if (!step) {
       step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined };
@@ -97,11 +99,15 @@ export class StepHistory {
     }
     if (record.step === name) {
       step.finished = record;
+      // A joined outcome also stands for the start record of its attempt.
       if (stored.joined) step.attempts++;
     } else {
+      // A start record. The attempt counts as cut off until a later record ends it.
       step.attempts++;
       step.isCutOff = true;
     }
+
+    // Add the record to the order that a new host repeats. An optional record has no position in that order.
     if (stored.optional) return true;
     step.wasCalled = true;
     const prefix = prefixOf(name);
@@ -118,6 +124,7 @@ export class StepHistory {
    * @param {string} name
    */
   #resetInside(name) {
+    // A step without inner steps has nothing to reset.
     if (!this.#scopes.has(`${name}/`)) return;
     const isInside = (/** @type {string} */ other) => other.startsWith(`${name}/`);
     for (const names of [this.#scopes, this.#cancelled])
@@ -207,6 +214,7 @@ export class StepHistory {
    */
   continuing(name, earlier) {
     const history = new StepHistory();
+    // `event` is the step record, and `events` are the events that it refers to. The epoch 0 marks an earlier run.
     for (const { event, events = [] } of earlier.records) {
       const record = { ...event };
       for (const kind of ["begin", "step", "cancelled", "retry"])
@@ -252,6 +260,7 @@ const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
 export function attachEvents(record, events) {
   for (const event of events) {
     if (!record.result) {
+      // The outcome of an ordinary step lists its events. For a tool (`result`), the event's content is the value.
       record.events ??= [];
       record.events.push(event);
     } else if (record.result === "json") {

@@ -82,6 +82,8 @@ export class LoopSteps {
   async run(loop) {
     try {
       const result = await loop();
+      // A framework can return normally after a step has timed out or has thrown the stored error. If the loop gave up
+      // on an earlier host, it must still fail here.
       if (this.#hasTimedOut) this.#endIfGaveUpEarlier();
       if (this.#earlierFailure) throw this.#earlierFailure.error;
       return result;
@@ -113,6 +115,8 @@ export class LoopSteps {
     };
     const outcome = this.#track(this.scope.step("model", trackedWork, options));
     if (!gaveUp) return outcome;
+    // The record under this name is the step that gave up. Replay it to keep the order of the steps, and then throw the
+    // original error. `blame` records which step an error comes from.
     await outcome.catch(ignoreStepFailure);
     this.#earlierFailure = { error: blame(gaveUp, name), isReplayed: true };
     throw gaveUp;
@@ -123,6 +127,7 @@ export class LoopSteps {
    * @type {Scope["step"]}
    */
   step(name, work, options) {
+    // If the loop gave up on an earlier host and never began this step, this host must not begin it either.
     if (this.#isNew(name)) this.#endIfGaveUpEarlier();
     const outcome = this.#track(this.scope.step(name, work, options));
     this.#keepIfApproved(options?.callId, () => outcome);
@@ -209,10 +214,12 @@ export class LoopSteps {
     this.controller.abort(error);
     scope.throwIfStopped();
     await Promise.all(this.#running);
+    // `model` has replayed the step that gives up already, so it must not be called a second time.
     if (this.#earlierFailure?.isReplayed) return this.#earlierFailure.error;
     // An older version stored no such step. If the records continue without it, adding it would make the run diverge.
     if (scope.order.isBehind && !this.#storedError()) return error;
     const name = scope.nextName("model");
+    // Store the failed step under the name of the next model call, or replay it if an earlier host has stored it.
     const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });
     await scope
       .step("model", (attempt) => {

@@ -69,6 +69,7 @@ export class ApprovedCalls {
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
+    // `run.resume` has the decisions of this run. This finds an approval whose interrupt is not among the entries.
     const approvalMissingFrom = (/** @type {Json[]} */ entries) =>
       run.resume.find(
         ({ interruptId, status, payload }) =>
@@ -86,14 +87,17 @@ export class ApprovedCalls {
     for (const entry of interrupts) {
       const { interrupt, toolCall } = entry;
       const { payload } = resolutionOf(entry, run) ?? {};
+      // Skip the interrupts that are not approval requests for a tool call, and the requests that were denied.
       if (!toolCall || !isRequest(interrupt) || denies(payload)) continue;
 
+      // Skip a call whose tool has run already. A result with `denied` is only a denial: no tool has run for it.
       const call = callIn(messages, interrupt.toolCallId);
       const id = call?.id ?? interrupt.toolCallId;
       const result = messages.findLast(({ toolCallId }) => toolCallId === id);
       const hasRun = result && !result.metadata?.denied;
       if (hasRun) continue;
 
+      // The payload is not an explicit denial, but this framework does not read it as an approval either.
       if (!isYes(payload)) {
         warnOnce(
           'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
@@ -181,8 +185,10 @@ export class ApprovedCalls {
       this.#requestOptions,
     );
     for (const { id, name, interrupt, isClosed } of remaining) {
+      // The call is gone or has a denial as its result, so it could not have run.
       if (isClosed) throw outdatedApproval(interrupt.id);
-      if (messages.some(({ toolCallId }) => toolCallId === id)) continue;
+      const hasResult = messages.some(({ toolCallId }) => toolCallId === id);
+      if (hasResult) continue;
       const advice = `Give invoke that tool, and neither messages nor prompt. Then approve the interrupt ${interrupt.id} again, or cancel it.`;
       throw new RunlogError("approved_call_skipped", `The approved call of ${name} has not run. ${advice}`);
     }

@@ -68,15 +68,21 @@ export class StepPerformer {
     scope.throwIfStopped();
     const earlier = this.#earlierStepOf(task);
     await scope.order.replayed();
+    // A read-only check of the agent's code only replays the records. This step would be new work, so the check ends.
     if (heldRun.test?.onlyReads)
       heldRun.stop(new RunlogError("released", "the check has reached the end of the records"));
+    // New work needs the run's concurrency slot.
     await slot.take();
     scope.throwIfStopped();
+    // The step was called by a failed attempt of its outer step, which has been retried since.
     if (scope.ended === "retried") throw new Abandoned();
+
+    // Choose among the cases at the top of this file. An outcome in `start.past` can only be that of an earlier run.
     const start = this.#startOf(task, earlier, beginFields);
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#inheritOutcome(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
+    // `drainGate` decides whether a step may still begin, because the host may be shutting down.
     if (awaited) return outcomeOf(await drainGate.admit(task, () => waiter.perform(task, awaited, start)), task);
     return runner.perform(task, start);
   }
@@ -90,6 +96,7 @@ export class StepPerformer {
   replay(task, record, settle) {
     // Consume the earlier run's step for this tool call, as `#earlierStepOf` does when the step is performed.
     if (task.callId !== undefined) this.#parts.journal.earlier.takeTool(task.callId);
+    // `order` calls this function when the outcome is next in the recorded order of the scope's calls and results.
     task.scope.order.stored(
       task.name,
       () => {
@@ -129,12 +136,16 @@ export class StepPerformer {
   #startOf({ name, scope, callId, repeat }, earlier, beginFields) {
     // Only tools and steps with `repeat: false` continue an earlier step. Other steps run again, but keep its key.
     const continued = callId !== undefined || !repeat ? earlier : undefined;
+    // If the outer step continues a step of an earlier run, this step continues the inner step with the same name
+    // there.
     const outer = scope.outer?.origin;
     const origin = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continued;
+    // The idempotency key comes from the run and the name under which the step first began, so it stays the same.
     const first = origin ?? earlier ?? { runId: firstRunOf(this.#parts.heldRun), name };
     return {
       past: continued ? scope.past.continuing(name, continued) : scope.past,
       origin,
+      // If an earlier host has recorded this call, its start record has these fields already.
       begin: scope.order.hasCall(name) ? {} : beginFields,
       key: () => digest(`${first.runId}\0${first.name}`),
     };
@@ -162,6 +173,7 @@ export class StepPerformer {
     const { name, scope, call } = task;
     const { outbox } = this.#parts;
     if (scope.past.attemptsOf(name) === 0) await outbox.storeBegin(name, begin); // an earlier run has begun it
+    // `call` makes the interruption the result of the tool call, too. With `answered`, that call has a result already.
     const record = await storeInterruption(outbox, { name, call: earlier?.answered ? undefined : call });
     await scope.order.live();
     return this.#restoreOutcome(task, record);

@@ -32,6 +32,7 @@ function locate(messages, id) {
   const resultOf = (/** @type {Json} */ message) =>
     (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
   const lastCallAt = messages.findLastIndex(callOf);
+  // A result before the last copy of the call must belong to an older call with the same id.
   const older = messages.slice(0, lastCallAt).findLastIndex(resultOf);
   const newer = messages.slice(older + 1);
   return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
@@ -47,7 +48,9 @@ export function checkGivenCall(approved, call, messages) {
   const { first, result } = locate(messages, idInChatOf(call.interrupt));
   // In model messages, an approval is a result with `pendingExecution`.
   const hasRealResult = result && !tryParseJson(result.content)?.pendingExecution;
+  // `chat` executes neither a call that is missing nor one that has its result, so there is nothing to check.
   if (!first || hasRealResult) return;
+  // A model message has the name and the arguments in `function`, and a UI message has them in the part itself.
   const { name, arguments: args } = first.function ?? first;
   approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }
@@ -66,6 +69,7 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
     if (at <= older || !callOf(message)) return [message];
     const field = message.parts ? "parts" : "toolCalls";
     const restored = message.parts ? { ...first, ...shown } : { ...first, function: shown };
+    // Restore the first copy of the call, and remove all other copies. A message that is then empty is dropped.
     const kept = message[field].flatMap((/** @type {Json} */ part) => {
       if (part === first) return [restored];
       return part.id === id ? [] : [part];
@@ -84,6 +88,7 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
  * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
  */
 export function approvalTracker(approved, calls, resumed, given = []) {
+  // The calls that `chat` can still settle. Until its first model call, these are all resumed calls.
   let open = resumed;
   const expect = (/** @type {Json[]} */ tools) => {
     for (const call of calls)

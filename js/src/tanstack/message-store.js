@@ -42,6 +42,7 @@ export function messageStore(log, prefix) {
     let read = await saves.from(length - 1);
     const { base, replaces } = read[read.length - 1];
     const next = length - 1 + read.length;
+    // The last save has only a difference. Read again from the full save, and ignore the saves that have come since.
     if (base < length - 1) read = (await saves.from(base)).slice(0, next - base);
     let total = 0;
     /** @type {any[]} */
@@ -75,12 +76,14 @@ export function messageStore(log, prefix) {
     /** @type {(threadId: string) => Promise<any[]>} */
     async loadThread(threadId) {
       const [{ messages, replaces }, run] = await Promise.all([load(threadId), lastRun(log, threadId)]);
+      // Add the unsaved messages of the thread's last run from its log, unless a save has superseded them.
       return run && run.runId !== replaces ? merge(messages, await unsavedMessages(log, run)) : messages;
     },
 
     /** @type {(threadId: string, messages: any[]) => Promise<void>} */
     async saveThread(threadId, messages) {
       const texts = textsOf(messages);
+      // A save is appended at the index `next`. If another process has taken that index, the loop compares again.
       for (;;) {
         const [{ saves, texts: before, next, base, total, replaces: replaced }, run] = await Promise.all([
           lastSaved(threadId),
@@ -89,10 +92,14 @@ export function messageStore(log, prefix) {
         // Count the messages at the start that have not changed.
         let keep = 0;
         while (keep < before.length && keep < texts.length && before[keep] === texts[keep]) keep++;
+        // Each save carries `replaces` on from the previous one, unless it supersedes the messages of the last run
+        // itself.
         const replaces = run && isReplaced(run, texts.length, before.length) ? run.runId : replaced;
         // Nothing may have changed. That is also the case if this save has been stored, and only its response was lost.
         const isUnchanged = keep === before.length && keep === texts.length && replaces === replaced;
         if (next > 0 && isUnchanged) return;
+
+        // `total` counts the stored messages since the last full save. If most are outdated, this save is a full one.
         if (total > 2 * texts.length + outdatedSlack) keep = 0;
         const save = { base: keep === 0 ? next : base, keep, replaces };
         // The messages are JSON already, so they are spliced into the text of the save.

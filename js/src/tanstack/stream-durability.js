@@ -31,6 +31,7 @@ const beginsWithinMs = 5000;
 export function runLog(log, run, { attach = false, offset }) {
   const request = typeof run === "string" ? undefined : run;
   const query = request && new URL(request.url).searchParams;
+  // A request names its run and its offset in a header or in the query. A request without a run id starts a new run.
   const runId =
     typeof run === "string" ? run : run.headers.get("X-Run-Id") || query?.get("runId") || crypto.randomUUID();
   const from = offset ?? (request?.headers.get("Last-Event-ID") || query?.get("offset")) ?? null;
@@ -44,6 +45,8 @@ export function runLog(log, run, { attach = false, offset }) {
 
   /** @param {string | undefined} threadId */
   async function open(threadId) {
+    // If this process writes the run already, share that writer. `inCluster` returns the id under which the cluster
+    // knows the run.
     const localRun = findHeldRun(log._tenant.inCluster(runId));
     const existingWriter = localRun && writers.get(localRun);
     if (existingWriter) return existingWriter;
@@ -63,6 +66,7 @@ export function runLog(log, run, { attach = false, offset }) {
       if (!writer && chunks.every(isNotice)) {
         // Opening the run needs its thread id, which only later chunks have.
         notices.push(...chunks);
+        // Nothing is stored yet, so the last real offset is -1. The suffix is the position among the notices.
         return chunks.map((_, i) => `-1+${notices.length - chunks.length + i}`);
       }
       writer ??= await open(chunks.find(({ threadId }) => threadId)?.threadId);
@@ -78,6 +82,7 @@ export function runLog(log, run, { attach = false, offset }) {
 
     async *read(after, signal) {
       const start = Date.now();
+      // `last` is the offset of the last event to skip. "now" skips all stored events.
       const last = after === "now" ? ((await log.run(runId))?.tail ?? 0) - 1 : Number(after.split("+")[0]);
       if (!Number.isSafeInteger(last)) throw new RunlogError("bad_request", `${after} is not an offset of this log`);
       for (;;) {
@@ -87,6 +92,7 @@ export function runLog(log, run, { attach = false, offset }) {
           return;
         } catch (error) {
           if (signal?.aborted) return;
+          // A reader can come before the writer has created the run, so it tries again for a while.
           if (!hasCode(error, "run_not_found") || Date.now() > start + beginsWithinMs) throw error;
           await pause(100, signal);
         }
@@ -160,15 +166,18 @@ class Writer {
       // If the chunks begin with RUN_STARTED, they repeat the run from its start. `replay` skips what the log has.
       const isFromStart = first?.type === "RUN_STARTED";
       if (isFromStart) this.#heldRun.replay();
+      // Otherwise a run that was taken over continues after its stored events, and has its RUN_STARTED already.
       if (isFromStart || !this.#heldRun.takenOver)
         events.push({ type: "RUN_STARTED", ...(isFromStart && this.#log._tenant.sent(first)), ...ids });
       events.push(...notices);
     }
     // The index of each chunk in `events`, or -1 if it is not stored now.
     const indexes = chunks.map((chunk) => {
+      // Drop the start of each turn, and all that follows a RUN_ERROR.
       if (this.#ended || chunk.type === "RUN_STARTED") return -1;
       this.#finished = undefined;
       if (chunk.type === "RUN_FINISHED") {
+        // Hold it back: only `close` knows that this was the last turn.
         this.#usageSoFar = { ...withAllUsage(this.#usageSoFar, chunk), ...ids };
         this.#finished = this.#usageSoFar;
         return -1;
@@ -196,6 +205,7 @@ class Writer {
   async #write(events) {
     if (events.length === 0) return undefined;
     const { tail, exact } = await this.#heldRun.append(events.map(serializeEvent));
+    // `exact` is false during a replay, which skips the events that the log has already.
     if (exact) return tail - events.length;
     this.#lastOffset = tail - 1;
     return undefined;
@@ -204,16 +214,19 @@ class Writer {
   /** Ends the run. If the last chunk is not a RUN_FINISHED, somebody has stopped the chat. */
   async close() {
     const heldRun = this.#heldRun;
+    // This process has ended or released the run already.
     if (heldRun.over) return;
     try {
       heldRun.signal.throwIfAborted();
       if (this.#finished) await heldRun.append([serializeEvent(this.#finished)]);
       await heldRun.flush();
+      // The chat was stopped. Cancel the run, and release it without a takeover window, so that it ends at once.
       if (!this.#finished && !this.#ended) {
         await this.#log.cancel(heldRun.runId, { withinMs: 0 });
         await heldRun.release(0);
       }
     } catch (error) {
+      // A cancelled run ends when it is released. With the other three codes, this process no longer has the run.
       if (hasCode(error, "cancelled")) await heldRun.release(0).catch(() => {});
       else if (!hasCode(error, "fenced", "run_ended", "released")) throw error;
     } finally {

@@ -51,6 +51,7 @@ export async function* tailChunks(log, runId, options) {
  */
 export function toChatMessages(messages, options) {
   const { allowUntrustedInstructions } = checkOptions("toChatMessages", options);
+  // A result with `interrupted` belongs to a tool call that was cut off, perhaps in the middle of its arguments.
   const cutOff = new Set(messages.filter(({ metadata }) => metadata?.interrupted).map(({ toolCallId }) => toolCallId));
   return inOrderOfCalls(forModel(messages, allowUntrustedInstructions)).map((message) => {
     if (message.role !== "tool") {
@@ -104,12 +105,14 @@ export function withJsonArguments(message) {
  */
 function resultOf(result) {
   const { content, metadata } = result;
+  // This flag is only for the node, so TanStack does not get it.
   if (metadata?.[partsKey]) {
     const rest = { ...metadata };
     delete rest[partsKey];
     return resultOf({ ...result, metadata: Object.keys(rest).length > 0 ? rest : undefined });
   }
   if (metadata?.[typesKey]) return { ...result, content: asChatWrites(content, metadata[typesKey]) };
+  // A success needs no change. Nor does a failure with a `tanstack.state`, which has TanStack's form already.
   if (!metadata?.failed || metadata.tanstack?.state) return result;
   return {
     ...result,
@@ -124,6 +127,7 @@ function resultOf(result) {
  */
 function withParts(message) {
   const { content, metadata } = message;
+  // `toolResultKind` says that the tool has returned a text. That stays a text even if it looks like a list of parts.
   if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text")
     return message;
   const parts = tryParseJson(content);
