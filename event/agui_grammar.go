@@ -218,12 +218,15 @@ func (w *Walk) added(hash IDHash) bool {
 	return false
 }
 
-// open adds a span. A lenient run can open a span without an id. Nothing can close such a span.
+// open adds a span: something that has begun and not ended, such as a message or a tool call. In a lenient run, an event can
+// lack its id. No later event could close such a span, so it is not added.
 func (w *Walk) open(s Span) string {
 	if s.ID == "" {
 		return ""
 	}
 	if i := w.find(s.Kind, s.ID); i >= 0 {
+		// The id has a span already. The new span replaces it if the old one has ended, or if only one of them consists of
+		// chunks.
 		if s.Chunked == w.Spans[i].Chunked && !w.Spans[i].Ended {
 			return "" // lenient: already open
 		}
@@ -274,6 +277,7 @@ func (w *Walk) result(h *Header) string {
 	if w.rules.Strict {
 		hash := HashID(spanResult, h.ID)
 		used := w.used(hash)
+		// With Reuse, an id can stand for a new call after an earlier one got its result. Then only the present call counts.
 		hasResult := used
 		if w.rules.Reuse && i >= 0 {
 			hasResult = w.Spans[i].Answered
@@ -293,6 +297,8 @@ func (w *Walk) result(h *Header) string {
 
 // chunked handles a *_CHUNK event. The event continues the chunk stream of its agent or subagent, or starts a new one.
 func (w *Walk) chunked(kind SpanKind, h *Header) string {
+	// Find the stream that the chunk continues. A lane is the agent or subagent of an event, and has at most one open
+	// stream.
 	lane, open := h.Lane, -1
 	if h.ID != "" {
 		if i := w.find(kind, h.ID); i >= 0 && w.Spans[i].Chunked && !w.Spans[i].Ended {
@@ -307,6 +313,7 @@ func (w *Walk) chunked(kind SpanKind, h *Header) string {
 		}
 		return ""
 	}
+	// The chunk continues no stream. So it ends the lane's present one, and begins a new one.
 	w.closeChunkStream(lane)
 	if h.ID == "" {
 		if w.rules.Strict {

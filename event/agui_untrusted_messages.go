@@ -133,6 +133,8 @@ func (m *marker) message(message []byte) error {
 	case !scan.IsObject(metadata[0].value):
 		return errors.New("metadata is not an object")
 	default:
+		// The caller may have sent the key itself, even several times or in another case. Set each to true, and add the
+		// exact spelling if it is missing.
 		marks := matchingFields(metadata[0].value, UntrustedKey)
 		for _, mark := range marks {
 			m.replace(mark.value, "true")
@@ -151,6 +153,7 @@ func (m *marker) replace(value []byte, with string) {
 
 // add makes a field the last one of an object.
 func (m *marker) add(object []byte, field string) {
+	// Unless the object is empty, the new field needs a comma before it.
 	if scan.SkipSpace(object, 1) < len(object)-1 {
 		field = "," + field
 	}

@@ -113,6 +113,7 @@ func (s *validator) object(v byteRange, u *union) bool {
 	}
 	var buf [12]objectField
 	list := s.fields(v, buf[:0])
+	// A union with a tag has one schema for each value of that field. Without a tag, its only schema has the empty name.
 	kind := u.kinds[""]
 	if u.tag != "" {
 		tag := findField(list, u.tag)
@@ -131,6 +132,7 @@ func (s *validator) object(v byteRange, u *union) bool {
 	flaw, edits := s.flaw, len(s.edits)
 	for i := range kind {
 		if !s.attribute(&kind[i], list, findField(list, kind[i].name)) {
+			// The client ignores the whole object, so the flaws and edits that were found in it do not count.
 			s.flaw, s.edits = flaw, s.edits[:edits]
 			return false
 		}
@@ -158,6 +160,7 @@ func (s *validator) attribute(a *attribute, list []objectField, v byteRange) boo
 		known = s.value(a, v)
 	case a.need == required:
 		s.reportFlaw("is null")
+	// An optional field is null, which the client cannot read. Remove every field with that name.
 	case a.need == optional:
 		for i := range list {
 			list[i].removed = list[i].removed || string(list[i].name) == a.name
@@ -263,10 +266,12 @@ func (s *validator) string(a *attribute, v byteRange) {
 	case formID:
 		text := s.text(v)
 		switch {
+		// text includes its two quotes.
 		case len(text) == 2 && a.need == required:
 			s.reportFlaw("is empty")
 		case bytes.IndexByte(text, '\\') >= 0 && HalfSurrogate(string(text)):
 			s.reportFlaw("holds half of a surrogate pair")
+		// Decoding can only shorten a string, so only a long one is decoded to measure it.
 		case len(text)-2 > maxHeaderID && len(s.stringAt(v)) > maxHeaderID:
 			s.reportFlaw(fmt.Sprintf("has over %d bytes", maxHeaderID))
 		}

@@ -27,7 +27,8 @@ type CreateRun struct {
 	// Holder acquires the run's lease for LeaseMs. If it is empty, the run gets no lease.
 	Holder  HolderID
 	LeaseMs int64
-	// TakeoverMs is the takeover window. If it is nil and the run has no lease, the run never ends by itself.
+	// TakeoverMs is the takeover window: how long the run can be without a live lease before the cluster ends it.
+	// If it is nil and the run has no lease, the run never ends by itself.
 	TakeoverMs *int64
 	// RejectBusy rejects the command if the thread has an open run.
 	RejectBusy bool

@@ -29,8 +29,8 @@ type Interrupt struct {
 	ByRunID     RunID           `json:"byRunId,omitempty"`  // the run that resumed it; absent while pending
 	// AnsweredBy is the credential that has sent the decision, in a secure cluster.
 	AnsweredBy Creator `json:"answeredBy,omitzero"`
-	// ToolCall is the call as the approver saw it, without any edit. The view of a thread has this field only while the
-	// run that has resolved the interrupt is open.
+	// ToolCall is the call as the approver saw it, without any edit. In a [ThreadView], this field is set only while the run
+	// that has resolved the interrupt is open.
 	ToolCall *AskedCall `json:"toolCall,omitempty"`
 }
 
@@ -42,10 +42,12 @@ const NeedsKey = "runlog.needs"
 // a payload whose field approved is a boolean. It needs [LevelLifetimes].
 const ExpectsKey = "runlog.expects"
 
-// IndependentKey is a field of the metadata of RUN_STARTED. One thread can hold several independent jobs, each of which
-// begins with newBranch. An edit of a chat's first message also has newBranch, and replaces the interrupts of the old
-// branch. A job must not do that. So a node sets this field to true for a run with newBranch, unless the request comes
-// from an edit or a regeneration in the JavaScript or Python package.
+// IndependentKey is a field of the metadata of RUN_STARTED. With the value true, the run begins an independent job.
+//
+// A run with newBranch can mean two things. It can be an edit of a chat's first message, which replaces the interrupts of
+// the old branch. Or it can be one of several independent jobs in one thread, which must not do that. So a node sets this
+// field to true for a run with newBranch, unless the request comes from an edit or a regeneration in runlog's JavaScript or
+// Python client library.
 const IndependentKey = "runlog.independent"
 
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.

@@ -85,6 +85,9 @@ func HasPlainAnswers(e *Event) bool {
 	if resume == nil || scan.IsNull(resume) {
 		return true
 	}
+	// Decisions count only as an array in a RUN_STARTED. The result is true if the loop reaches the array's end. It stops
+	// early at an entry that the cluster would not check (one too many, or a bad id or status), or that has an ambiguous
+	// field.
 	list := scan.Elements(resume)
 	for n := 0; scan.IsArray(resume) && e.Header.Type == TypeRunStarted; n++ {
 		v, ok := list.Next()
@@ -143,6 +146,7 @@ func IsMoment(text string) bool {
 		return false
 	}
 	_, err := time.Parse(time.DateOnly, m[1]+"-"+m[2]+"-"+m[3])
+	// Each part has two digits or is empty, so the texts compare like numbers. ISO 8601 allows hour 24 and a leap second.
 	return err == nil && m[4] <= "24" && m[5] <= "59" && m[6] <= "60" && m[9] <= "23" && m[10] <= "59"
 }
 
@@ -152,6 +156,7 @@ func parseISOTime(text string) Time {
 	if m == nil {
 		return 0
 	}
+	// Pad the fraction to milliseconds: ".5" is 500.
 	m[7] = (m[7] + "000")[:3]
 	part := func(i int) int { n, _ := strconv.Atoi(m[i]); return n } // an absent part is 0
 	ahead := part(9)*60 + part(10)
@@ -159,5 +164,6 @@ func parseISOTime(text string) Time {
 		ahead = -ahead
 	}
 	at := time.Date(part(1), time.Month(part(2)), part(3), part(4), part(5)-ahead, part(6), 0, time.UTC)
+	// 0 means "no time", so a time up to the start of 1970 becomes 1, which has expired too.
 	return Time(max(1, at.UnixMilli()+int64(part(7))))
 }

@@ -14,11 +14,12 @@ import (
 const AskedByKey = "runlog.askedBy"
 
 // Review is a version number for an optimistic check. Before a node proposes an event, it checks that each approval still
-// refers to the call that its approver saw. That needs transcripts, which Apply cannot read. So the node sends the version of
-// the thread at its check, and Apply only verifies that this version is not outdated. 0 means no review.
+// refers to the call that its approver saw. That needs transcripts, which Apply cannot read. So the node sends the version
+// of the thread at its check, and Apply only verifies that this version is not outdated. 0 means no review.
 //
-// Two kinds of events can conflict: decisions, and events for which [ListsCalls] is true. So the version for each kind counts
-// the other kind in its thread. The version for decisions also counts the runs that have ended.
+// Two kinds of events can conflict: decisions, and events for which [ListsCalls] is true. So a thread has two versions. The
+// version for a decision grows with each event that lists calls, and with each run that ends. The version for an event that
+// lists calls grows with the approvals.
 type Review uint64
 
 // ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, a RUN_STARTED whose messages
@@ -79,11 +80,14 @@ func askedByIn(metadata []byte) RunID {
 
 func permits(entry []byte) bool {
 	payload := scan.Member(entry, "payload")
+	// A plain no is the payload false, or {"approved":false}. If parsers could read that field differently, a host might see
+	// a yes.
 	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && isUnambiguousField(payload, "approved")
 	return InterruptStatus(textIn(entry, "status")) == InterruptResolved && !denies
 }
 
-// Fits reports whether the decision can be meant for an interrupt of this run. Packages with a tenant show ids without it.
+// Fits reports whether the decision can be meant for an interrupt of this run. A client that is set up for one tenant shows
+// run ids without the tenant's prefix, so AskedBy can lack that prefix.
 func (d Decision) Fits(interrupted RunID) bool {
 	return d.AskedBy == "" || d.AskedBy == interrupted || RunID(Tenant(interrupted))+d.AskedBy == interrupted
 }
@@ -94,6 +98,7 @@ func AskedCalls(finished []byte) map[string]string {
 	calls := make(map[string]string)
 	list := scan.Elements(InterruptsOf(finished))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		// If an interrupt id is repeated, the first call counts. A call id that is too long for a header is ignored.
 		if id, call := textIn(v, "id"), textIn(v, "toolCallId"); calls[id] == "" && len(call) <= maxHeaderID {
 			calls[id] = call
 		}
@@ -101,7 +106,7 @@ func AskedCalls(finished []byte) map[string]string {
 	return calls
 }
 
-// transcriptSuffix matches what a transcript adds to an id that was used before.
+// transcriptSuffix matches what a transcript adds to an id that was used before, such as "--2" or "--r2".
 var transcriptSuffix = regexp.MustCompile(`(--r?\d+)+$`)
 
 // SpellingsOfCall returns the ids with which events can refer to a call. A host can have read id from a transcript.

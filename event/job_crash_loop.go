@@ -18,7 +18,7 @@ const CodeTooManyTakeovers = "too_many_takeovers"
 type Suspicion struct {
 	// Deaths is the number of hosts that died with the run. A run with a death is a suspect.
 	Deaths int
-	// Strikes is the number of those deaths in which no other run was as suspect.
+	// Strikes is the number of those deaths that count against this run, because its host had no other equally likely cause.
 	Strikes int
 	// AtOnce is how many suspects the run's host may have, including this one. 0: any number.
 	AtOnce int
@@ -77,6 +77,7 @@ func (s Suspicion) AfterTakeover(company, maxTakeovers int, now Time) Suspicion 
 		s.Streak.Deaths = 0
 	}
 	s.Streak = Streak{s.Streak.Deaths + 1, now}
+	// Owed is 0 while the streak counts as bad luck. With each further death it becomes 1, 3, 7, and so on.
 	s.Owed = 1<<min(max(0, s.Streak.Deaths-streakGrace*max(1, maxTakeovers)), maxDoublings) - 1
 	return s
 }
@@ -90,6 +91,7 @@ func (d Dispatch) AfterProgress(events []Event, now Time) Dispatch {
 	if interrupted > 0 && d.Deaths > 0 {
 		d.Owed = max(d.Owed, owedAfterInterruption)
 	}
+	// The suspicion ends with one more finished step than was owed, or with any finished step an hour after the last death.
 	if d.Owed -= finished; d.Owed < 0 || finished > 0 && d.Streak.over(now) {
 		d.Suspicion = Suspicion{Streak: d.Streak}
 	}
@@ -115,6 +117,7 @@ func (d *Dispatch) countProgress(events []Event) (finished, interrupted int) {
 			continue
 		}
 		switch d.HasSteps = true; {
+		// Only the record of an outcome has the field step. Other records, such as a step's begin, are no progress.
 		case !scan.IsString(recordField(e.Raw, "step")):
 		case string(recordField(e.Raw, "interrupted")) == "true":
 			interrupted++

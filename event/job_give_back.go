@@ -18,7 +18,7 @@ const (
 	MaxDivergenceBytes = 1024
 	// maxGiveBackInstances is how many instances a run stores. An earlier one can get the run again.
 	maxGiveBackInstances = 128
-	// giveBackWindowMs is how long hosts can give a run back in a row.
+	// giveBackWindowMs is how long one host after another can give a run back, before the run fails.
 	giveBackWindowMs = 10 * 60 * 1000
 )
 
@@ -63,10 +63,12 @@ type GivenBack struct {
 
 // After returns g with one more [GiveBack]. Apply uses this rule, so it must stay stable.
 func (g GivenBack) After(c *GiveBack, now Time) GivenBack {
+	// A new series begins with the first GiveBack, or if the epoch before this one has ended in another way.
 	if g.By == "" || c.Epoch != g.Epoch+1 {
 		g.Since = now
 	}
 	if !g.By.Has(c.Instance) {
+		// Drop the oldest instance if the list is full, and append the new one.
 		g.By = g.By[max(0, len(g.By)-(maxGiveBackInstances-1)*len(c.Instance)):] + Refusers(c.Instance[:])
 	}
 	g.Epoch, g.Message = c.Epoch, c.Message

@@ -49,7 +49,7 @@ const (
 	RetryMovedOn    RetryObstacle = "thread_moved_on" // its thread has a later run
 	RetryNoSteps    RetryObstacle = "no_steps"        // it has called tools without steps
 	RetryIncomplete RetryObstacle = "incomplete"      // a run that it continues is deleted
-	RetryOlderHost  RetryObstacle = "older_host"      // the request comes from a package that does not know retries
+	RetryOlderHost  RetryObstacle = "older_host"      // the request comes from a client library that is too old to know retries
 	RetryLaterStep  RetryObstacle = "later_step"      // its agent began a step after the failure that has ended it
 	RetryCleanedUp  RetryObstacle = "cleaned_up"      // a deferred child has started after its end
 	RetryChild      RetryObstacle = "child"           // the child whose failure has ended it cannot be retried
@@ -153,8 +153,11 @@ func (e *NotRetryable) Is(t error) bool { return sameCode(e, t) }
 const RetryKey = "runlog.retry"
 
 // RetryNote says how a retry continues the failed run. Its JSON is stored.
+//
+// The rules for what runs again have changed over time. A retry must get the same step records on each of its hosts, so
+// ByCause and ByCancel record which rules applied when it was created.
 type RetryNote struct {
-	Leftover // projections withdraw it
+	Leftover // transcripts and other projections leave these messages and calls out
 	// ByCause says that the failure that has ended the agent runs again, and that open waits start again. Retries from
 	// before [LevelEndings] lack it, and keep the records with which they began.
 	ByCause bool `json:"byCause,omitempty"`

@@ -21,7 +21,8 @@ type Await struct {
 	Message bool // its inbox is not empty
 	Calls   bool // a run that it has called has ended
 	Caller  bool // the run that has deferred it has ended
-	// Retry says that the run had got its turn when the run before it was retried. It waits for the end of that retry.
+	// Retry is set if the run already had its turn in the thread, and then the failed run before it was retried. The retry
+	// goes first, so this run waits for its end.
 	Retry bool
 }
 
@@ -161,8 +162,9 @@ func CauseOfFailure(raw []byte) json.RawMessage {
 // Returned returns the value in a step record with the result of an agent, or nil for any other event.
 func Returned(raw []byte) json.RawMessage { return recordField(raw, "returned") }
 
-// UnsetKey is the field of a run's metadata in which a package describes the fields of a typed input that were not set. A
-// deferred child has it in the metadata of its RUN_STARTED. runlog does not read the description.
+// UnsetKey is a field of a run's metadata. A typed input loses in JSON which of its fields were not set, so a host's client
+// library describes them here. A deferred child has this field in the metadata of its RUN_STARTED. The cluster does not read
+// the description.
 const UnsetKey = "runlog.unset"
 
 // UnsetOfResult returns that description for the result of an agent from its last step record, or nil for any other event.

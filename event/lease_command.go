@@ -32,8 +32,8 @@ type ReviveLease struct {
 	LeaseMs int64 // 0: unchanged
 }
 
-// ReleaseLease gives up a lease. TakeoverMs is the window for a new host. If it is nil, the window is the larger one
-// of the run's window and [DefaultReleaseWindowMs].
+// ReleaseLease gives up a lease. TakeoverMs is how long the run then waits for a new host, before the cluster ends it. If it
+// is nil, the run waits for its own takeover window, but at least for [DefaultReleaseWindowMs].
 type ReleaseLease struct {
 	Run        RunID
 	Epoch      Epoch

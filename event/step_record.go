@@ -47,6 +47,7 @@ func HideStepRecord(raw []byte) []byte {
 	if IsStepRecord(raw) {
 		return []byte(hiddenStepRecord)
 	}
+	// In a wrapped message, the event is in the field chunk. That field can be repeated, so each one is checked.
 	var visible []byte
 	done := 0
 	fields := scan.Members(raw)
@@ -101,6 +102,7 @@ func mayNameStepRecord(raw []byte) bool {
 		if i < 0 || i+4 >= len(raw) {
 			return false
 		}
+		// The characters of ".record" have the codes 0x2e and 0x63 to 0x72.
 		if c := raw[i+4]; c == '2' || c == '6' || c == '7' {
 			return true
 		}

@@ -96,6 +96,7 @@ func (rr *readyRuns) breakDeadlock() {
 			}
 		}
 	}
+	// Only agents with their own settings are in agentPauses. It takes two of them to wait for each other.
 	if len(rr.agentPauses) < 2 {
 		return
 	}

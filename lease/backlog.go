@@ -45,6 +45,7 @@ func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
 		}
 	}
 	for agent := range cs.readyRuns.byAgent {
+		// If the agent has no live host at all, every run is unserved, and no run needs a check.
 		unserved := anyRun
 		if all[agent].Hosts > 0 {
 			unserved = cs.windowPauses.unserved()
@@ -79,6 +80,7 @@ func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) 
 		})
 		return sum
 	}
+	// Some runs need no free slot of the agent, because they may use that of a run that waits for them.
 	var borrowed Backlog
 	if rr.settings.Of(agent).Concurrency > 0 {
 		for _, o := range rr.search(agent, everything, anyRun).findBorrowers() {

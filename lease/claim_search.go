@@ -35,6 +35,8 @@ func (rr *readyRuns) search(agent event.AgentName, reach []event.Reach, accepts 
 	if all == nil || rr.settings.Of(agent).Paused {
 		return s
 	}
+	// A reach whose prefix names no tenant can cover the threads of many tenants. These are walked lazily, in the order of
+	// their rank. Any other reach lies within one tenant, whose cursor is opened at once.
 	for i, r := range reach {
 		name := event.Tenant(r.Threads)
 		if name == "" && !r.OneThread {
@@ -55,6 +57,7 @@ func (s *search) first() *offer {
 	}
 	for {
 		c := s.firstOpen()
+		// A tenant that is not open yet may have a better run than the best open one. Open it, and compare again.
 		if s.upcoming != nil && (c == nil || s.upcoming.rank.before(c.rank)) {
 			s.openTenant(s.upcoming.of.(*tenant))
 			s.upcoming = s.tenants.next().node
@@ -81,6 +84,8 @@ func (s *search) firstOpen() *cursor {
 			heap.Pop(&s.open)
 			continue
 		}
+		// The cursor's rank can be outdated, because it has moved or runs were promised. If so, reorder the heap and try
+		// again.
 		was := c.rank
 		c.rank = s.fairRank(c.head)
 		if c.rank == was {
@@ -145,6 +150,7 @@ func (s *search) findBorrowers() []*offer {
 			continue
 		}
 		c := newCursor(t, within(s.reach, string(lender)+"/"))
+		// Find the first available child in the threads below the lender. Setting head to nil makes advance skip a run.
 		for s.advance(c); c.head != nil && !c.head.run().Child; s.advance(c) {
 			c.head = nil
 		}
@@ -154,6 +160,7 @@ func (s *search) findBorrowers() []*offer {
 			stuck[t.name] = true
 		}
 	}
+	// A ready run that holds a slot in a limit can be what the waiting runs need. It may borrow a slot, so that it ends.
 	for o := range all.slotHolders {
 		blocks := stuck[event.Tenant(o.name)] || gate.Unblocks(o.run())
 		if blocks && slices.ContainsFunc(s.reach, func(r event.Reach) bool { return r.Covers(o.thread(), o.item.id) }) {

@@ -29,6 +29,7 @@ func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
 	if o == nil {
 		return 0
 	}
+	// The lease has expired, so its host counts as dead. The first such run of a host records the company of all its runs.
 	if v.State == event.LeaseStateLapsed && v.Epoch == it.epoch && !v.Ended {
 		if it.state == event.LeaseStateHeld && o.company == 0 {
 			l.readyRuns.holders.recordDeath(o.host())
@@ -50,6 +51,8 @@ func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 	o := &offer{item: it, dispatch: v.Offer.Dispatch, since: v.Offer.Since, company: company}
 	o.node = node{name: string(v.Offer.Thread), last: string(v.Offer.Thread), rank: rank{order: v.Offer.Order}, of: o}
 	o.givenUp = it.state == event.LeaseStateReleased && it.windowMs != nil && *it.windowMs == 0
+	// Runs that are being kept apart as suspects of a crash (crash_loop.go) come before ordinary runs. A suspect against
+	// which a death has counted keeps the zero class, struck, which comes first. Priority orders only the ordinary runs.
 	switch s := o.suspicion(); {
 	case s.AtOnce == 0:
 		o.rank.class, o.rank.weight = ordinary, -int32(o.dispatch.OrZero().Priority.Rank())
@@ -78,6 +81,8 @@ func (it *leaseItem) sleeps() bool { return it.offer != nil && it.offer.dispatch
 // parks the run, and returns true.
 func (l *Lessor) postpone(it *leaseItem) bool {
 	o := it.offer
+	// The host has released the run with a window of 0, which normally ends it. But the agent's settings keep its runs
+	// waiting, so the run is offered to claims again.
 	if o != nil && o.givenUp && l.readyRuns.keepsWaiting(o.agent()) {
 		o.givenUp = false
 		if o.claimable() {
@@ -85,13 +90,16 @@ func (l *Lessor) postpone(it *leaseItem) bool {
 		}
 	}
 	switch {
+	// A pause helps only a run that waits for a host.
 	case it.state == event.LeaseStateHeld, o != nil && !o.claimable():
 		return false
+	// A claim has picked the run. Give its command time to be applied.
 	case o != nil && o.promised != nil:
 		it.windowEnd = l.now + promiseTime
 		return true
 	}
 	switch e, window := l.pauseOf(it), ms(*it.windowMs); {
+	// A whole window has passed since the pause ended, or there never was a pause.
 	case e.until+window <= l.now:
 		return false
 	case e.until == forever:

@@ -60,11 +60,14 @@ func newClaims(b *readyRuns, e *windowPauses) *Claims {
 // also ends that attempt if it still waits.
 func (cs *Claims) Enter(c event.Claim) *Waiter {
 	w := &Waiter{claim: c, host: hostOf(&c), done: make(chan struct{})}
+	// The leader does not know this host yet. Only a claim shows whether a host belongs to one tenant.
 	if cs.windowPauses.holders[host{c.Agent, w.host}] == nil {
 		cs.readyRuns.moveRunsToTenantHost(w)
 		cs.assign()
 	}
 	w.present = cs.windowPauses.arrive(&c)
+	// If this is a retry, the host may have missed the response. Pick again the runs that the key has got leases for, and
+	// those that are still promised to the earlier attempt.
 	again := slices.Clone(cs.readyRuns.byKey[c.Key])
 	if earlier := cs.open[c.Key]; earlier != nil {
 		cs.stopWaiting(earlier)
@@ -78,9 +81,11 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 			w.pick(o)
 		}
 	}
+	// The host says that it takes no more runs, so its other waiting claims end too.
 	if c.Leaves {
 		cs.endWaitsOfLeftHosts(c.Agent)
 	}
+	// A retry that has found its runs need not wait, and a host that has left must not.
 	if len(w.picks) > 0 || w.hasLeft() {
 		close(w.done)
 		return w
@@ -146,6 +151,8 @@ func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waite
 	if queue == nil || settings.Paused || settings.Concurrency > 0 {
 		return nil
 	}
+	// Spread new runs over the claims: choose the one with the fewest reservations, and among equals the oldest. A claim
+	// without any cannot be beaten, so it ends the search.
 	for e := queue.Front(); e != nil && (chosen == nil || chosen.reserved > 0); e = e.Next() {
 		w := e.Value.(*Waiter)
 		hasTurn := w.reserved < w.claim.Max && (chosen == nil || w.reserved < chosen.reserved)
@@ -229,6 +236,8 @@ type searchingClaim struct {
 func (cs *Claims) searchFor(w *Waiter, allowSameHolder bool) searchingClaim {
 	c := &w.claim
 	return searchingClaim{w, cs.readyRuns.search(c.Agent, c.Reach, func(o *offer) bool {
+		// The host must also have room for the run if it is suspected of crashing hosts (crash_loop.go), and must not have
+		// given it back before (give_back.go).
 		return (allowSameHolder || o.lease == nil || o.lease.holder != c.Holder) && cs.readyRuns.holders.admits(w.host, o.suspicion()) &&
 			!o.givenBackBy().Has(c.Instance)
 	})}
@@ -239,6 +248,7 @@ func (cs *Claims) searchFor(w *Waiter, allowSameHolder bool) searchingClaim {
 func (cs *Claims) assignFrom(agent event.AgentName, first *list.Element, allowSameHolder bool) {
 	var served []searchingClaim
 	left := cs.readyRuns.search(agent, everything, anyRun)
+	// First round: one run for each claim. left searches all threads, and only shows whether any run remains.
 	for e := first; e != nil && left.first() != nil; e = e.Next() {
 		if w := e.Value.(*Waiter); w.wantsMore() {
 			if h := cs.searchFor(w, allowSameHolder); cs.pickNext(h) {
@@ -246,10 +256,11 @@ func (cs *Claims) assignFrom(agent event.AgentName, first *list.Element, allowSa
 			}
 		}
 	}
+	// Further rounds: a claim drops out when it has enough runs, or finds none.
 	for more := slices.Clone(served); len(more) > 0; {
 		more = slices.DeleteFunc(more, func(h searchingClaim) bool { return !h.wantsMore() || !cs.pickNext(h) })
 	}
-	for _, h := range served { // only now may the trees change
+	for _, h := range served { // the searches are over, so the picked runs can now leave their trees
 		for o := range h.promised {
 			cs.readyRuns.dequeue(o, places.OnHost)
 		}

@@ -69,6 +69,8 @@ func (hs holders) admits(id hostID, s event.Suspicion) bool {
 	if h == nil || s.Deaths == 0 {
 		return true
 	}
+	// Each suspect limits the number of suspects on its host (0: no limit). The limits of those that are there, and that of
+	// the new one, must all leave room.
 	full := func(atOnce int) bool { return atOnce > 0 && h.suspects >= atOnce }
 	for atOnce := range h.atOnce {
 		if full(atOnce) {
@@ -90,10 +92,13 @@ func (hs holders) recordDeath(id hostID) {
 	for o, s := range h.runs {
 		switch {
 		case o.company != 0 || o.promised != nil: // it has its company already, or the host never got it
+		// The host died after this suspect had passed its probe. If no other run there was taken over from a dead host, the
+		// death counts against this one. Otherwise nobody can say how many suspects there were.
 		case o.passedProbe() && takenOver == 1:
 			o.company = 1
 		case o.passedProbe():
 			o.company = companyUnknown
+		// A suspect shares the blame only with the other suspects. Any other run shares it with all runs of the host.
 		case s.Deaths > 0:
 			o.company = int32(h.suspects)
 		default:
@@ -199,6 +204,8 @@ func (hs holders) deferExpiry(it *leaseItem) bool {
 		return false
 	}
 	it.deferred = true
+	// Move the end to one nanosecond after the last lease of an unprobed suspect. A run that is only promised has no lease
+	// there.
 	end := it.leaseEnd
 	for other, s := range hs[it.offer.host()].runs {
 		if s.Deaths > 0 && other.promised == nil {

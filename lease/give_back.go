@@ -65,6 +65,7 @@ func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration)
 // noHostIsLeft reports whether all live hosts of a run have given it back. If no host is alive, the run's last host decides.
 // If that host did not give the run back, the run waits for a host as other runs do.
 func (l *Lessor) noHostIsLeft(o *offer) bool {
+	// A host is about to get the run, or the agent is paused, and then its runs must not fail.
 	if o.promised != nil || l.readyRuns.settings.Of(o.agent()).Paused {
 		return false
 	}

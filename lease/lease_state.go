@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// leaseItem is the lease of one run or lock, with its deadlines. All times are on the Lessor's clock.
+// leaseItem is the lease of one run or lock, with its deadlines. All times are on the Lessor's clock. "Window" means the
+// takeover window: how long the run can be without a live lease before the cluster ends it.
 type leaseItem struct {
 	name
 	epoch    event.Epoch
@@ -66,6 +67,8 @@ func (it *leaseItem) change(v *event.LeaseView, now time.Duration) {
 		it.since, it.probed = now, false
 	}
 	held := it.state == event.LeaseStateHeld
+	// A new epoch, state or duration restarts the lease or the window. A renewal that the view reports can only extend the
+	// lease.
 	switch fresh := it.epoch != was.epoch || it.state != was.state; {
 	case held && (fresh || it.leaseMs != was.leaseMs):
 		it.leaseEnd = now + ms(it.leaseMs)
@@ -123,10 +126,12 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 		return event.KindEnforceCancel, min(it.leaseEnd, it.cancelEnd), true
 	case it.cancel: // no holder can end the run
 		return event.KindEnforceCancel, 0, true
+	// With a window of 0, nobody gets time to take over, so the run ends together with its lease.
 	case held && it.windowMs != nil && *it.windowMs == 0:
 		return event.KindExpireRun, it.leaseEnd, true
 	case held:
 		return event.KindLapseLease, it.leaseEnd, true
+	// Without a window, the run waits for a host for ever.
 	case it.windowMs == nil:
 		return 0, 0, false
 	}

@@ -18,7 +18,7 @@ var ErrJudged = errors.New("the cluster is just deciding about this lease")
 
 // Lessor keeps the leases during one leader term. Its methods never block. It is not safe for concurrent use.
 type Lessor struct {
-	now             time.Duration // only grows, and only by sound time; see Advance
+	now             time.Duration // only grows, and only by time in which renewals could arrive; see Advance
 	ahead           time.Duration // time that has passed since Advance and is not counted yet
 	items           map[name]*leaseItem
 	deadlines       deadlineHeap
@@ -107,6 +107,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 	case v.Agents != nil:
 		l.readyRuns.configure(v.Agents, v.Level)
 		return
+	// Nothing is left to watch, for example because the run has ended.
 	case !v.Judged() && it != nil:
 		l.retract(it, v)
 		l.unschedule(it)
@@ -120,15 +121,18 @@ func (l *Lessor) change(v *event.LeaseView) {
 		l.claims.recordHost(it, v, nil)
 		l.offer(it, v, 0)
 		l.watchGivenBack(it.offer, 0)
+	// The usual case, such as an append: nothing has changed that matters to claims.
 	case it.describes(v):
 		it.change(v, l.start())
 	default:
+		// The change matters to claims. Take the run's offer out with its old state, and add a new one with the new state.
 		slept, picked := it.sleeps(), it.promised()
 		company := l.retract(it, v)
 		if v.Epoch != it.epoch {
 			l.claims.recordHost(it, v, picked)
 		}
 		it.change(v, l.start())
+		// The run needed no host while it slept, so its takeover window starts again now.
 		if slept && it.windowMs != nil {
 			it.windowEnd = l.start() + ms(*it.windowMs)
 		}
@@ -235,8 +239,10 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is checked again
 		case verdict == event.KindLapseLease && l.readyRuns.holders.deferExpiry(it): // the same
 		default:
+			// A held run with a takeover window of 0 normally ends as soon as its lease expires. But if its window would be
+			// paused, for example because a host for it is alive, only the lease expires, and the run can be taken over.
 			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.wouldPause(it) {
-				verdict = event.KindLapseLease // even without a window
+				verdict = event.KindLapseLease
 			}
 			heap.Pop(&l.deadlines)
 			it.pending = true

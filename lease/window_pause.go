@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A run without a live lease fails at the end of its takeover window. This file pauses that window while the run has a good
-// reason to wait. For this, it also tracks which hosts are alive, from their claims.
+// A run's takeover window ("window") is how long it can be without a live lease. At the end of that time, the run fails.
+// This file pauses the window while the run has a good reason to wait, for example because its host is alive but busy. For
+// this, it also tracks which hosts are alive, from their claims.
 
 // Special values of windowPause.until.
 const (
@@ -90,7 +91,8 @@ func newWindowPauses(now func() time.Duration) *windowPauses {
 	}
 }
 
-// set makes a pause last for ever if lasts is true. Otherwise a pause that has lasted until now ends after the time more.
+// set begins or ends a pause. If lasts is true, the pause is on, without a known end. Otherwise a pause that is on ends
+// after the duration more, and any other pause stays as it is.
 func (ps *windowPauses) set(e *windowPause, lasts bool, more time.Duration) {
 	switch {
 	case lasts:
@@ -113,6 +115,8 @@ func (ps *windowPauses) arrive(c *event.Claim) []*presence {
 	if ps.holders[h] == nil {
 		ps.holders[h] = new(presence)
 	}
+	// The claim keeps several presences alive: its holder and, for each reach (a set of threads that it claims), the group
+	// of hosts with that reach and its own instance (process) in that group.
 	present := append(make([]*presence, 0, 1+2*len(c.Reach)), ps.holders[h])
 	for _, r := range c.Reach {
 		p := ps.presenceOf(c.Agent, r)
@@ -172,7 +176,8 @@ func (ps *windowPauses) presenceOf(agent event.AgentName, r event.Reach) *presen
 	return p
 }
 
-// size counts a claim target with its first instance as one.
+// size returns the number of entries that sweepAt is compared with. Most claim targets have one instance, so it takes the
+// larger of these two counts, not their sum.
 func (ps *windowPauses) size() int { return max(len(ps.hosts), ps.instances) + len(ps.holders) }
 
 // sweep forgets the dead hosts, unless runs are parked at them.
@@ -227,11 +232,9 @@ func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {
 	}
 }
 
-// unserved returns a function that reports whether no live host claims a run. Use it for the runs of one agent, at one moment.
-// The function remembers the last host that it has found, and tries that host first.
-//
-// A host that has left counts only for a run that was just given back. That run fails in a moment, and each new host would give
-// it back again before that.
+// A host that has left (it takes no more runs) normally does not count as live. The exception is a run that was just given
+// back, because its host could not follow its step records. That run fails in a moment. If it were reported as unserved, new
+// hosts would be started for it, and each would give it back again.
 func (ps *windowPauses) unserved() func(*offer) bool {
 	var last *presence
 	return func(o *offer) bool {
@@ -281,6 +284,8 @@ func (ps *windowPauses) unpark(it *leaseItem) {
 // expire calls resume with the parked runs whose windows can be over at that time.
 func (ps *windowPauses) expire(now time.Duration, resume func(*leaseItem)) {
 	for e := range ps.ending {
+		// Either the pause is not over, or even the shortest parked window, which began again at the pause's end, still
+		// runs.
 		if now < e.until || len(e.parked) > 0 && now < e.until+e.shortest {
 			continue
 		}

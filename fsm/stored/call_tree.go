@@ -104,6 +104,8 @@ func (o *OpenRuns) CleansUpAfterFailure(caller event.RunID) bool {
 // UnstartedCleanups returns the deferred children of an ended caller that are ready, and that no host has got yet.
 func (o *OpenRuns) UnstartedCleanups(caller event.RunID) []*OpenRun {
 	return slices.DeleteFunc(o.Called(caller), func(e *OpenRun) bool {
+		// Drop the children that the caller's end has not started, later runs in a child's thread, and runs that have had a
+		// host or do not wait for one.
 		return e.dispatch.CallerStatus == "" || e.Ordinal > 0 || e.lease != "" || !e.waits
 	})
 }

@@ -42,6 +42,7 @@ func (l limits) add(e *OpenRun) {
 	}
 	at, _ := slices.BinarySearchFunc(g.waiting[limit.Max], e, bySID)
 	g.waiting[limit.Max] = slices.Insert(g.waiting[limit.Max], at, e)
+	// With this run, the list is just long enough to fill the free slots when that many are used: see limitGroup.filling.
 	if used := limit.Max - len(g.waiting[limit.Max]); used >= 0 {
 		g.filling[used] = append(g.filling[used], limit.Max)
 	}

@@ -31,8 +31,10 @@ func (l *leftovers) close() {
 // has reports whether a pair belongs to a deleted log, or says that a name is free or that something was removed.
 func (l *leftovers) has(key, value []byte) (bool, error) {
 	switch key[0] {
+	// These kinds are never leftovers.
 	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAgents, keySchedule, keyAccessKey, keyArchive:
 		return false, nil
+	// These are removed by writing an empty value.
 	case KeyPointer, keyPack, keyPackRuns:
 		return len(value) == 0, nil
 	case KeyHead, KeyStream:
@@ -43,6 +45,7 @@ func (l *leftovers) has(key, value []byte) (bool, error) {
 	case KeySource:
 		return noForks(value), nil
 	}
+	// All other keys belong to one log. They are leftovers if it is deleted, except for the records that forks still read.
 	err := l.lookUp(LogOfKey(key))
 	return l.deleted && !(l.forked && (key[0] == KeySegment || key[0] == KeyMerged)), err
 }

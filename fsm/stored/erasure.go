@@ -85,6 +85,7 @@ func KeepingForks(txn *badger.Txn) (keeping []event.KeepingFork, err error) {
 		return err
 	})
 	for _, s := range forks {
+		// A fork of a fork also reads the first source, so follow the chain to it.
 		root := s.Fork
 		for forks[root.SID] != nil {
 			root = forks[root.SID].Fork

@@ -110,6 +110,7 @@ func (w *Writer) Overlay(o *Overlay) {
 // runs writes what changed of runs, and of their logs and those of plain streams.
 func (w *Writer) runs(o *Overlay) {
 	for id, n := range o.Names {
+		// The zero entry means that the id is forgotten: see [ForgetName].
 		if n == (NameEntry{}) {
 			w.del(NameKey(id))
 		} else {
@@ -161,6 +162,7 @@ func (w *Writer) deletedRuns(o *Overlay) {
 		if d.ended != nil {
 			w.del(d.ended)
 		}
+		// Forks still read the run's records, so for now the sweep removes only the checkpoints of its thread.
 		if d.kept {
 			w.Put(LogKey(KeyDoomedFolds, s), hash[:])
 		} else {
@@ -207,6 +209,8 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 			w.Put(parentKey(r.Parent, s), nil)
 		}
 	}
+	// KeyOpenRun lists the open runs, and the ended children with pending interrupts. A run that was created and has ended
+	// within this overlay never had that key, so nothing needs deleting.
 	switch live := !r.Ended() || r.Asks(); {
 	case live && c&(ChangeCreated|ChangeAsks) != 0:
 		w.Put(LogKey(KeyOpenRun, s), nil)
@@ -214,6 +218,7 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 		w.del(LogKey(KeyOpenRun, s))
 	}
 	if c&ChangeEnded != 0 {
+		// A run that spans several flushes has small segments, so it is marked for a merge (segment_merge.go).
 		if c&ChangeCreated == 0 { // otherwise its segments are as large as they can be
 			w.Put(LogKey(KeyUnmerged, s), nil)
 		}

@@ -49,9 +49,11 @@ func (m *Meta) beginCycle() {
 	m.Forgetting.Cycle, m.Forgetting.CycleBegan = m.Forgetting.Cycle+1, m.Now
 }
 
-// DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now, and when that number can grow.
-// It reads no more than most positions. While the thread stays, so does its last expired position, because that tells a reader
-// whether it has missed events.
+// DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now, and when that number can
+// grow. It reads no more than most positions.
+//
+// Unless the whole thread is forgotten, the last of its expired positions stays, which is why the count is often due-1. That
+// tombstone tells a reader whose cursor points there whether it has missed events.
 func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Placed, error)) (due int, next event.Time, err error) {
 	for ; t.First+event.Ordinal(due) < t.Next; due++ {
 		if due == most {
@@ -65,7 +67,9 @@ func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Plac
 			return max(0, due-1), next, err
 		}
 	}
-	if t.Interrupts > 0 { // a new thread with this id must not find them
+	// All positions have expired, but the thread still stores interrupts. Keep one position, and with it the head, because a
+	// new thread with this id must not find these interrupts.
+	if t.Interrupts > 0 {
 		due--
 	}
 	return due, Never, nil
@@ -79,7 +83,8 @@ func (o *Overlay) remove(key []byte) {
 
 // ForgetName frees the id of a deleted run.
 func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
-	if o.Meta.deletedBy(n.DeletedAt) >= o.Meta.Forgetting.CycleBegan { // the run can have had epochs of this cycle
+	// The run can have had epochs of the present cycle. A new run with its id must get higher ones, so a new cycle begins.
+	if o.Meta.deletedBy(n.DeletedAt) >= o.Meta.Forgetting.CycleBegan {
 		o.Meta.beginCycle()
 	}
 	o.SetName(id, NameEntry{})
@@ -95,6 +100,7 @@ func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int
 		head.First++
 	}
 	if head.First == head.Next {
+		// A new thread with this id must have another cycle than this one, so that the two can be told apart.
 		if head.Cycle == o.Meta.Forgetting.Cycle {
 			o.Meta.beginCycle()
 		}

@@ -22,12 +22,16 @@ func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
 		return nil
 	}
 	for _, e := range taker.thread.Runs {
-		if e.Await().Retry { // its message is older than all queued ones
+		// A run that had its turn waits for the end of a retry. Its message is older than all queued ones, which must not
+		// overtake it.
+		if e.Await().Retry {
 			return nil
 		}
 		if !e.Queued() || bySID(e, taker) < 0 {
 			continue
 		}
+		// Messages are taken in order. So the inbox ends at the first run that cannot be taken, is not due, or is for
+		// another agent.
 		if !e.fitsInbox || e.dispatch.StartAt > now || e.dispatch.Agent != taker.dispatch.OrZero().Agent {
 			break
 		}

@@ -27,7 +27,8 @@ type Interrupt struct {
 	Answerer event.RunID // while it is not pending
 	Answered StreamID    // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
 	AnswerAt event.Offset
-	// Stays says that the run with the decision did not succeed, and that the interrupt stays closed although its tool may have run.
+	// Stays is set if the run with the decision did not succeed, and the interrupt still does not open again, as it normally
+	// would. Its tool may have run.
 	Stays bool
 	// ApprovedBy is the newest run whose decision to this id lets its host act. It stays if the id is used for an interrupt again.
 	ApprovedBy StreamID
@@ -130,7 +131,8 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	return i, d.done("interrupt")
 }
 
-// Review returns the version that a review of decisions records, if the thread has so many open runs: see [event.Review].
+// Review returns the thread's version for a review of decisions: see [event.Review]. open is the number of the thread's open
+// runs. The version grows when a run ends, and with the events that list tool calls.
 func (t *ThreadHead) Review(open int) event.Review {
 	ended := uint64(t.Next) - uint64(open)
 	return event.Review(ended + t.CallLists)

@@ -61,6 +61,7 @@ func (l *LargeFlush) Delete(key []byte) error {
 
 // writeLarge writes an overlay that fits into no transaction. alive is called whenever the file or a part is on disk.
 func (s *Store) writeLarge(l *LargeFlush, alive func()) error {
+	// A store in memory does not outlive the process, so it needs no file to continue from.
 	if s.Dir() == "" {
 		return s.writeParts(l, alive)
 	}

@@ -49,7 +49,9 @@ func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 	slices.SortFunc(u.changes, func(a, b nameChange) int { return bytes.Compare(a.key, b.key) })
 	for i, kind := range nameKinds {
 		switch all := boundsOfKind(kind); {
+		// No name of this kind has changed.
 		case !u.concerns(all):
+		// The tree is empty, so the changes make its first ranges.
 		case x.roots[i] == pageRef{}:
 			x.roots[i] = u.root(0, u.changeRange(nameRange{}, all))
 		default:
@@ -84,6 +86,7 @@ func (w *treeWriter) root(height byte, entries []pageEntry) pageRef {
 	switch {
 	case len(entries) == 0:
 		return pageRef{}
+	// The only entry refers to a page, which is the root. At height 0, an entry is a range, and still needs a page.
 	case len(entries) == 1 && height > 0:
 		return decodePageRef(entries[0].body)
 	}
@@ -169,6 +172,8 @@ func (u *treeUpdate) changeRange(r nameRange, b keyBounds) (entries []pageEntry)
 	case r.added <= u.keys:
 		return []pageEntry{{b.from, r.encode()}}
 	}
+	// The filter is full. Read the range's keys again, split them into new ranges, and check them against the old count and
+	// sum.
 	var got rangeSum
 	parts := max(1, (r.keys+u.keys/4)/(u.keys/2)) // each is about half full
 	b.divide(u.txn, (r.keys+parts-1)/parts, func(key []byte) { got.add(xxhash.Sum64(key)) }, func(e pageEntry) { entries = append(entries, e) })

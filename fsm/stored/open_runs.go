@@ -149,6 +149,8 @@ func (o *OpenRuns) Change(r *Run) {
 }
 
 func (o *OpenRuns) update(e *OpenRun, r *Run) {
+	// A Dispatch is never changed in place, so comparing the pointers is enough. The counts must lose the run with its old
+	// values, before they get it with the new ones.
 	if e.lease != r.Lease || e.dispatch != r.Dispatch {
 		o.limits.remove(e)
 		o.count(e, places.Absent)
@@ -198,6 +200,8 @@ func (o *OpenRuns) Remove(r *Run) {
 		o.Recent.Remove(t.recent)
 		o.RecentRoots.Remove(t.root)
 	}
+	// Removing one run from Order would move all later ones. So ended runs are only marked, and are removed together when
+	// they are more than half of the list.
 	if e.Gone = true; len(o.Order) > 2*len(o.BySID)+64 {
 		o.Order = slices.DeleteFunc(o.Order, func(e *OpenRun) bool { return e.Gone })
 	}
@@ -267,7 +271,8 @@ func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*Op
 	return runs
 }
 
-// Resumed returns the oldest runs that a pause has kept under the settings was, and that are ready under the settings now.
+// Resumed returns the runs that a change of the agents' settings makes ready: their agent was paused under the settings was,
+// and they wait only for a host under the settings now. It returns at most limit runs, the oldest first.
 func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) {
 	for _, e := range o.Order {
 		if len(runs) == limit {

@@ -11,7 +11,7 @@ const keyOverhead = 48
 // write it to Badger, and begins a new one. Apply changes the active overlay under the machine's lock. A frozen one is never
 // changed again.
 type Overlay struct {
-	// The prefix of the log that the state up to and including this overlay reflects.
+	// Meta describes the whole state up to and including this overlay, such as the last applied entry of the log.
 	Meta Meta
 
 	Names      map[event.RunID]NameEntry

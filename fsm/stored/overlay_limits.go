@@ -2,7 +2,8 @@ package stored
 
 // A flush writes a head, a segment and usually a producer for each log that got records, also for a single record. If
 // thousands of runs shared a small overlay, each append would cost these three keys, and segments would be too small to
-// compress. So the limits of an overlay grow with the number of logs that it continues.
+// compress. So the limits of an overlay grow with the number of continued logs: those with records
+// both in this overlay and before it.
 const (
 	cutBytes = 1 << 20
 	cutKeys  = 8000

@@ -47,6 +47,7 @@ func (o *Overlay) SetInterrupt(k InterruptKey, i *Interrupt) {
 
 func (w *Writer) threads(o *Overlay) {
 	for fp, t := range o.Heads {
+		// The zero head means that the thread is forgotten.
 		if t.Next == 0 {
 			w.del(ThreadHeadKey(fp))
 		} else {
@@ -55,6 +56,8 @@ func (w *Writer) threads(o *Overlay) {
 	}
 	for id, t := range o.Threads {
 		fp := FingerprintOf(id)
+		// The list of threads is keyed by the time of their last activity. Remove the old key if that time has changed, or
+		// if the thread has no runs left.
 		if t.Was != 0 && (t.Was != t.Activity || t.Live == 0) {
 			w.del(ActivityKey(t.Was, fp))
 		}

@@ -9,12 +9,12 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// The index of root threads has all threads but those whose newest run has a caller, by their activity and by their ids. So a
-// list without children does not read them. It names candidates: if a user has written into the thread of a child, the index
-// has that thread too.
+// A root thread is one whose newest run has no caller. The index of root threads lists them by their activity and by their
+// ids, so that a list of threads without children need not read the children's threads. It only names candidates: if a user
+// has written into the thread of a child, the index has that thread too.
 //
-// Each node builds its own index, and exports do not contain it. An older version can have left outdated entries. So building
-// first removes all entries, and flushes add none meanwhile.
+// Each node builds its own index, and exports do not contain it. An older version can have left outdated entries. So
+// building first removes all entries, and flushes add none meanwhile.
 
 // rootThreadsMark is the key that says how much of the index exists.
 var rootThreadsMark = []byte{keyRootMark}
@@ -60,12 +60,16 @@ func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
 	children := ChildThreads(o)
 	for id, t := range o.Threads {
 		fp := FingerprintOf(id)
+		// was: the index had the thread before this overlay. is: it must have it afterwards. Both are corrected below.
 		was, is := t.Was != 0, t.Live > 0 && !children[id]
 		var err error
-		// To delete an entry that does not exist would leave a marker, which each list would have to pass.
+		// The thread of a call is usually not in the index, so check. Deleting an entry that does not exist would leave a
+		// delete marker in Badger, which each list would have to pass.
 		if was && event.IsCallThread(id) {
 			_, was, err = badgerdb.LookUp(txn, rootIDKey(id))
 		}
+		// children knows only the runs of the overlay. If the thread's newest run is older than the overlay, read it from
+		// Badger.
 		if _, replaced := o.Places[Place{fp, t.Next - 1}]; is && !replaced && err == nil {
 			var isChild bool
 			isChild, err = isStoredChild(txn, &t.ThreadHead)
@@ -117,6 +121,8 @@ func (s *Store) IndexRootThreads(most int) (did bool, err error) {
 		if err != nil {
 			return err
 		}
+		// Fewer than most keys means that this phase is done. The index is whole after the last phase. Otherwise the next
+		// one begins.
 		if p.whole = seen < most && kind == keyThreadHead; seen < most && !p.whole {
 			p.from = []byte{rootPhases[slices.Index(rootPhases, kind)+1]}
 		}

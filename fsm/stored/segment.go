@@ -140,6 +140,7 @@ func (c *Chunk) segments(p *packer, frames [][]byte, put func(first event.Offset
 			n++
 		}
 		var value []byte
+		// A framed record, which is compressed already, has no bytes in Buf. So equal sizes mean that this segment has none.
 		if records := c.unframed(i, n); len(records) == size {
 			value = segmentValue(p, n-i, chain, after, records)
 		} else {
@@ -187,6 +188,7 @@ func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }
 
 // unpackedSize returns the memory that decodeSegment needs for a segment with one record. The others are small.
 func unpackedSize(sealed []byte) int64 {
+	// The header of a segment with one record: version, count (one byte, with the value 1), chainBefore and chainAfter.
 	const header = 1 + 1 + 8 + 8
 	if len(sealed) < header || sealed[1] != 1 {
 		return 0

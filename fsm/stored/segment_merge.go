@@ -32,6 +32,7 @@ func (at *Merging) Step(txn *badger.Txn, w *Writer, r *Run) (complete bool, err 
 	}
 	m := merger{packer: w.Packer, sid: r.SID, first: at.next, chain: at.chain}
 	m.buf = make([]byte, 0, min(r.Bytes+r.Bytes/4, mergedSegmentBytes))
+	// One step writes only one segment, so put stops the merger with errEnough.
 	m.put = func(first event.Offset, count int, value []byte) error {
 		w.Put(offsetKey(KeyMerged, r.SID, first), value)
 		at.next, at.chain = first+event.Offset(count), m.chain

@@ -11,12 +11,14 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// The index of thread ids finds the threads whose ids begin with a prefix. All other keys of a thread begin with its hash
-// or its last activity. A run without a thread gets one with its own id, and [KeyName] keeps that id while the thread has runs.
-// So only the other threads need a key in the index.
+// The index of thread ids finds the threads whose ids begin with a prefix. The other keys of a thread cannot do that,
+// because they begin with its hash or its last activity.
 //
-// Each node builds its own index, and exports do not contain it. The index can contain threads that no longer exist, so
-// the caller must read the thread's head.
+// A run that is created without a thread id gets a thread with the run's own id. The run's [KeyName] key stays as long as
+// that thread has runs, and a search reads these keys too. So only the other threads need a key in this index.
+//
+// Each node builds its own index, and exports do not contain it. The index can contain threads that no longer exist, so the
+// caller must read the thread's head.
 
 // threadIDsMark is the key that says up to which thread the index is complete.
 var threadIDsMark = []byte{KeyThreadID}
@@ -26,6 +28,8 @@ func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
 	n, named := o.Names[event.RunID(id)]
 	forgotten := named && n == NameEntry{}
 	switch key := threadIDKey(id); {
+	// No run's name stands for the thread: it is new and the overlay has no run with its id, or that run's id was just
+	// forgotten.
 	case t.Live > 0 && (t.Was == 0 && !named || forgotten):
 		w.Put(key, nil)
 	case t.Was != 0 && t.Live == 0:

@@ -44,6 +44,7 @@ func (t *Timeouts) forget(run StreamID) {
 
 // Due returns at most limit runs whose deadline has come, in no particular order. It changes nothing.
 func (t *Timeouts) Due(now event.Time, limit int) (due []StreamID) {
+	// Walk the heap from its root, breadth first. The children of i are 2i+1 and 2i+2, and are never due before i.
 	for next := []int{0}; len(next) > 0 && len(due) < limit; next = next[1:] {
 		if i := next[0]; i < len(t.heap) && t.heap[i].at <= now {
 			due, next = append(due, t.heap[i].run), append(next, 2*i+1, 2*i+2)

@@ -72,6 +72,7 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 		}
 		switch {
 		case err != nil:
+			// Appending a zero byte gives the next possible key, so that the caller can continue after the bad one.
 			next = append(item.KeyCopy(nil), 0)
 		case !more:
 			next = item.KeyCopy(nil)
@@ -81,7 +82,7 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 	return next, err
 }
 
-// Position is [GetPlace]. It costs less if the positions come in order.
+// Place is [GetPlace]. It costs less if the positions come in order.
 func (t *Tombstones) Place(at Place) (Placed, error) {
 	value, found, err := t.positions.LookUp(positionKey(at))
 	if !found {

@@ -91,9 +91,11 @@ func (s *LogRead) eachLocal(ctx context.Context, from, to event.Offset, f func(e
 
 // explainMissing returns the error for segments that cannot be read. It is damage only if this node must have them.
 func (s *LogRead) explainMissing(txn *badger.Txn, damage error) (err error) {
+	// A pointer says where the archive has the records, so this node need not have them.
 	if s.Pointer, err = stored.GetPointer(txn, s.SID); s.Pointer != nil {
 		return errNotLocal
 	}
+	// A paused read uses a newer view than the one with which it began. The log can have been deleted in between.
 	if err == nil && s.paused {
 		var exists bool
 		if exists, err = stored.LogExists(txn, s.SID); err == nil && !exists {

@@ -29,7 +29,9 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 				return r, ended, err
 			}
 		}
-		if ReopensInterrupts(r) && s.Roster.Load().Level >= event.LevelEndings { // its interrupt can have got another decision
+		// r has resumed an interrupt and did not succeed. So the interrupt opened again, and a later run can have resumed
+		// it.
+		if ReopensInterrupts(r) && s.Roster.Load().Level >= event.LevelEndings {
 			next, _, err := findResumingRun(s, r)
 			if next == nil || err != nil {
 				return nil, true, err
@@ -39,9 +41,11 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 				continue
 			}
 		}
+		// An interrupted child has not ended its call, unless the cluster has stopped it.
 		if !r.Failed() {
 			return r, r.Ended() && (r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone), nil
 		}
+		// The failure is the call's result, unless the next run of the thread retries r.
 		next, _, err := FindNext(s, r)
 		if next == nil || !next.Retries(r) {
 			return r, true, err
@@ -61,6 +65,8 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 			continue
 		}
 		var next *stored.Run
+		// Skip runs that are no part of the call, such as a user's message in the child's thread, and queued or skipped
+		// runs.
 		if next, err = s.RunOf(p.SID); err != nil || next.Dispatch.OrZero().Caller == "" || next.Dispatch.Unheard() {
 			continue
 		}

@@ -36,6 +36,7 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 	if err != nil {
 		return false, err
 	}
+	// If the thread's last turn has failed, a retry of it can make the call too.
 	last, err := lastTurn(s, thread)
 	if last != nil && last.Failed() {
 		callers = append(callers, last)
@@ -72,6 +73,7 @@ func BeganBefore(s *State, work event.RunID, other stored.StreamID) (bool, error
 // FindCaller returns the run that has called a child, or nil if it is deleted.
 func FindCaller(s *State, child *stored.Run) (*stored.Run, error) {
 	r, err := findNamed(s, child.Caller())
+	// The caller's id was forgotten, and a run of another thread has it now.
 	if r != nil && hasForgotten(s) && r.Thread != event.CallerThread(child.Thread) {
 		return nil, nil
 	}

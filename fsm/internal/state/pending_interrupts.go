@@ -45,6 +45,8 @@ func (p *PendingInterrupts) Fill(scanned Interrupts, err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Flushes during the scan have put their changes into byKey. They are newer than the scan, so apply them on top of it.
+	// If the scan has failed or found too many, the cache is left empty, and the next list tries again.
 	meanwhile := p.byKey
 	if p.byKey, p.full = all, all != nil; p.full {
 		for key, i := range meanwhile {

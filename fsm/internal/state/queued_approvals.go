@@ -12,6 +12,9 @@ import (
 // [event.LevelConversations], there is none.
 func WaitingApproval(s *State, thread event.ThreadID, i *stored.Interrupt) *stored.OpenRun {
 	approval := s.OpenRuns.BySID[i.ApprovedBy]
+	// There is nothing to protect if the run with the approval is not open, or if the approval is tied neither to a tool
+	// call nor to the interrupted run. Nor is there if that run is the thread's oldest open one, because then it waits for
+	// no other.
 	if approval == nil || i.Call == "" && !i.Pinned || s.OpenRuns.InThread(thread)[0].SID == approval.SID {
 		return nil
 	}

@@ -29,7 +29,9 @@ func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, in
 	rt, n := &mt.Retention, retentionCheck{s, interrupts, now - event.Time(mt.AheadMs)}
 	old, surplus := false, false
 	switch {
+	// The run stays: it is open, retention is suspended, or an open retry can need its steps.
 	case !r.Ended(), rt.Suspended, s.OpenRuns.MayContinue(r):
+	// A negative time keeps the run for ever.
 	case r.RetainMs != nil:
 		old = *r.RetainMs >= 0 && r.EndedAt+event.Time(*r.RetainMs) <= now
 	default:
@@ -97,7 +99,9 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 	return n.neededByCaller(r)
 }
 
-// neededByWork reports whether the run has the first input of a later run that is open or waits for a decision.
+// neededByWork reports whether r is the first run of a work that is not finished. A work is a run together with the runs
+// that resume or retry it. Only its first run has the original input, so r must stay while a later run of the work is open
+// or waits for a decision.
 func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
 	if n.state.Roster.Load().Level < event.LevelChanges || r.Work() != r.ID || r.Status != event.StatusWaiting && !r.Failed() {
 		return false, nil
@@ -106,7 +110,8 @@ func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
 	return slices.ContainsFunc(unfinished, func(later *stored.Run) bool { return later.SID != r.SID && later.Work() == r.ID }), err
 }
 
-// stayedBeforeEndings is stays before [event.LevelEndings].
+// stayedBeforeEndings is the older rule of stays, for a cluster below [event.LevelEndings]. It keeps a child while its
+// caller's thread has an open run, and a run with a pending interrupt until it is old.
 func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
 	if r.Caller() != "" && len(n.state.OpenRuns.InThread(event.CallerThread(r.Thread))) > 0 {
 		return true, nil
@@ -126,12 +131,16 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	if err != nil || caller != nil && caller.Status == event.StatusCompleted {
 		return false, err
 	}
+	// An unfinished run in the caller's thread can still need the child's result, if its work began before the child. The
+	// runs are compared by their order of creation, because the caller itself can be purged.
 	unfinished, err := n.unfinished(event.CallerThread(r.Thread))
-	for _, u := range unfinished { // by their order, because the caller itself can be purged
+	for _, u := range unfinished {
 		if before, err := BeganBefore(n.state, u.Work(), r.SID); before || err != nil {
 			return true, err
 		}
 	}
+	// A failed caller can be retried, and the retry continues its calls. Follow the retries to the last one. If that has
+	// failed too, the child stays until the thread has moved on.
 	for err == nil && caller != nil && caller.Failed() {
 		var after AfterFailure
 		if after, err = FindAfterFailure(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
@@ -175,6 +184,7 @@ func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, e
 	for _, i := range interrupts {
 		switch {
 		case !n.isOpen(i):
+		// Another run has raised the interrupt. The run that resumes it may have to read r.
 		case i.AskedBy != r.SID:
 			if needed, err := n.isEvidence(r, i); needed || err != nil {
 				return true, err
@@ -216,17 +226,22 @@ func (n retentionCheck) isOpen(i *stored.Interrupt) bool {
 	return n.isBeingResumed(i) || StatusAt(i, n.timeOfDay) == event.InterruptPending
 }
 
-// concerning returns the interrupts that can need a run. No later run continues a completed one. But a completed run with tool
-// results counts, because it can have run the tool of a pending interrupt without a decision.
+// concerning returns the interrupts that can need a run. No later run continues a completed one, so a completed run normally
+// gets none. The exception is a completed run that may have tool results, because it can have run the tool of a pending
+// interrupt without a decision.
 func (n retentionCheck) concerning(r *stored.Run) ([]*stored.Interrupt, error) {
+	// A strict run counts its tool results in Used. A lenient run does not, so any event between its start and end could be
+	// one.
 	if hasResults := r.Used > 0 || !r.Strict && r.Tail > startAndEnd; r.Status == event.StatusCompleted && !hasResults {
 		return nil, nil
 	}
 	return n.undecided(r.Thread)
 }
 
-// undecided returns the interrupts of a thread that can still get a decision, if only from a retry: see overridesDismissal in
-// package rules. They are sorted, so that each node reads the same runs.
+// undecided returns the interrupts of a thread that can still get a decision. These are the pending ones, those whose
+// resuming run is open and can fail, and those that a queued message has cancelled before any host saw it. A retry can
+// override such a cancel: see overridesDismissal in package rules. The result is sorted, so that each node reads the same
+// runs.
 func (n retentionCheck) undecided(thread event.ThreadID) (interrupts []*stored.Interrupt, err error) {
 	t, err := n.state.FindThread(thread)
 	if err != nil || t.Interrupts == 0 {
@@ -235,6 +250,7 @@ func (n retentionCheck) undecided(thread event.ThreadID) (interrupts []*stored.I
 	all, err := n.interrupts(&t, thread)
 	for _, i := range all {
 		open := i.Status == event.InterruptPending || n.isBeingResumed(i)
+		// An Answerer without a stream id means that the cluster has cancelled the interrupt for that queued run.
 		if !open && i.Answerer != "" && i.Answered == (stored.StreamID{}) {
 			by, err := findNamed(n.state, i.Answerer)
 			if err != nil {
@@ -263,10 +279,14 @@ func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, er
 	if r.Status == event.StatusCompleted {
 		return n.mayHaveToolResult(r, i)
 	}
-	if r.SID.Order() > i.AskedBy.Order() { // an agent can also begin a tool without a decision
+	// r is newer than the interrupt. It counts if it has resumed an interrupt and did not succeed. It also counts if it did
+	// anything else and did not end with an interrupt, because an agent can begin a tool without a decision.
+	if r.SID.Order() > i.AskedBy.Order() {
 		return ReopensInterrupts(r) || r.Status != event.StatusWaiting && r.Tail > startAndEnd, nil
 	}
-	if r.SID == i.AskedBy { // a pending interrupt ends with its run
+	// r has raised the interrupt. A pending interrupt is purged together with its run, so it does not keep r. While a run
+	// resumes the interrupt, r stays if an earlier attempt to resume did not succeed.
+	if r.SID == i.AskedBy {
 		resuming := n.state.OpenRuns.BySID[i.Answered]
 		if resuming == nil {
 			return false, nil
@@ -276,8 +296,10 @@ func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, er
 	}
 	interrupted, err := findNamed(n.state, i.Asked)
 	switch {
-	case interrupted == nil: // the search reads interrupts before it takes the lock
+	// The leader's search reads the interrupts before it takes the lock, so the interrupted run can be deleted by now.
+	case interrupted == nil:
 		return false, err
+	// r is older than the interrupt, and the interrupted run is a retry in the same chain of retries.
 	case r.Failed() && interrupted.First() == cmp.Or(r.First(), r.ID):
 		return true, nil
 	}

@@ -5,8 +5,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A failed run can be retried only while its thread has not moved on. This file finds out what has happened after the
-// run.
+// A failed run can be retried only while its thread has not moved on, which means that no later turn of the conversation has
+// begun. This file finds out what has happened after the run.
+//
+// A forced retry can "pass" later runs that have ended without doing anything: it continues as if they did not exist.
 
 // AfterFailure is what has happened in a thread after a failed run.
 type AfterFailure struct {
@@ -36,19 +38,26 @@ func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle fu
 			deleted = deleted || n > failed.Ordinal
 			continue
 		}
+		// A message that no host has got is not a new turn if it only waited behind the failed run. It is one if it was sent
+		// after the earlier runs had ended, unless it is a retry, is queued or was skipped.
 		isNewTurn := !IsUnclaimedMessage(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard()
 		switch firstOfRun, err = findFirst(s, r); {
 		case err != nil, r.Dispatch.OrZero().Turn == event.TurnSkipped:
 			continue
+		// An earlier retry has passed r, so r does not count.
 		case r.Dispatch.Passed():
 		case r.Retries(failed) && after.Retry == nil:
 			after.Retry = r
+		// The older rule: any other later run moves the thread on.
 		case level < event.LevelEndings:
 			after.MovedOn = true
+		// r is in the same chain of retries. It matters only if it is newer than the failed run.
 		case firstOfRun.Ordinal == first.Ordinal:
 			after.MovedOn = n > failed.Ordinal
+		// r retries an earlier turn.
 		case firstOfRun.Ordinal < first.Ordinal:
 			after.Behind = after.Behind || !r.Ended()
+		// r has done nothing, so the retry can pass it. After one passed run, it also passes idle runs that are no new turn.
 		case (isNewTurn || after.Passed != nil) && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
 			after.Passed = append(after.Passed, r.ID)
 			after.MovedOn = len(after.Passed) > event.MaxPassedRuns
@@ -59,7 +68,8 @@ func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle fu
 		}
 		busyUntil = max(busyUntil, r.EndedAt)
 	}
-	after.MovedOn = after.MovedOn || deleted && after.Retry == nil // a deleted retry can have finished steps
+	// A deleted later run may have been a retry. A new retry would not know the steps that it has finished.
+	after.MovedOn = after.MovedOn || deleted && after.Retry == nil
 	after.MovedOn = after.MovedOn || after.Passed != nil && after.Retry != nil
 	return after, err
 }
@@ -71,7 +81,9 @@ func mayBeIdle(r *stored.Run) bool {
 
 // IsUnclaimedMessage reports whether a run is a plain message that no host has got.
 func IsUnclaimedMessage(r *stored.Run) bool {
+	// The run has only its RUN_STARTED, and perhaps the terminal event with which it was lost or cancelled.
 	untouched := r.Tail == 1 && !r.Ended() || r.Tail == 2 && (r.Status == event.StatusLost || r.Status == event.StatusCancelled)
+	// It never had a lease, resumes no interrupt, and has no parent, unless it is a retry of that parent.
 	return untouched && r.Epoch == 0 && r.Answers == 0 && r.Parent == r.RetryOf()
 }
 

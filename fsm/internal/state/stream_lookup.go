@@ -207,6 +207,7 @@ func (s *State) ReadStream(find func() (*stored.Stream, error)) (stream stored.S
 			return stream, parts, err
 		}
 		logs, chainErr := s.logsOf(&stream)
+		// logsOf ran without the lock. Its result, and its error, count only if the name still means the same stream.
 		unchanged := false
 		err = s.Lookup(func() error {
 			now, err := find()

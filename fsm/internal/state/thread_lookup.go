@@ -108,7 +108,7 @@ func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead,
 		if err != nil || n >= t.Next {
 			return err
 		}
-		if n < t.First { // nobody knows how many events it had
+		if n < t.First { // the position is forgotten, so nobody knows how many events its run had
 			deleted = &stored.Placed{Purged: true, Tail: event.MaxOffset}
 			return nil
 		}
