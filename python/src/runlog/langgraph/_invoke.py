@@ -283,7 +283,8 @@ class _Invocation:
         if "messages" in self._graph.channels:
             await self._unsaved_replies.take_over()
         start = await self._choose_start(host_input, reopened, has_begun=self._name in invocations)
-        # A determinism check replays the agent without running nodes. It has now reached the graph, and stops here.
+        # A determinism check replays the agent without running nodes. It has now reached the end of the graph's
+        # records. It stops here, unless the records of further steps follow.
         self._execution.owes_graph = False
         await self._execution.end_check()
         await self._record_begin(start.new_message_ids, is_resuming=reopened is not None)

@@ -147,7 +147,7 @@ class DurableCopies:
     def _tool(self, given: Any) -> Any:
         """Returns the durable copy of a function tool.
 
-        Other tools, and tools that are copies already, stay the same.
+        Other tools, and the copies that this invocation has made, stay the same.
         """
         if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
             return given
