@@ -120,7 +120,9 @@ export class Clock {
    * @param {Stamp | undefined} stamp
    */
   fromRecord(until, stamp) {
+    // A host has no stamp without a claim, or with an older node. The time then cannot be converted.
     if (!stamp || !this.stamp) return until;
+    // How far this clock is ahead of the clock that has written the record, measured against the time of the log.
     const shift = stamp.skew - this.#skew;
     if (shift < 0) {
       const leapsSince = Math.max(0, this.stamp.leaps - stamp.leaps);
@@ -135,8 +137,10 @@ export class Clock {
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
+    // How far the nodes are ahead of the wall clock. If a node has not said so, only the test clock counts.
     const shiftMs = this.#nodesAheadMs === undefined ? this.#skipped : this.fromWall(this.#nodesAheadMs);
     const converted = new Date(Date.parse(expiresAt ?? "") + shiftMs);
+    // A small shift may only be latency. A missing or invalid `expiresAt` is returned as it is.
     const needsShift = shiftMs > latencyMs || this.#skipped > 0;
     return needsShift && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
   }

@@ -128,6 +128,8 @@ export class Leases {
       older.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
       dropHeldRun(older);
     }
+
+    // `blank`: neither this run nor a run that it continues has step records, so the host need not read any.
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
     const claim = {
@@ -181,6 +183,9 @@ export class Leases {
       if (!other || Date.now() >= other.until) break;
       await settlesWithin(other.over, other.until - Date.now());
     }
+
+    // No other acquisition of this run is in progress, so begin this one, and let later ones wait for it. A serverless
+    // platform can end it silently, so there they wait only for a limited time.
     const acquisition = this.#acquire({ ...wanted, runId }, use, renewer);
     const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + maxAcquireMs : Infinity;
     const over = acquisition.catch(() => {}).then(() => this.#acquiring.delete(runId));
@@ -200,6 +205,7 @@ export class Leases {
       const here = findHeldRun(wanted.runId, this.holder);
       if (here && isAvailableFor(here, use)) return this.#adoptLease(here, use, renewer);
       try {
+        // This process is busy with the run. Handle that like the cluster's `lease_held`, in the `catch` below.
         if (here) throw heldHereError(here);
         return this.#adoptLease(await this.#create(wanted, renewer), use, renewer);
       } catch (error) {
@@ -234,6 +240,7 @@ export class Leases {
         headers: { "Idempotency-Key": crypto.randomUUID() },
         json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
       });
+      // A retry has a `firstRunId`. Its creator is the creator of that first run.
       const { createdBy } = run.firstRunId
         ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
         : run;
@@ -253,7 +260,8 @@ export class Leases {
       }
       return heldRun;
     } catch (error) {
-      // A run that is taken over keeps its thread.
+      // The caller has named no thread, and the run exists in one. Request the lease again with that thread, because a
+      // run that is taken over keeps its thread.
       if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
       return this.#create({ ...wanted, threadId: error.problem?.run.threadId }, renewer);
     }
@@ -272,6 +280,7 @@ export class Leases {
     while (Date.now() < end) {
       await pause(Math.min(pollMs, end - Date.now()), signal);
       signal?.throwIfAborted();
+      // If this process holds the run, check it in memory. Otherwise poll the cluster.
       if (here) {
         if (dropIfOrphan(here) || here.over || isAvailableFor(here, use)) return;
       } else {
@@ -289,6 +298,8 @@ export class Leases {
    */
   #adoptLease(heldRun, use, renewer) {
     heldRun.use = use;
+    // `keeper` is the `Leases` that has renewed the run so far. If the keeper or the renewer changes, the old renewer
+    // must stop watching the run.
     heldRun.shared ||= heldRun.keeper !== undefined && heldRun.keeper !== this;
     if (heldRun.keeper !== this || this.#renewers.get(heldRun) !== renewer) keeperOf(heldRun)?.dropped?.(heldRun);
     heldRun.keeper = this;

@@ -60,6 +60,7 @@ export class LeaseRenewer {
   watch(heldRun) {
     if (heldRun.use === "written") this.#cancels.watch(heldRun);
     if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // it can be from an older copy of this package
+    // This run's lease may be shorter than those for which the timer was set.
     if (!this.#timer || this.#due > Date.now() + heldRun.leaseMs / 4) this.#scheduleRenewal();
   }
 
@@ -83,6 +84,7 @@ export class LeaseRenewer {
   #scheduleRenewal() {
     const ms = Math.min(...this.#keeper.heldRuns().map((heldRun) => heldRun.leaseMs)) / 4;
     const due = Date.now() + ms;
+    // `ms` is Infinity if there is no run to renew. A timer that fires early enough stays.
     if (ms === Infinity || (this.#timer && this.#due <= due)) return;
     clearTimeout(this.#timer);
     this.#due = due;
@@ -128,6 +130,7 @@ export class LeaseRenewer {
         attemptMs: Math.max(500, ms),
         json: { holder: this.#keeper.holder, runs: heldRuns.map(({ runId, epoch }) => ({ runId, epoch })) },
       });
+      // The response lists the runs in the order of the request.
       for (const [i, run] of runs.entries()) {
         const heldRun = heldRuns[i];
         if (run.ok) heldRun.confirm?.(sentAt); // it can be from an older copy of this package
@@ -136,6 +139,7 @@ export class LeaseRenewer {
         if (run.code === "run_ended" && heldRun.writes) continue;
         if (!run.ok)
           heldRun.stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
+        // Nothing works on an idle run, so no other code would forget it after its stop.
         if (heldRun.signal.aborted && heldRun.use === "idle") this.#keeper.drop(heldRun);
       }
     } catch {} // the next renewal follows

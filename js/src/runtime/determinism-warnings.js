@@ -33,10 +33,13 @@ export class SharedNames {
    * @param {Promise<unknown>} outcome
    */
   watch({ name: numbered, streams }, outcome) {
+    // Without `process.nextTick`, the end of a burst cannot be detected.
     if (!nextTick) return;
     const name = numbered.slice(0, numbered.lastIndexOf("#"));
     const call = { burst: this.#currentBurst() };
     const other = this.#open.get(name);
+    // A step with this name is open, and this call comes from another burst, which no step result has started. Model
+    // calls (`streams`) are exempt.
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
       warnOnce(
         `branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`,

@@ -150,8 +150,10 @@ export class InboxConsumers {
     clearTimeout(this.#timer);
     guess.idle = false;
     guess.later.add(task);
+    // A new inbox suggests that the agent has given this one up.
     guess.replaced ||= task.awaited?.inbox;
     if (guess.loops) return;
+    // A new name proves nothing yet. A name that comes again shows a loop.
     if (!guess.waits.has(nameWithoutDigits(task))) {
       if (competesWithInbox(task)) guess.waits.add(nameWithoutDigits(task));
       return;
@@ -170,6 +172,7 @@ export class InboxConsumers {
       this.#guess ??= { waits: new Set([nameWithoutDigits(task)]), later: new Set() };
     const guess = this.#guess;
     guess?.later.delete(task);
+    // When the last step since the lost race has ended, start the timer after which the agent counts as idle.
     if (guess?.later.size !== 0 || guess.idle) return;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
@@ -194,6 +197,7 @@ export class InboxConsumers {
    * @returns {boolean}
    */
   #isAwaited(link) {
+    // A `catch` passes the value on. So it counts only if somebody waits for the promise that it has returned.
     const waiting = link.consumers.filter(({ onlyCatches, next }) => !onlyCatches || next?.consumers.length);
     return waiting.length === 0 || waiting.some((consumer) => this.#stillWaits(consumer, link));
   }
@@ -206,14 +210,20 @@ export class InboxConsumers {
    */
   #stillWaits(consumer, link) {
     const { next, settlers = [], combinator, listens } = consumer;
+    // The consumer passes the value on to a chained promise, so the consumers of that promise decide.
     if (next?.consumers.length) return this.#isAwaited(next);
+    // Another step has already settled the consumer's race.
     if (isSettled(consumer)) return false;
+    // A callback of the agent always gets the value, and these two combinators wait for all their entries.
     if (listens || combinator === "all" || combinator === "allSettled") return true;
+    // `Promise.race` or `Promise.any` has the inbox itself as an entry. Win that race now, if it is still open.
     if (combinator && link === this.#root) {
       this.hasWon = wins(settlers[0], link.promise);
       return this.hasWon;
     }
     const guess = this.#guess;
+    // An `await` hides who waits, so guess. The agent listens if no competing step has ended, if it is idle, or if it
+    // loops beside this inbox and has called no other one.
     if (!guess || guess.idle) return true;
     return Boolean(guess.loops && !guess.replaced);
   }
@@ -285,6 +295,8 @@ function join(link, consumer) {
 function then(origin, onValue, onError) {
   const link = links.get(this);
   const settlers = isSettler(onValue) && isSettler(onError) ? [onValue, onError] : undefined;
+
+  // Call the native `then`. If the callbacks are settlers, first add a reaction that records their call.
   isOwnRead = true;
   if (settlers)
     plainThen.call(
@@ -294,8 +306,12 @@ function then(origin, onValue, onError) {
     );
   const next = plainThen.call(this, onValue, onError);
   isOwnRead = false;
+
+  // Find out whether a race has called `then`. That needs a stack trace, so do it only where an inbox is involved.
   const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
   if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
+
+  // Only the promise of an inbox, and those chained to it, have a link that records consumers.
   if (!link) return withTrackedThen(next, origin);
   // Before it passes settlers, the runtime reads `constructor`. That read was recorded as an `await`, so remove it.
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop();
@@ -317,6 +333,7 @@ function combinatorIn({ stack = "" }) {
   const [, caller = ""] = String(stack)
     .replace(/^Error.*\n/, "")
     .split("\n");
+  // Matches the caller's frame, such as "at Promise.race (<anonymous>)" or "race@[native code]".
   return /^\s*(?:at )?(?:Function\.|Promise\.)?(race|any|allSettled|all)(?: \(|@)/.exec(caller)?.[1];
 }
 

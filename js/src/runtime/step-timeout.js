@@ -49,6 +49,7 @@ export class StepTimeout {
   #waitUntil(end) {
     const leftMs = end - performance.now();
     if (leftMs <= 0) return this.#expire(`after ${this.#task.timeoutMs} ms`);
+    // One timer cannot be longer than `longestTimerMs`, so check the deadline again when it fires.
     this.#timer = setTimeout(() => this.#waitUntil(end), Math.min(Math.ceil(leftMs), longestTimerMs));
   }
 
@@ -57,6 +58,7 @@ export class StepTimeout {
   /** @param {string} when */
   #expire(when) {
     const { name, scope } = this.#task;
+    // If the work around the step has stopped first, the attempt has not timed out.
     if (scope.signal.aborted || this.failure) return;
     const message = `the step ${name} has timed out ${when}`;
     const cause = Object.assign(new Error(message), { name: "TimeoutError", code: timeoutCode });

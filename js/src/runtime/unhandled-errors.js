@@ -27,6 +27,8 @@ export function containUnhandledErrors(run) {
   run.isContained = true;
   if (installed) return;
   installed = true;
+
+  // Runtimes with the web's events, such as browsers.
   runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => {
     if (isPackageError(event.reason)) event.preventDefault();
   });
@@ -35,6 +37,7 @@ export function containUnhandledErrors(run) {
     process.on("unhandledRejection", onRejectionInBun);
     return;
   }
+  // Node.js.
   const emit = process?.emit;
   if (typeof emit !== "function") return;
   Reflect.set(process, "emit", function (/** @type {unknown} */ name, /** @type {any[]} */ ...details) {
@@ -50,6 +53,7 @@ export function containUnhandledErrors(run) {
     }
     if (name === "uncaughtException") {
       const [error, origin] = details;
+      // Node.js can also raise an unhandled rejection as an uncaught exception.
       if (origin === "unhandledRejection") return isPackageError(error) || callListeners();
       return onException(error, callListeners);
     }
@@ -113,6 +117,7 @@ function onRejectionInBun(error) {
 function onException(error, callListeners) {
   const mark = containedMark();
   const scope = scopeAt(mark);
+  // The callback has only rethrown the reason why this package has stopped its scope.
   if (scope?.isStopped && error === scope.stopReason) return true;
   if (callListeners()) return true;
   if (!mark) return false;

@@ -107,6 +107,7 @@ export class Outbox {
 
   /** Returns the deferred start records, for the last append of a host. It returns none if that could leave a gap. */
   takeUnsent() {
+    // An earlier start record that is still in flight may never be stored. The log would then have only later ones.
     const hasNoGap = this.#beginsInFlight === 0;
     const begins = this.#takeDeferred();
     return hasNoGap && fitTogether(begins) ? begins : [];
@@ -129,6 +130,8 @@ export class Outbox {
    */
   streamText(source, { type, messageId, delta }) {
     this.#streamDeferred();
+    // Search backwards for an event of this source. A string is a serialized event other than text, and ends the
+    // search.
     const last = this.#waiting?.findLast((live) => live.source === source || typeof live.event === "string")?.event;
     const canJoin =
       typeof last === "object" &&
@@ -168,18 +171,22 @@ export class Outbox {
    * @param {LiveEvent} live
    */
   #enqueue(live) {
+    // A text delta stays an object, so that it can grow. All other events are serialized already.
     const isText = typeof live.event !== "string";
     if (!isText) this.#stopPacing();
     if (this.#waiting) {
       this.#waiting.push(live);
       return;
     }
+
+    // No append waits, so queue a new one. Later live events join `waiting` until that append begins.
     const waiting = [live];
     const ticket = isText ? {} : undefined; // the pacer fills it in
     this.#waiting = waiting;
     this.#ticket = ticket;
     void this.#inOrder(async () => {
       const { pace } = this.#heldRun;
+      // If `#ticket` has changed, `#stopPacing` has ended the pacing before this append got its turn.
       if (ticket && ticket === this.#ticket) await pace.enter(ticket);
       if (this.#waiting === waiting) this.#waiting = this.#ticket = undefined;
       try {
@@ -222,6 +229,7 @@ export class Outbox {
     return this.#inOrder(async () => {
       try {
         const checkedEvents = checkOneAppend(events());
+        // The deferred start records share this append if they fit. Otherwise they go first, in their own append.
         if (begins.length > 0 && !fitTogether([...begins, ...checkedEvents]))
           await this.#send(this.#asLive(begins.splice(0)));
         await this.#heldRun.appendWhole([...begins, ...checkedEvents]);

@@ -111,6 +111,8 @@ export class Attempt {
     if (typeof delta !== "string") throw new TypeError(`the text of a step must be a string, not ${typeof delta}`);
     // A step that summarizes the conversation shows no text to readers.
     if (this.#isClosed || isOfSummary(this.#name)) return;
+
+    // Start the message at its first part. `stored` tells `withdrawn` whether the log has a START to close.
     if (!this.#messages.has(messageId)) {
       const message = { kind, stored: false };
       this.#messages.set(messageId, message);
@@ -150,6 +152,7 @@ export class Attempt {
     const hash = await digest(JSON.stringify(instructions));
     if (this.#isClosed) return;
     const event = serializeEvent(
+      // The field `told` marks a record with instructions, and names the step that has sent them.
       stepRecord({ told: this.#name, digest: hash, ...(!this.#storedInstructions.has(hash) && instructions) }),
     );
     this.#storedInstructions.add(hash);

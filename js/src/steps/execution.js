@@ -181,12 +181,16 @@ export class Steps {
     this.globalHooks = options.globalHooks;
     this.spans = new Spans(heldRun);
     this.earlierRecords = new EarlierRecords(nodes, heldRun);
+
+    // The agent's scope. An uncaught exception in a callback of the agent halts the whole run.
     this.#root = new Scope(this, heldRun.signal);
     const { input, draining, level, tenant } = options;
     const halt = this.#halt;
     this.#root.crash = (error) => halt.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = halt.signal;
+
+    // Create the parts that read, write and schedule the steps.
     this.clock = heldRun.clock ??= new Clock(); // it can be from an older copy of this package
     const journal = new Journal(nodes, heldRun, input?.resume?.length > 0);
     this.#journal = journal;
@@ -199,6 +203,8 @@ export class Steps {
     heldRun.waits = waits;
     heldRun.onDrain = () => this.#openSteps.review();
     const drainGate = new DrainGate(heldRun, this.#openSteps, draining);
+
+    // Create the parts that perform the steps.
     const parts = { steps: this, heldRun, journal, outbox, halt, drainGate, slot, waits, level, tenant };
     this.#runner = new StepRunner(parts);
     this.#performer = new StepPerformer({ ...parts, runner: this.#runner, waiter: new WaitSteps(parts) });
@@ -276,6 +282,7 @@ export class Steps {
   /** Returns the messages, the interrupts and the decisions with which the run has begun, as the log has them. */
   history() {
     this.#history ??= readRunHistory(this.#nodes, this.#heldRun, { forAdapter: true }).then(async (history) => {
+      // The decisions are in the run's input. Skip that request if the run cannot have any.
       const mayResume = history.interrupts.length > 0 && this.#journal.mayResume;
       const resume = mayResume ? (await readInput(this.#nodes, this.#heldRun))?.resume : [];
       return { ...history, resume };
@@ -312,6 +319,7 @@ export class Steps {
    * @returns {Promise<Json[]>}
    */
   async decisions() {
+    // Use the input that the caller has given. Otherwise read it from the log, but only if it may have decisions.
     return decisionsIn(this.#options.input ?? (this.#journal.mayResume && (await this.input())));
   }
 
@@ -322,12 +330,14 @@ export class Steps {
 
   /** The tokens that the run has used so far. */
   get usage() {
+    // Older versions of this package have stored token counts as notes.
     const fromOldRecords = this.#root.notes.flatMap(({ usage }) => (usage ? [usage] : []));
     return reportedUsage([...this.#journal.usage, ...fromOldRecords]);
   }
 
   /** Returns the methods that steps add to the agent's `run` argument: `step`, `tool`, `sleep` and so on. */
   context() {
+    // Returns the step methods of the scope in which the caller runs.
     const runner = () => {
       const scope = this.scope();
       // Without AsyncLocalStorage, a call after an `await` can come from inside any step that runs.
@@ -349,6 +359,7 @@ export class Steps {
         if (typeof name === "object")
           throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
         warnOfOptions("run.usage", extra);
+        // The count is a step, so that a new host gets the same numbers.
         return runner().step(nameOf("usage", name), async ({ signal }) => {
           await this.#options.level.need(jobsLevel, "run.usage", signal, Infinity);
           return spentSoFar(this.#nodes, this.runId, this.usage, signal);
@@ -364,6 +375,7 @@ export class Steps {
           expects,
         } = checkOptions("interrupt", details);
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
+        // An interrupt after the end of the agent is a mistake of the program, unless the run was halted.
         if (this.#closedReason && !this.halted.aborted) throw new TypeError(this.#closedReason);
         const scope = this.scope();
         const interrupt = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
@@ -381,11 +393,14 @@ export class Steps {
    */
   async call(agent, contextOf) {
     this.hasAgent = true;
+    // `takenOver` says that the log has events. `leases` counts the run's leases, including this one.
     const hadEarlierHost = this.#heldRun.takenOver && this.#heldRun.leases > 1;
     if (hadEarlierHost || this.#heldRun.retryOf !== undefined) {
       await this.#journal.peek();
       if (this.#journal.hasRecords) await this.ready();
     }
+
+    // Register the agent for the global hooks, and call it in the root scope.
     const context = await contextOf();
     this.agentContext = context;
     if (this.globalHooks) for (const install of beforeAgents) install();
@@ -420,12 +435,15 @@ export class Steps {
    * @param {Json[]} messages up to the run's user message
    */
   async completed(messages) {
+    // An agent without steps needs the journal only if a tool call of the conversation lacks its result.
     if (!this.used && !hasOpenCalls(messages)) return messages;
     const journal = this.#journal;
     if (!this.used) await journal.peek();
+    // `earlier.results` are the tool results that earlier runs have stored. Using them counts as using steps.
     if (!this.#closedReason && (this.used || journal.earlier.results.length > 0)) await this.ready();
     const fromEarlierRuns = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
-    // An older version (commit 06136c83) closed such calls by itself. Its model has read that they were interrupted.
+    // An older version (commit 06136c83) gave such tool calls the result "interrupted", without running a tool step.
+    // Its model has read these results, so they stay in the conversation.
     const closed = [...journal.results.values()].filter(
       ({ toolCallId, metadata }) =>
         metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0,
@@ -449,6 +467,7 @@ export class Steps {
       return id !== undefined && ![...calls].some((made) => escaped(made) === id);
     };
     const { test } = this.#heldRun;
+    // Warn of a slow replay only for the agent's own scope, and not in tests.
     const onReplayed =
       scope.outer || test
         ? undefined
@@ -488,6 +507,8 @@ export class Steps {
    * @param {Scope} scope
    */
   refusal(scope) {
+    // `scope.refusals` builds the promise. It needs to know whether the caller is a job of a queue that runs share,
+    // because the call of such a job must return.
     if (!scope.isStopped) {
       return this.#closedReason ? scope.refusals.refuse(new TypeError(this.#closedReason), isJob()) : undefined;
     }
@@ -522,7 +543,8 @@ export class Steps {
     const scope = currentScope(this) ?? this.#root;
     return scope.isStopped
       ? scope.refusals.refuse(scope.stopReason)
-      : this.#openSteps.during({ name: "", repeat: true }, work);
+      : // The work counts as a busy step without a name.
+        this.#openSteps.during({ name: "", repeat: true }, work);
   }
 
   /** Keeps the run on this host during the loop of a framework, until the returned function is called. */
@@ -546,6 +568,7 @@ export class Steps {
    * @param {boolean} returned whether the agent has returned, and has not thrown
    */
   async finish(returned) {
+    // Wait for the steps and their appends. An agent that has returned must also have repeated all recorded calls.
     this.end(this.#root, returned ? "returned" : "failed");
     try {
       await this.#ready;
@@ -557,7 +580,10 @@ export class Steps {
     } finally {
       this.#closedReason = "the run has ended, so no step can begin";
     }
+    // Only a crash test has a probe. It may end this host here.
     if (this.#heldRun.probe) await this.#heldRun.probe.ends();
+
+    // Check the agent's tool calls and interrupts before the run completes.
     if (returned) {
       const { notes } = this.#root;
       const { test, signal } = this.#heldRun;
@@ -568,7 +594,8 @@ export class Steps {
 
       const interrupts = this.#root.notes.map(({ interrupt }) => interrupt);
       if (!test?.onlyReads) for (const check of this.lastChecks) check(interrupts.some(Boolean));
-      // An older node would ignore these options. For example, it lets everybody decide.
+      // An older node would ignore these options of an interrupt. For example, it would let everybody decide. So they
+      // need a minimum level of the cluster.
       const { level } = this.#options;
       if (interrupts.some(expectsApproval))
         await level.need(lifetimesLevel, "an interrupt that expects an approval", signal, Infinity);
@@ -582,8 +609,10 @@ export class Steps {
   async giveBack() {
     const heldRun = this.#heldRun;
     const { reason } = this.halted;
+    // Only a run from a claim (`served`) is assigned to another host afterwards. That host may have code that fits.
     if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
     if (!(await this.#options.level.has(jobsLevel, heldRun.signal, Infinity))) return false;
+    // This record keeps the next lease from counting as a takeover.
     await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);
     if (!(await heldRun.giveBack(reason.message))) return false;
     heldRun.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
@@ -612,6 +641,7 @@ export class Steps {
   /** Waits for the steps that the agent has left behind, and for those that follow from them. */
   async #stepsEnded() {
     /** @type {Set<string | undefined>} */
+    // Warn once of each step that keeps the run open. Work without a name (`undefined`) is never reported.
     const reported = new Set([undefined]);
     const timer = setInterval(() => {
       const names = [];
@@ -642,18 +672,25 @@ export class Steps {
     const signal = task.awaited?.signal;
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
+
+    // The fast path: the journal is read, and has the outcome. Tests always take the general path below.
     const stored = this.#isReady && !this.#heldRun.test ? scope.past.recordOf(name) : undefined;
     if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
-    // `late` marks the start record of a step that is called after its scope has thrown.
+    // The general path: wait for the journal, and then replay or perform the step. `late` marks the start record of a
+    // step that is called after its scope has thrown.
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
       const beginFields = { late, ...scope.order.call(name, streams) };
       const record = scope.past.recordOf(name);
+      // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
+      // never returns.
       if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
       return this.#openSteps.during(task, () =>
         record ? this.#storedOutcome(task, record) : this.#performer.perform(task, beginFields),
       );
     });
+
+    // Track the step, and build the promise that the agent gets. Only a crash test has a probe.
     const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
@@ -666,6 +703,7 @@ export class Steps {
       return new Promise(() => task.onAbandoned?.());
     });
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
+    // `watch` tells the scope's open inboxes of this call now. It returns the function that tells them of its end.
     void ended.then(scope.races.watch(task, returned));
     return returned;
   }
@@ -691,6 +729,7 @@ export class Steps {
    * @param {Finished} record
    */
   #replay(task, record) {
+    // Register the call in the replay order, and count it as open until the order releases its outcome.
     task.scope.order.call(task.name, task.streams);
     task.scope.replaying.up();
     this.#openSteps.beginReplay();
@@ -748,6 +787,7 @@ export class Steps {
     if (events.length === 0 || this.#heldRun.test?.onlyReads) return undefined;
     storedOnce.add(key);
     const outcome = await this.#outbox
+      // The record with `shown` tells later hosts that the events of this key are in the log.
       .store(() => [...events, stepRecord({ shown: key })].map(serializeEvent))
       .then(
         () => "stored",
@@ -772,16 +812,20 @@ export class Steps {
     if (this.globalHooks) containUnhandledErrors(this.remains);
     const heldRun = this.#heldRun;
     const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
+    // The events that this host appends last, when it gives the run up.
     heldRun.onRelease = () => [
       ...this.#outbox.takeUnsent(),
       ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(serializeEvent),
     ];
+    // The log of a new run is empty.
     if (heldRun.tail === 0)
       await heldRun.append([
         serializeEvent({ type: "RUN_STARTED", threadId: heldRun.threadId, runId: heldRun.runId, input }),
       ]);
     const events = await this.#journal.read();
     if (events.length > 0) await heldRun.append(events.map(serializeEvent));
+
+    // A cut-off is a release because a serverless invocation has run out of time.
     const { takeovers, cutOffs } = this.#journal;
     if (cutOffs > maxCutOffs) throw tooManyCutOffsError("A step", cutOffs);
     if (takeovers > maxTakeovers) {

@@ -152,6 +152,7 @@ export class OpenSteps {
   /** Decides what becomes of the run, after the code of the agent has had its turn. */
   review() {
     clearTimeout(this.#timer);
+    // Without a wait or a step that a drain blocks, there is no reason to release the run.
     if (this.#isReviewScheduled || (this.#waits.size === 0 && !this.#isBlockedByDrain)) return;
     this.#isReviewScheduled = true;
     void turn()
@@ -180,6 +181,7 @@ export class OpenSteps {
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - this.#heldRun.clock.now() > shortMs;
     const isDraining = this.#draining.aborted;
+    // A wait with `call` is a wait for a child run.
     const hasChildren = waits.some(({ call }) => call);
     // If only inboxes with signals are open, code outside steps may be about to abort them.
     const onlyAbortableInboxes = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal);
@@ -194,6 +196,8 @@ export class OpenSteps {
       this.#busy.size + this.#loops === 0 &&
       !this.#isBlockedByDrain &&
       !waits.every(({ unheard }) => unheard);
+
+    // Release the run until one of its waits is over.
     if (canSleep && releaseInMs <= 0 && (isLong || isDraining)) {
       if (onlyAbortableInboxes)
         warnOnce(
@@ -204,7 +208,10 @@ export class OpenSteps {
     // A drain also gives up the steps around a long wait, if the next host may run them again.
     if (isDraining && [...this.#busy].every(({ repeat }) => repeat && isLong))
       return this.#release("the client drains");
+
+    // The run stays for now. If it is only too early for a release, review it again then.
     if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), releaseInMs);
+    // Free the run's concurrency slot, because its children may need that slot.
     if (hasChildren) this.#slot.leave();
   }
 

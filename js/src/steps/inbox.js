@@ -85,6 +85,7 @@ async function throwUnlessAwaited(task) {
   await turn();
   task.scope.throwIfStopped();
   if (task.scope.abandons(task)) throw new Abandoned();
+  // An inbox without a signal has an `audience`, which knows whether the agent waits. Otherwise the signal tells.
   task.isDecided = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
   if (task.isDecided) return;
   if (task.audience)
@@ -110,6 +111,7 @@ export function endingWith(task, signal, outcome, waits) {
     const abort = () =>
       void ready.then(() => {
         waits.wake(task);
+        // The abort comes too late if the result is on its way to the log, or an earlier host has stored it.
         if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
       }, reject);
     void outcome.then(resolve, reject).finally(onAbort(signal, abort));

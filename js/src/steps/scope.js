@@ -145,6 +145,7 @@ export class Scope {
 
   /** Whether this host has not yet repeated all that an earlier host has done in this scope. */
   get isReplaying() {
+    // Before its first step, the scope has no order yet. It is then behind if it has any records.
     return this.#order?.isBehind ?? this.past.recordsIn(this.prefix).length > 0;
   }
 
@@ -206,6 +207,7 @@ export class Scope {
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
+    // Record that the tool was called. At its end, the run checks that each approved tool call was executed.
     this.#steps.toolPlaces.set(callId, this.prefix);
     // A tool call gets only one result. The durable fetch may have stored it already.
     const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
@@ -249,6 +251,7 @@ export class Scope {
   abandons({ awaited }) {
     if (this.ended === undefined) return false;
     const isReturnedAgent = this.outer === undefined && this.ended === "returned";
+    // A step with a function has no `awaited`. Its only wait is the delay between two attempts.
     const waitsForRetry = awaited === undefined;
     return !(isReturnedAgent && waitsForRetry);
   }
@@ -289,6 +292,7 @@ export class Scope {
     const refusal = this.#steps.refusal(this);
     if (refusal) return refusal;
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
+    // The new path applies if an earlier host has taken it, or if this host has repeated all recorded calls.
     const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind || this.order.missing === undefined;
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
     const decide = () => {
@@ -299,6 +303,8 @@ export class Scope {
       if (!this.order.isCallDue) return false;
       return turn().then(() => (isNew() ? store() : false));
     };
+
+    // Decide once for each change, so that all calls in this scope get the same result.
     this.#changes ??= new Map();
     let result = this.#changes.get(name);
     if (!result) {
@@ -382,6 +388,7 @@ export class Scope {
           reject(error);
         },
       );
+      // The synchronous part of `work` may have aborted the signal already.
       if (signal.aborted) abort();
       else signal.addEventListener("abort", abort, { once: true });
     });
@@ -398,9 +405,11 @@ export class Scope {
         this.step(
           name,
           workOf("step", "a name", name, fn),
+          // Most calls have no options, and need no object for them.
           options === undefined && !doubtful ? undefined : { doubtful, ...stepOptionsOf("step", options) },
         ),
       tool: (callId, fn, options) => {
+        // A tool that was interrupted does not throw. It returns the message that says so, as its result.
         const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), {
           doubtful,
           ...stepOptionsOf("tool", options),

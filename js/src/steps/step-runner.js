@@ -79,6 +79,7 @@ export class StepRunner {
       const end = await drainGate.admit(task, async () => {
         const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
+        // `once` marks a step that must not be repeated after a crash.
         if (this.#mustWaitForBegin(task, attempt))
           await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
         else outbox.defer(outbox.beginEvent(name, begin));
@@ -104,6 +105,7 @@ export class StepRunner {
   async #delay(task, until) {
     const { waits } = this.#parts;
     const { hurriesWith } = task;
+    // With the end `{ at: 0 }`, the wait is over at once.
     if (hurriesWith?.aborted) await waits.wait(task, { until }, { at: 0 });
     else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
   }
@@ -115,9 +117,13 @@ export class StepRunner {
    */
   #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
     const { heldRun, journal, outbox } = this.#parts;
+    // The function must wait in each of these cases. A step that must not be repeated needs the proof that it has
+    // begun. Without a recently confirmed lease, another host may have the run. The log may reject a very long name.
+    // And if the step acts on a model's reply, only its record keeps a later host from dropping that reply.
     if (!repeat || !heldRun.isConfirmed || name.length > longNameChars || scope.order.replies.actsOnReply(name))
       return true;
-    // If this run fails and its interrupt reopens, the next run needs the record to know that the step has begun.
+    // The run resumes an interrupt, or the step executes a tool call of another run. If this run fails and the
+    // interrupt reopens, the next run needs the record to know that the step has begun.
     if (journal.mayResume || (callId !== undefined && !journal.calls.has(callId))) return true;
     // After a failure or a takeover, store the record first. So `attempt` grows even if the step kills each of its
     // hosts.
@@ -181,6 +187,7 @@ export class StepRunner {
       timeout,
     } = state;
     const { steps, heldRun, journal, slot } = this.#parts;
+    // Track what the function changes in a framework's context object. The step's record stores these changes.
     watch?.context.begin(name, repeat);
     this.working++;
     this.unrecorded.add(attempt);
@@ -192,6 +199,7 @@ export class StepRunner {
       );
       timeout?.stop();
       steps.end(inner, "returned");
+      // The function must have repeated all inner steps that earlier hosts have recorded.
       if (inner.hasSteps) await inner.order.replayed();
       return value;
     } finally {
@@ -203,6 +211,7 @@ export class StepRunner {
       if (!heldRun.signal.aborted) this.unrecorded.delete(attempt);
       attempt.close();
       journal.addUsage(attempt.cost.usage);
+      // The run may have given up its concurrency slot while an inner step waited for a child.
       await slot.take();
       state.context = watch?.context.end(name);
     }
@@ -232,6 +241,7 @@ export class StepRunner {
     const { outbox } = this.#parts;
     // The scope around the step has stopped. The error is then no failure of the step, and is not stored.
     if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(state);
+    // The timeout has also aborted the inner steps. Let them end before this step's record is stored.
     if (timeout?.failure) await inner.stepsEnded();
     // After a timeout, the function may have had its effect. A step that must not be repeated is stored as interrupted.
     if (timeout?.failure && !task.repeat)

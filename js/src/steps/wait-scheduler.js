@@ -89,6 +89,7 @@ export class Waits {
       this.#heldRun.probe?.waits(task);
       const open = { task, wait, resolve, reject };
       const { until = Infinity } = wait;
+      // A wait that is already over also goes through `#end`, so that it is sorted among the others.
       if (end || until <= this.#heldRun.clock.now()) return this.#end(open, end ?? { at: until });
       this.#open.add(open);
       this.#openSteps.beginWait(task, wait);
@@ -140,15 +141,19 @@ export class Waits {
   #end(open, end) {
     this.#close(open);
     this.#over.push({ ...open, end });
+    // The first wait that is over starts the hand-over. Those that end meanwhile join it.
     if (this.#over.length === 1) void this.#handOver();
   }
 
   /** Resolves the waits that are over, in the order in which they have ended. */
   async #handOver() {
     await turn();
+    // An open request may show that another wait has ended earlier.
     await Promise.allSettled(this.#checks);
+    // A wait has ended by its time. A message or the end of a child may have come before that time, so poll once.
     if (this.#over.some(({ end }) => !end.child && !end.message)) await this.lookAtWatched();
     await turn();
+    // The run may have given up its concurrency slot for its children. The agent continues only with a slot.
     await this.#slot.take();
     for (const { task, end, resolve, reject } of this.#over.splice(0).sort((a, b) => a.end.at - b.end.at)) {
       if (isDropped(task)) reject(whyDropped(task));
@@ -187,6 +192,7 @@ export class Waits {
   /** Starts or restarts the long poll, after the set of watched waits has changed. */
   #watchAgain() {
     if (this.#longPoll?.signal.aborted) return; // the next request is planned
+    // The abort makes the loop in `#watch` send a new request, with the current waits.
     if (this.#longPoll) return this.#longPoll.abort();
     this.#watch().catch((error) => this.#heldRun.stop(error));
   }

@@ -55,10 +55,13 @@ export class WaitSteps {
     const { name, scope } = task;
     const { heldRun, outbox, waits } = this.#parts;
     const { clock } = heldRun;
+
+    // The deadline of an earlier host wins. JSON has no Infinity, so an endless wait stores no deadline.
     const storedUntil = scope.past.untilOf(name, clock);
     const until = storedUntil ?? awaited.until;
     const finiteUntil = until === Infinity ? undefined : until;
     const fields = finiteUntil === undefined ? begin : { ...begin, until: finiteUntil, clock: clock.stamp };
+    // Write a start record, unless an earlier host has stored one with the same deadline.
     const hasBeginRecord = scope.order.hasCall(name) && finiteUntil === storedUntil;
     const begun = hasBeginRecord ? undefined : outbox.join(outbox.beginEvent(name, fields));
     try {
@@ -100,11 +103,14 @@ export class WaitSteps {
     // A deferred child can be created before the start record is stored: it does nothing yet, and a new host computes
     // the same idempotency key. But a run that resumes the same interrupt again needs the record to find that key.
     const needsBegin = !call.defer || journal.mayResume || task.name.length > longNameChars;
+    // Create the child. `waits.look` delays the end of other waits meanwhile, because the child may have ended first.
     const starting = Promise.all([keyPromise, needsBegin && begun, this.#needLevel(call)]).then(([key]) => {
       task.scope.throwIfStopped();
       return this.#calls.start(key, call);
     });
     const [started] = await waits.look(Promise.all([starting, begun]));
+
+    // A deferred child runs later, so the step only stores whether it was created.
     if (call.defer)
       return this.#store(
         task,
@@ -116,6 +122,7 @@ export class WaitSteps {
       { call: started.key },
       started.ended ? endOf(started, clock) : undefined,
     );
+    // Store how the child has ended. `inProgram` converts its id to the form that the program uses.
     const { value = null, error, cause, code, runId } = child;
     return this.#store(
       task,
@@ -139,17 +146,22 @@ export class WaitSteps {
         await task.scope.order.live();
         return { step: task.name, value: inputs };
       }
+      // Nothing was taken. Stop if the inbox has no time to wait, was aborted, or has already won a race.
       if (until === undefined || signal?.aborted || audience?.hasWon) break;
       const isUnheard = !inputs; // there are messages, but the agent does not wait for them
+      // The agent may have begun to wait again during the request, so try again at once.
       if (isUnheard && audience?.hasChanged) continue;
       if (audience) {
         audience.onChange = () => {
           if (isUnheard) waits.wake(task);
         };
       }
+      // Wait for the deadline or a message. If messages are queued already, wait for the agent to listen instead.
       const end = await waits.wait(task, isUnheard ? { until, unheard: true } : { until, message: true });
       if (!end.message) break;
     }
+
+    // The inbox ends without messages: with an empty list, or as cancelled if its signal has aborted.
     task.isDecided = !signal?.aborted;
     if (task.isDecided) return this.#store(task, { value: [] });
     task.scope.throwIfStopped();
