@@ -29,6 +29,7 @@ _USAGE_FIELDS = (
     "cacheWriteInputTokens",
 )
 
+# The name of the step that summarizes a conversation. No step of a user has it, because `escape` encodes "%".
 SUMMARY_STEP = "%summary"
 
 
@@ -164,6 +165,7 @@ class Attempt:
         """Withdraws the messages of an attempt that gets no outcome. Its tokens count, also if the host has stopped."""
         for message in self._messages():
             message.withdraw()
+        # After a stop, the attempt gets no record. So its tokens go into a record of their own.
         if self.writer.held_run.has_stopped and (usage := self.record_fields.pop("usage", None)):
             self.writer.add_after_stop(step_record({"usage": usage}))
 

@@ -111,7 +111,9 @@ def input_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None
     """Returns the `input`, `agent` and `metadata` of a new run. The metadata also says which fields were not set."""
     data = input_to_json(input, agent)
     if isinstance(agent, TypedAgent) and isinstance(metadata, dict | None):
+        # The metadata may be copied from another run. Remove that run's description, and add the one for this input.
         metadata = metadata and without_unset(metadata)
+        # The digest ties the description to this input. See `restore_input`.
         if fields := describe_unset(input):
             with_unset = (metadata or {}) | {UNSET: {"input": _digest_of(data), "fields": fields}}
             if len(to_bytes(with_unset)) <= _MAX_METADATA_BYTES:
@@ -169,20 +171,20 @@ def read_returned(data: Any, agent: AnyAgent | None) -> Any:
 
 
 def _digest_of(data: JsonObject) -> str:
-    stable_fields = {
-        name: part for name, part in data.items() if name not in ("messages", "resume")
-    }  # the cluster adapts these
+    """Returns a hash of an input, without the parts that the cluster changes."""
+    stable_fields = {name: part for name, part in data.items() if name not in ("messages", "resume")}
     return hashlib.sha256(json.dumps(_without_nulls(stable_fields), sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _without_nulls(value: Any) -> Any:
-    """The cluster removes null from the fields that AG-UI defines."""
+    """Removes all null fields, because the cluster removes null from the fields that AG-UI defines."""
     if isinstance(value, dict):
         return {name: _without_nulls(part) for name, part in value.items() if part is not None}
     return [*map(_without_nulls, value)] if isinstance(value, list) else value
 
 
 def _to_json_at(value: Any, location: str) -> Any:
+    """Converts a value to JSON. An error says where in the value, which `location` names, the problem is."""
     try:
         return to_json(value)
     except (TypeError, ValueError) as error:

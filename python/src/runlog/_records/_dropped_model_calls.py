@@ -33,9 +33,11 @@ class Replies:
     def __init__(self, prefix: str = "", records: Sequence[TimedRecord] = ()) -> None:
         """`prefix` begins the names of the scope's steps. It is empty for the agent's scope, which drops nothing."""
         contents = [timed.record for timed in records] if prefix else []
+        # The names of the steps, without duplicates, in the order of their first records.
         steps = dict.fromkeys(map(name_of, contents))
         self.droppable = set(itertools.takewhile(is_model_call, reversed(steps)))
         """The recorded model calls that this host has not repeated, and may drop."""
+        # The newest `dropped` field has the complete list.
         stored: list[str] = next((record["dropped"] for record in reversed(contents) if "dropped" in record), [])
         self.dropped = {prefix + name for name in stored}
         """The dropped model calls. No host needs to repeat them."""
@@ -52,6 +54,7 @@ class Replies:
         self.dropped.discard(name)
         if not is_new:
             return set()
+        # The new request replaces all recorded model calls that this host has not repeated.
         self.has_new_request = True
         dropped, self.droppable = self.droppable, set()
         self.dropped |= dropped

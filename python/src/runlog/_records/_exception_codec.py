@@ -37,6 +37,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
     """
     error = original_of(error)
     cls = type(error)
+    # For a group: its exceptions share the remaining room equally.
     inner_errors = exceptions_in(error)[: room - 1]
     inner_causes = [cause_of(inner, (room - 1) // len(inner_errors)) for inner in inner_errors]
     sole_inner_cause = inner_causes[0] if len(inner_causes) == 1 else {}
@@ -58,6 +59,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
 
 def exception_of(cause: JsonObject) -> BaseException:
     """Decodes an exception. If this process lacks its class, the result is of a new subclass of the nearest base."""
+    # Try the stored class first, and then its bases. A record from another language has only a `name`.
     names = [cause.get("class") or f"builtins:{cause['name']}", *(cause.get("bases") or ()), "builtins:Exception"]
     for name in names:
         with contextlib.suppress(Exception):  # for example, the class belongs to a C extension
@@ -74,9 +76,11 @@ def cut(text: str) -> str:
 def _recreate(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
     """Creates an exception with the stored message. `is_base` says that `cls` is only a base of the stored class."""
     message = cause["message"]
+    # A standard exception group needs its inner exceptions as an argument of its constructor.
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
         group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
         return group
+    # Use the class itself if its `__str__` gives the stored message. It may not, because `__init__` has not run.
     if not is_base:
         error = _instance(cls, cause)
         if cut(message_of(error)) == message:

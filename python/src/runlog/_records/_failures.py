@@ -87,6 +87,7 @@ def failure_of(error: BaseException, run_id: str) -> JsonObject:
     """Returns the step record about the exception with which a run has failed."""
     error = original_of(error)
     failure = cause_of(error) | {"stack": _stack_of(error)}
+    # A failed step has ended the run. Keep only the basic fields of the outer exception, and add the step's cause.
     if cause := _cause_of_step_in(error):
         failure = {name: failure[name] for name in ("name", "message", "stack", "code", "status") if name in failure}
         failure["cause"] = _with_public(cause, error)  # if this run is a child, its caller gets this cause
@@ -101,6 +102,7 @@ def public_in(error: BaseException) -> JsonObject | None:
     for one in _tree_of(error, with_contexts=False):
         if stored := vars(one).get(_PUBLIC):
             return dict(stored)
+        # A PublicError whose constructor has not run can lack these attributes.
         if isinstance(one, PublicError) and {"code", "message"} <= vars(one).keys():
             return {"code": cut(one.code), "message": cut(one.message)}
     return None
@@ -122,6 +124,8 @@ def error_of(record: JsonObject, run_id: str, raised: BaseException | None = Non
     `raised` is the original exception, if the function has run on this host. Otherwise it is decoded from the record.
     """
     name = record["step"]
+
+    # Build the exception, and find its stored cause.
     stored = {field: record[field] for field in ("code", "runId") if record.get(field)}
     if record.get("interrupted"):
         what = "has timed out" if record.get("code") == STEP_TIMEOUT else "was cut off"
@@ -135,6 +139,8 @@ def error_of(record: JsonObject, run_id: str, raised: BaseException | None = Non
         error.__cause__ = exception_of(cause) if raised is None else original_of(raised)
         mark_failed_step(error.__cause__, run_id, name)
         vars(error)[_PUBLIC] = vars(error.__cause__)[_PUBLIC] = cause.get("public")
+
+    # Set the public attributes, and the tags for the records of outer steps and of the run.
     error.cause = Cause(cause["name"], cause["message"], cause.get("code"), cause.get("status"))
     error.code, error.run_id = stored.get("code"), stored.get("runId")
     vars(error)[_STORED] = {"cause": cause, **stored}

@@ -123,12 +123,15 @@ class Journal:
             if not (name := name_of(record)):
                 continue
             self.add_record(record, _RETRIED_RECORD_OFFSET)
+            # The agent need not call an optional step again, so it stays out of the replay order in `scopes`.
             if stored.get("optional"):
                 record["optional"] = True
                 self.begins.pop(name, None)
                 self.has_turns |= "turn" in record
             else:
                 self.scopes[scope_of(name)].append(TimedRecord(record))
+
+        # The failed attempts of retried runs do not use up the retries of this run's steps.
         self.failures.clear()
         self.retried_calls = {*read.retried_calls}
         self._first_starts = dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_starts
@@ -186,6 +189,7 @@ class Journal:
         """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
         record = self.finished.get(name) or self.cancelled.get(name)
         attempts = self.begun[name]
+        # If an earlier run has finished this tool, the outcome and the attempts of that run count.
         for tool in self.earlier.tools:
             if tool.name == name and tool.outcome:
                 record = tool.outcome
@@ -201,6 +205,7 @@ class Journal:
         """
         if name in self.earlier.taken:
             return self.earlier.taken[name]
+        # This run has made the tool call itself if a TOOL_CALL_START precedes the step's first `begin`.
         start = self._first_starts.get(call_id)
         is_new_call = start is not None and (name not in self._first_begins or start < self._first_begins[name])
         if is_new_call or not (tool := self.earlier.tool(call_id)):
@@ -215,10 +220,12 @@ class Journal:
         finished_here = {*self.finished}
         for record in tool.records_under(name):
             step = name_of(record)
+            # Take over each `begin`. Take over other records only for inner steps that this run has not finished.
             if "begin" in record or (step != name and step not in finished_here):
                 self.add_record(record)
                 if step != name:
                     inner[scope_of(step)].append(TimedRecord(record))
+        # In the replay order, the records of the earlier run come before those of this run.
         for prefix, records in inner.items():
             self.scopes[prefix][:0] = records
 
@@ -255,6 +262,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     run_id, claim = held_run.run_id, held_run.claim or {}
     journal = Journal(takeovers=held_run.lease_number - 1)
 
+    # Get the events that are not step records.
     has_only_run_started = claim.get("tail") == 1 and claim.get("input") is not None
     if has_only_run_started:
         events = _RunEvents()
@@ -267,9 +275,11 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     else:
         envelopes, tail = await read_other_events(nodes, run_id)
         events = _index_events(journal, envelopes, tail)
+        # A retry has the input of the first run that it repeats.
         if held_run.is_retry and journal.started:
             journal.started["input"] = claim.get("input") or await read_input(nodes, held_run.first_run_id)
 
+    # Get the step records, of this run and of the runs that it continues.
     has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry
     if has_no_records:
         read = StepRecords()
@@ -304,6 +314,7 @@ def _index_events(journal: Journal, envelopes: Iterable[EventEnvelope], tail: fl
 def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: StepRecords) -> None:
     """Adds the records of retried runs and of earlier runs to the journal."""
     earlier_records = [stored for step in read.earlier for stored in step.get("records") or ()]
+    # Convert the deadlines in the records to this host's clock, in place.
     for stored in (*read.retried, *earlier_records):
         held_run.clock.convert(stored["event"])
     journal.earlier = EarlierSteps(read.earlier)
@@ -384,6 +395,7 @@ def _is_repeated_by_retry(outcome: JsonObject) -> bool:
 
 
 def _is_of_graph(record: JsonObject) -> bool:
+    # The integration with LangGraph adds the field `graph` to records, and names its own steps `%graph…`.
     return "graph" in record or name_of(record).startswith("%graph")
 
 
@@ -397,6 +409,7 @@ def _without_graphs(records: list[TimedRecord]) -> list[TimedRecord]:
 
 def _track_open_streams(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
     """Keeps `withdrawals` up to date: an event that starts a message or a call adds one, and its end removes it."""
+    # For example, TEXT_MESSAGE_START has the stream TEXT_MESSAGE and the edge START.
     stream, _, edge = event["type"].rpartition("_")
     if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):
         return

@@ -32,10 +32,12 @@ def instructions_record(step: str, request: JsonObject, stored: set[str]) -> Jso
     digest = hashlib.sha256(json.dumps(instructions).encode()).hexdigest()[:32]
     is_new = digest not in stored
     stored.add(digest)
+    # The field `told` marks a record with instructions, and names the step that has sent them.
     return step_record({"told": step, "digest": digest, **(instructions if is_new else {})})
 
 
 def _instructions_in(request: JsonObject) -> JsonObject:
+    # Each provider has its own field names. Instructions are in a field of the request, or in system messages.
     conversation = dicts_in(request.get("messages"), request.get("input"))
     given = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
     texts = _texts_in([*given, *(one for one in conversation if one.get("role") in ("system", "developer"))])
@@ -49,6 +51,7 @@ def _instructions_in(request: JsonObject) -> JsonObject:
 
 
 def _texts_in(value: object) -> list[str]:
+    """Returns the texts in a string, a message, a content part, or a list of these."""
     if isinstance(value, dict):
         return _texts_in(value.get("text") or value.get("content") or value.get("parts"))
     if isinstance(value, list):
@@ -58,8 +61,10 @@ def _texts_in(value: object) -> list[str]:
 
 def _names_of(tool: JsonObject) -> list[object]:
     """Returns the names in one entry of `tools`. A provider's built-in tool has only a type, or only one field."""
+    # Gemini lists several functions in one entry.
     if inner := dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
         return [one.get("name") for one in inner]
+    # The name is in a nested object, or in the entry itself.
     owners = dicts_in([tool.get("function"), tool.get("custom"), tool])
     name = next((one["name"] for one in owners if one.get("name")), tool.get("type"))
     return [name] if name else [*tool]

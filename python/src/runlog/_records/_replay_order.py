@@ -187,6 +187,7 @@ class ReplayOrder(StepsByName):
 
     def call(self, name: str) -> JsonObject:
         self._unused["call"].discard(name)
+        # The call is early if this host has not yet handed over the result that preceded it on the earlier host.
         self.early_calls.call(name, is_early=self._result_before.get(name) in self._unused["result"])
         if is_model_call(name):
             self._drop(self.replies.add_call(name, is_recorded=name in self.recorded))
@@ -195,6 +196,7 @@ class ReplayOrder(StepsByName):
         # If no other step is open, the record's position in the log shows which results the code has seen.
         is_only_step = not self._open and not self._replaying
         self._open[name] = self._seen
+        # An earlier host has stored the first `begin` of this step already.
         if name in self.recorded:
             return {}
         fields: JsonObject = {} if is_only_step else {"seen": self._seen}
@@ -204,6 +206,7 @@ class ReplayOrder(StepsByName):
         self._open.pop(name, None)
         self._unused["cancel"].discard(name)
         self._advance()
+        # The history has the end of this step already, so the cancel needs no record.
         if name in self._ended:
             return None
         return {"cancelled": name, "seen": self._seen} | self._elapsed_field()
@@ -213,10 +216,12 @@ class ReplayOrder(StepsByName):
         self._advance()
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
+        # The history has no end of this step. If the step must run, it waits until the replay is over.
         if name not in self._ended:
             self._advance()
             if not finished:
                 return await self.caught_up()
+        # The history has the step's result or cancel. Try the fast path, and otherwise wait for the step's turn.
         elif not (self._is_next(name) and await self._take_next()):
             await self._wait(name)  # a step that was cancelled waits until that happens again
         del self._open[name]
@@ -308,6 +313,8 @@ class ReplayOrder(StepsByName):
         elif not self._waiting:  # no step is blocked, so the code may still be working
             self._stop_divergence_timer()
         elif not self._divergence_timer:
+            # A step is blocked by a call or cancel that the code has not repeated. Allow as much time as the earlier
+            # host needed, and a grace period.
             entry = self._entries[0]
             if self._fatal.is_hurried and entry.kind == "call":
                 seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE
@@ -316,9 +323,11 @@ class ReplayOrder(StepsByName):
             self._divergence_timer = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
     def _is_unused(self, entry: HistoryEntry) -> bool:
+        """Returns whether this host has yet to replay an entry."""
         return entry.name in self._unused[entry.kind]
 
     def _skip_repeated(self) -> None:
+        """Removes the entries that this host has already replayed from the front of the history."""
         while self._entries and not self._is_unused(self._entries[0]):
             self._entries.popleft()
             self._stop_divergence_timer()
@@ -359,6 +368,7 @@ class ReplayOrder(StepsByName):
         _after_turns(diverge)  # something may have blocked the event loop, and with it the call
 
     def _advice_for(self, missing: str) -> str:
+        """Returns the advice for a divergence. It blames the prompt if a new model request replaces a recorded one."""
         if not (self.replies.has_new_request and any(map(is_model_call, self._unused["call"]))):
             return "If the code has changed, use run.changed."
         why = "a later step may have used the old reply" if scope_of(missing) else "the request is not inside a step"
@@ -387,6 +397,7 @@ def _after_turns(callback: Callable[[], None], turns: int = _TURNS) -> None:
 def _after_reactions(callback: Callable[[], None], turns: int = _TURNS) -> None:
     """Like `_after_turns`, but it calls the callback early once the event loop has nothing else to run."""
     loop = asyncio.get_running_loop()
+    # Always wait for the first turn. Wait for further ones only while the event loop is busy.
     if turns == _TURNS or (turns and _has_work(loop)):
         loop.call_soon(_after_reactions, callback, turns - 1)
     else:

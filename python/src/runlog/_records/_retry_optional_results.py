@@ -29,6 +29,7 @@ class OptionalResults:
         await future
 
     def _release_next(self) -> None:
+        """Releases the waiting step with the lowest `turn`, and schedules the next release."""
         self._is_release_scheduled = bool(self._waiting)
         if self._waiting:
             _turn, _id, future = heapq.heappop(self._waiting)

@@ -27,6 +27,7 @@ class EarlyCalls:
 
     def call(self, step: str, *, is_early: bool) -> None:
         """Records the call of any step."""
+        # Report only once. And as long as no call was early, there is nothing to check.
         if self.reordered or not (is_early or self._early):
             return
         name, _, number = step.rpartition("#")

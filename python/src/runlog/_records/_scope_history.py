@@ -56,15 +56,18 @@ def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
     # can have made that call at any time, so it sorts last.
     without_position = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
     for (record, epoch, time), name in zip(records, names, strict=True):
+        # How long the record's host had been in the scope. The field `ms` also includes the time of its replay.
         milliseconds = time - host_starts.setdefault(epoch, time)
         if "ms" in record:
             milliseconds = max(record["ms"], milliseconds)
         seconds = milliseconds / 1000
         seen = min(record["seen"], result_count) if "seen" in record else result_count
+        # The first record of a step stands for its call.
         if name not in called:
             called.add(name)
             entries.append(HistoryEntry("call", name, seconds))
             positions.append(len(records) if name in without_position else seen)
+        # The record that has ended the step stands for its result (`step`) or its cancel.
         if endings.get(name) is record:
             if "step" in record:
                 result_count += 1

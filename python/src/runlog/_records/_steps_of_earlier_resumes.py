@@ -12,6 +12,7 @@ from .._api_types import JsonObject
 from ._scope_history import name_of, scope_of
 from ._text_deduplication import with_texts
 
+# The fields of a record that `copy_of_outcome` copies.
 _OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
 
 
@@ -85,12 +86,14 @@ class EarlierSteps:
     def tool(self, call_id: str) -> EarlierStep | None:
         """Returns the earlier tool for a tool call, unless a step of this run continues that tool already."""
         free = [step for step in self.tools if step not in self.taken.values()]
+        # Prefer a match with the transcript's id of the tool call. Fall back to its original id.
         by_id = (step for step in free if step.call_id == call_id)
         return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
 
     def origin_of(self, name: str) -> StepOrigin | None:
         """Returns the run and the name with which a step of this run first began, if that was an earlier run."""
         for taken in sorted(self.taken, key=len, reverse=True):  # the innermost tool first
+            # The step is that tool, or a step inside it.
             if f"{name}/".startswith(f"{taken}/"):
                 tool = self.taken[taken]
                 return StepOrigin(tool.run_id, tool.name + name[len(taken) :])
@@ -115,6 +118,7 @@ def value_of(record: JsonObject) -> object:
 def with_content(stored: JsonObject) -> JsonObject:
     """Returns a record of another run, completed with the data that only its events contain."""
     record: JsonObject = stored["event"]
+    # With `emitted`, the value refers to texts in the events. With `result`, the last event has the tool's value.
     if "emitted" in record:
         return record | {"value": with_texts(record["value"], stored["events"])}
     return record | {"content": stored["events"][-1]["content"]} if "result" in record else record

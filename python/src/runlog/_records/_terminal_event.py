@@ -23,6 +23,7 @@ _PUBLIC_CODES = (
 def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> JsonObject:
     """Returns RUN_FINISHED. Each note adds an `interrupt` or `metadata`."""
     event: JsonObject = {"type": "RUN_FINISHED", "threadId": thread_id, "runId": run_id}
+    # If the agent has raised an interrupt with the same id twice, the last one counts.
     if interrupts := {note["interrupt"]["id"]: note["interrupt"] for note in notes if "interrupt" in note}:
         event["outcome"] = {"type": "interrupt", "interrupts": list(interrupts.values())}
     metadata = {name: value for note in notes for name, value in note.get("metadata", {}).items()}
@@ -35,6 +36,7 @@ def usage_field(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
     It also counts notes with `usage`, because earlier versions have stored token counts as notes.
     """
     sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
+    # Omit a model that has no token counts.
     usage = [total for total in sums if total.keys() - {"provider", "model"}]
     return {"usage": usage} if usage else {}
 
@@ -42,6 +44,7 @@ def usage_field(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
 def error_event(error: Exception) -> JsonObject:
     """Returns RUN_ERROR. Readers see it, so of the agent's exceptions it contains only a PublicError."""
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
+        # With `cutOffs`, no host was lost: a step takes longer than a serverless invocation, and `detail` says so.
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
         return {"type": "RUN_ERROR", "message": message, "code": error.code}
     if isinstance(error, RunlogError) and error.code in _PUBLIC_CODES:

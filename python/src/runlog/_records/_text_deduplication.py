@@ -28,6 +28,7 @@ def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
     paths = dict(_long_texts(events, []))
     if not paths:
         return {}
+    # The largest event, which is the last of `sizes`, does not count against `_ROOM`.
     sizes = sorted(len(to_bytes(one)) for one in (step_record(record), *events))
     if sum(sizes[:-1]) <= _ROOM:
         return {}
@@ -43,6 +44,7 @@ def with_texts(value: Any, events: list[Any]) -> Any:
     if _WRAPPER in value:
         return with_texts(value[_WRAPPER], events)
     if _REFERENCE in value:
+        # Follow the path: [2, "delta"] gives events[2]["delta"].
         return functools.reduce(operator.getitem, value[_REFERENCE], events)
     return {name: with_texts(part, events) for name, part in value.items()}
 

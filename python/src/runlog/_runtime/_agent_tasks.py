@@ -47,6 +47,7 @@ def cancels() -> int | None:
     task = asyncio.current_task()
     if sys.version_info >= (3, 11):
         return task.cancelling() if task else None
+    # Python 3.10 does not count cancels, so only a task with our `TaskCancel` has a count.
     return task.cancel.count if task and isinstance(task.cancel, TaskCancel) else None
 
 
@@ -59,6 +60,7 @@ def cancel_again(cancel: asyncio.CancelledError) -> None:
 
     def repeat() -> None:
         if sys.version_info >= (3, 11):
+            # A timeout whose block has ended has reset this count. `uncancel` keeps the cancel from counting twice.
             if task.cancelling():
                 task.uncancel()
                 task.cancel(*cancel.args)
@@ -76,6 +78,7 @@ async def freeze() -> NoReturn:
     task = this_task()
     if isinstance(work := task.get_coro(), _Guarded):
         work.is_frozen = True
+        # Garbage collection would close the coroutine, and so run its code again.
         keep(work)
         task.cancel()
     else:
@@ -96,6 +99,7 @@ class _Factory:
 
         anyio recognizes an eager factory by these attributes, and then bypasses it. In a run, it must use this factory.
         """
+        # Inside a run, the lookup on None raises AttributeError.
         return getattr(None if current_run.get() else self._given, name)
 
     def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
@@ -166,6 +170,7 @@ def _resume(method: Any, *arguments: Any) -> Any:
     try:
         return method(*arguments)
     except SystemExit as error:
+        # A real request to stop the process passes. Any other exit only fails the task.
         if not is_accident(error):
             raise
         raise Exited(error) from error

@@ -114,6 +114,7 @@ class OpenSteps:
         """Cancels the function of an attempt and the steps inside it. They get no records, as if the host had died."""
         attempt.cut_off()
         inner_tasks = {step.task for step in self._tasks.values() if step.outer and step.outer.is_inside(attempt)}
+        # A task may ignore its cancel. `disown` keeps the end of asyncio.run from waiting for it.
         for task in inner_tasks:
             disown(task)
             task.cancel()

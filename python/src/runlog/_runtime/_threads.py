@@ -58,6 +58,7 @@ async def in_thread(work: Callable[[], T]) -> T:
     error: BaseException | None = None
     attempt, thread = current_attempt.get(), _idle_thread()
     held_run = current_run.get() or (attempt.writer.held_run if attempt else None)
+    # Count the function as running until its thread is done with it, also after the caller was cancelled.
     end_function = held_run.functions.begin() if held_run else lambda: None
 
     def call() -> Callable[[], None]:
@@ -106,6 +107,7 @@ def wait_in(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
 
 def context_of_caller() -> Context:
     """Returns a copy of the caller's context, or of that in which an agent has given the caller's thread its work."""
+    # A caller whose own context has a run needs no origin.
     origin = None if current_run.get() else _origin.get()
     return copy_context() if origin is None else origin.copy()
 
@@ -128,6 +130,7 @@ def watch_threads() -> None:
         if not (held_run := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
         work = functools.partial(fn, *arguments, **options)
+        # asyncio gives its default executor this name. `dropped` is set when this process is done with the run.
         is_default_executor = pool._thread_name_prefix == "asyncio"
         if not is_default_executor or held_run.dropped.is_set():
             # Use the program's pool. It may start a thread now, which must not belong to this run for ever.
@@ -176,6 +179,7 @@ def _run_with_origin(thread: threading.Thread, context: Context) -> Callable[[],
 
 
 def _with_origin(context: Context, job: Callable[[], T]) -> T:
+    """Calls a job with `context` as the origin of the current thread."""
     token = _origin.set(context)
     try:
         return job()
@@ -218,6 +222,7 @@ class _Pool:
         return future
 
     def _work(self) -> None:
+        """Runs queued jobs in the current thread until none is left."""
         while True:
             with self._lock:
                 if not self._jobs:

@@ -34,6 +34,7 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
 
     def call_in_thread() -> Any:
         value = fn(step)
+        # The function has its result. If only the exit of the hook remains, the attempt must not time out any more.
         attempt.is_in_hook_exit = attempt.writer.held_run.around_hook is not None and not inspect.isawaitable(value)
         return value
 
@@ -75,12 +76,14 @@ async def detached(
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
     with open_steps.running(attempt.name, attempt, task):
         cancel = await _wait_for_task(held_run, attempt, task, timeout)
+        # The function still runs after its timeout, or after the cleanup time of a cancel. Leave it behind.
         if not task.done() and not attempt.is_cut_off:
             open_steps.cut_off(attempt)
             if not cancel and timeout is not None:
                 attempt.timeout = timeout_error(attempt.name, timeout)
                 await let_code_run()  # its `finally` blocks can count tokens
                 raise attempt.timeout
+    # The caller was cancelled, an outer step was cut off, or the run has stopped. The attempt gets no outcome.
     if cancel or attempt.is_cut_off or held_run.has_stopped:
         raise cancel or asyncio.CancelledError
     if task.cancelled():
@@ -125,6 +128,7 @@ async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] 
 
 
 async def _value_of(value: Any) -> Any:
+    """Awaits a value until the result is no longer awaitable."""
     while inspect.isawaitable(value):
         value = await value
     return value
@@ -148,6 +152,7 @@ async def _wait_for_task(
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
         if error := await cancel_during(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
+            # The first cancel is passed on to the task, and starts its cleanup time. Later ones are only recorded.
             if not cancel:
                 attempt.is_cancelled = True
                 timers.append(held_run.call_later(held_run.cleanup_time, time_is_over.cancel))

@@ -145,7 +145,9 @@ class Execution:
         """
         if call_id:
             self.begun_calls.add(call_id)
+        # A tool call that is not in `calls` was made by another run, as an approved call is.
         concerns_other_runs = self.journal.has_decisions or (call_id is not None and call_id not in self.calls)
+        # Without a recently confirmed lease, another host may have the run. The append then checks the lease.
         if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
             self.writer.defer(step_record(self.with_host(record)))
         else:
@@ -161,6 +163,7 @@ class Execution:
         After `time_left` seconds, it cancels the inner steps.
         """
         attempt.is_superseded = True
+        # Abandon the waits inside the attempt, because its function has ended.
         self.waits.recheck()
         limit = None if time_left is None else self.held_run.call_later(time_left, self.open_steps.cut_off, attempt)
         try:
@@ -178,6 +181,7 @@ class Execution:
         if self.scopes.is_in_agent():
             return IN_AGENT
         framework, context = current_framework.get(), copy_context()
+        # `gate.steps` has all running work: the attempts of steps, and the parts of frameworks.
         parts = [part for part in self.gate.steps if not isinstance(part, Attempt) and framework.encloses(part)]
         return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
 
@@ -200,6 +204,7 @@ class Execution:
             self.skips_graph = True
             await asyncio.wait([self.held_run.stopped])
             raise asyncio.CancelledError
+        # The run may have given up its concurrency slots for its children. Wait until it has them again.
         await self.waits.counted.wait()
         if not self.held_run.draining or self.gate.steps.intersection(self.scopes.enclosing()):
             return
@@ -222,6 +227,7 @@ class Execution:
 
     def add_note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
+        # The caller is a function that keeps running after its attempt has ended, for example by a timeout.
         if (outer := self.scopes.attempt()) and outer.is_cut_off:
             return
         self.notes.append(note)
@@ -281,10 +287,13 @@ class Execution:
         if returned:
             for check in self.last_checks:
                 check()
+
+        # Warn of mistakes in the interrupts, and publish the remaining tool results of earlier runs.
         check_interrupts(self.notes, self.calls, self.branch["messages"])
         await self._publish_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
 
     async def _publish_results(self, tools: Sequence[EarlierStep]) -> None:
+        """Appends the result of each earlier tool that has one, unless this run knows its tool call already."""
         for tool in tools:
             if tool.result and tool.result["toolCallId"] not in self.calls:
                 await self.commit([tool.result])

@@ -68,6 +68,8 @@ async def changed(execution: Execution, escaped: str) -> bool:
     if name not in order.changes and order.is_call_due and not scopes.is_recorded(name):
         await let_code_run()
     if name not in order.changes:
+        # Take the new path if no recorded call is left to repeat, or if an earlier host has taken it. A step records
+        # that decision for later hosts.
         order.changes[name] = not order.owes_calls or scopes.is_recorded(name)
         if order.changes[name]:
             await perform(execution, name, _true)
@@ -90,6 +92,7 @@ class _FunctionStep(StepCall):
     async def _produce(self, begin: JsonObject) -> Any:
         execution = self.execution
         while True:
+            # After a failed attempt, on this host or an earlier one, wait until the next attempt is due.
             if (until := execution.journal.retry_times.pop(self.name, None)) is not None:
                 await execution.waits.wait(Wait(self.name, execution.surroundings(), until, is_retry=True))
             await execution.admit()
@@ -99,12 +102,14 @@ class _FunctionStep(StepCall):
                 record, raised = await self._attempt(attempt, begin)
             if "retry" not in record:
                 return await self._hand_over(record, raised)
+            # Only the first `begin` record has the fields that describe the call.
             begin = {"begin": self.name}
 
     async def _attempt(self, attempt: Attempt, begin: JsonObject) -> tuple[JsonObject, Exception | None]:
         """Runs the function once. It returns the stored record, and the function's exception."""
         self._cancel_fields = attempt.record_fields
         if not self._repeat:
+            # `once` marks a step that must not run again after a crash.
             begin = begin | {"once": True}
         # Inside a graph, the idempotency key depends on a checkpoint that may not be stored yet. Waiting for the
         # `begin` ensures that the checkpoint is in the log before the function runs.
@@ -113,6 +118,7 @@ class _FunctionStep(StepCall):
         try:
             value = await self._call_function(attempt)
         except BaseException as error:
+            # A cancel, a framework's pause or the run's fatal error: the attempt gets no outcome.
             if not isinstance(error, Exception) or not self._is_outcome(error):
                 attempt.abandon()
                 raise
@@ -143,6 +149,8 @@ class _FunctionStep(StepCall):
             if not has_placeholder:
                 raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
             attempt.withholds_result = True  # the value then goes only into the record
+
+        # The inner steps get a replay order only if this step has one. Inside a framework, it has none.
         if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
         work = functools.partial(call, self._fn, attempt.step)
@@ -158,6 +166,8 @@ class _FunctionStep(StepCall):
             if attempt.fails_run:
                 execution.fatal.check()
             raise
+
+        # The function must have repeated all inner steps that earlier hosts have recorded.
         if attempt.order:
             await attempt.order.caught_up()
         if attempt.fails_run:
@@ -171,6 +181,7 @@ class _FunctionStep(StepCall):
     def _may_retry(self, attempt: Attempt, error: Exception) -> bool:
         if attempt.timeout and not self._repeat:  # the function may still have its effect
             return False
+        # There is no further attempt if the run must fail anyway, or if this attempt has raised an interrupt.
         if self.execution.fatal.error or any("interrupt" in note for note in attempt.notes):
             return False
         return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
@@ -178,11 +189,14 @@ class _FunctionStep(StepCall):
     async def _store_value(self, attempt: Attempt, value: Any) -> JsonObject:
         """Stores the function's value. For a tool, the value goes into a TOOL_CALL_RESULT instead of the record."""
         call_id = self._call_id
+        # Encode the value. `shape` describes its types that JSON lacks, so that a new host can restore them.
         text, shape = self._results.write(value) if self._options.keeps_types else (to_text(value), {})
         if shape:
             self._results.warn_of_losses(self.name)
         if call_id is not None and isinstance(value, str) and not attempt.withholds_result:
             text = json.loads(text)  # a tool's string is stored without JSON quotes
+
+        # Build the record. For a tool, the field `result` says how to decode the content of the result event.
         events = attempt.success_events()
         if call_id is None or attempt.withholds_result:
             record = attempt.record(value=json.loads(text))
@@ -191,6 +205,8 @@ class _FunctionStep(StepCall):
             events.append(result_event(call_id, text, attempt.result_metadata))
         if shape:
             record["shape"] = shape
+
+        # The stored record of a model call may refer to long texts in its events. This host keeps the full record.
         stored = (record | shared(record, events)) if attempt.is_model_call else record
         return await self._await_append(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
@@ -204,6 +220,7 @@ class _FunctionStep(StepCall):
         execution, clock, measures = self.execution, self.execution.held_run.clock, attempt.measures()
         try:
             timeout = self._options.timeout
+            # The inner steps of the attempt get the rest of its timeout to end.
             await execution.retire(attempt, None if timeout is None else timeout - measures["tookMs"] / 1000)
         except BaseException:
             attempt.abandon()

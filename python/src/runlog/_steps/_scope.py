@@ -115,6 +115,7 @@ class Scopes:
         outer = self.attempt()
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
             return order
+        # Inside a framework, steps are matched with their records only by name.
         prefix = self._prefix()
         if prefix not in self._unordered_scopes:
             self._unordered_scopes[prefix] = StepsByName(entries_of(self._journal.scopes.get(prefix, ())))
@@ -158,6 +159,7 @@ class Scopes:
         """Returns what the names of the caller's steps begin with: the outer step, and the part of a framework."""
         outer, scope = self.attempt(), current_framework.get().scope()
         prefix = f"{outer.name}/" if outer else ""
+        # Add no part outside frameworks, or if the outer step runs in the same part, and so has it in its name.
         if not scope or (outer and outer.framework_scope == scope):
             return prefix
         return f"{prefix}{escape(scope)}#1/"

@@ -61,16 +61,20 @@ class StepCall(ABC):
         It rejects a call that is too late.
         """
         execution, open_steps, fatal = self.execution, self.execution.open_steps, self.execution.fatal
+        # The run must fail. If the agent keeps catching that error and calling steps, stop the run.
         if fatal.error:
             fatal.late_calls += 1
             if fatal.late_calls > _MAX_LATE_CALLS:
                 execution.held_run.stop(fatal.error)
         if rejection := open_steps.rejection(self._outer):
             await open_steps.reject(rejection)
+
+        # Register the step: for the end of the run, for the decision to release the run, and for races.
         running = open_steps.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
         execution.callers[self.name] = (*racers_around.get(), this_task())
         try:
+            # The probe lets a crash test end this host at the step.
             with execution.held_run.probe.step(
                 self.name, repeat=self._repeat, ordered=isinstance(self.order, ReplayOrder)
             ):
@@ -95,6 +99,7 @@ class StepCall(ABC):
                 await self.order.optional_result(journal.finished[self.name].get("turn", 0))
             return self._replay_outcome(journal.finished[self.name])
 
+        # Wait for the step's turn in the replay order.
         begin = self._register_call()
         stored = journal.finished.get(self.name)
         await self.order.stored_result(self.name, finished=stored is not None)
@@ -102,6 +107,8 @@ class StepCall(ABC):
             # Let all optional results go first. The code may react to one by cancelling this step, as it did before.
             await self.order.optional_result(math.inf)
         self.execution.fatal.check()
+
+        # The four sources, in the order of the module's docstring.
         if stored:
             return self._replay_outcome(stored)
         if earlier and (outcome := earlier.copy_of_outcome(self.name)):
@@ -139,6 +146,7 @@ class StepCall(ABC):
     def _may_have_had_effect(self, earlier: EarlierStep | None) -> bool:
         """Returns whether an attempt without a known outcome has begun, in this run or in an earlier run."""
         journal = self.execution.journal
+        # An earlier run's step without an outcome was cut off, unless a `retry` record says how the attempt has ended.
         return journal.is_cut_off(self.name) or (earlier is not None and not journal.failures[self.name])
 
     def _is_cut_off(self) -> bool:
@@ -150,6 +158,7 @@ class StepCall(ABC):
         journal = self.execution.journal
         if self._call_id is not None:
             return journal.continue_earlier_tool(self._call_id, self.name)
+        # A step that may repeat simply runs again. `others` has the earlier steps that are not tools.
         return None if self._repeat else journal.earlier.others.get(self.name)
 
     def _register_call(self) -> JsonObject:
@@ -167,6 +176,8 @@ class StepCall(ABC):
     async def _interrupt(self, begin: JsonObject, earlier: EarlierStep | None) -> Any:
         """Stores that the step was cut off and must not run again."""
         record = {"step": self.name, "interrupted": True}
+        # If the step began in an earlier run, this run lacks its `begin`. And if the conversation has a result for the
+        # tool call already, the call must not get a second one.
         begins = [step_record(self.execution.with_host(begin))] if earlier else []
         has_result = earlier is not None and earlier.has_result_in_branch
         await self.execution.store_failure(begins, record, None if has_result else self._call_id)

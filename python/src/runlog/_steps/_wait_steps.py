@@ -59,6 +59,7 @@ class _WaitStep(StepCall):
         execution = self.execution
         await execution.admit()
         execution.scopes.leave_to_framework(self.name)
+        # If an earlier host has begun the wait, keep its deadline. Otherwise store the `begin` with a new one.
         if stored := execution.journal.begins.get(self.name):
             self._until = stored.get("until", self._until)
         else:
@@ -105,10 +106,14 @@ class CallStep(_WaitStep):
         if has_only_unset and not await execution.levels.has(needed, math.inf):
             warn_once(ALL_SET_WARNING, call.get("agent"), f"the cluster is below level {needed}")
             del call["metadata"]
+
+        # A deferred child is only created. `require` checks that the cluster is new enough for a feature.
         if "defer" in call:
             await execution.requests.require(LEVEL_10_ENDINGS, "a deferred child")
             [state] = await execution.requests.create_children([call])
             return await self._store_outcome(state | {"value": None})
+
+        # Any other child is created by the wait, which lasts until the child has ended.
         if "metadata" in call:
             await execution.requests.require(LEVEL_11_JOBS, "the metadata of a call")
         if "timeoutMs" in call:
@@ -118,6 +123,7 @@ class CallStep(_WaitStep):
         return await self._store_outcome(wait.ending)
 
     async def _store_outcome(self, state: JsonObject) -> JsonObject:
+        """Stores the child's value or error, from the state that the cluster has reported."""
         if state.get("error") is None:
             return await self._store(value=state.get("value"), **without_none({"unset": state.get("unset")}))
         details = {name: state[name] for name in ("cause", "code", "runId") if state.get(name)}
@@ -139,6 +145,7 @@ class _InboxStep(_WaitStep):
         self._has_lost: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._cancel: asyncio.CancelledError | None = None
         journal = execution.journal
+        # A race cancels a losing inbox through its listener, unless the log has the inbox's result (`is_taking`).
         self._listener = Listener(is_taking=self.name in journal.finished and self.name not in journal.cancelled)
 
     async def finish(self) -> Any:
@@ -146,6 +153,7 @@ class _InboxStep(_WaitStep):
         with inboxes.opened(self._listener):
             if inputs := await super().finish():
                 inboxes.with_messages.update(self._listener.owners)
+        # A cancel arrived while the messages were being stored. Return them, and deliver the cancel afterwards.
         if self._cancel:
             cancel_again(self._cancel)
         return inputs
@@ -165,6 +173,7 @@ class _InboxStep(_WaitStep):
         execution = self.execution
         rejected = None  # the content of the inbox at the last rejected append
         while True:
+            # Decide what to take. `inputs` is the step's result, and `events` are the serialized events to append.
             inbox = await execution.requests.read_inbox()
             if inbox["inputs"]:
                 await self._yield_to_results()
@@ -173,8 +182,11 @@ class _InboxStep(_WaitStep):
                 inbox = {"inputs": [], "events": []}
             if not inbox["inputs"] and not may_be_empty:
                 return None
+            # The agent or the step that has called the inbox has ended, so nobody would get the result.
             if execution.waits.has_returned(self._around):
                 raise Abandoned
+
+            # Store the messages and the step's record in one append.
             record = {"step": self.name, "value": inbox["inputs"]}
             events = [*(text.encode() for text in inbox["events"]), step_record(record)]
             try:
@@ -185,6 +197,7 @@ class _InboxStep(_WaitStep):
                     await execution.writer.commit(events)
             except RunlogError as error:
                 self._listener.is_taking = False
+                # A race has dismissed the inbox during the append, and could not cancel it then.
                 if self._listener.is_dismissed:
                     raise asyncio.CancelledError from None
                 if error.code != "invalid_event" or inbox == rejected:
