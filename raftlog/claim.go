@@ -11,12 +11,20 @@ import (
 )
 
 // A claim is the request of a host for ready runs. Only the leader knows which runs are ready. This file sends a claim from
-// any node to the leader, where the assigner serves it (claim_assigner.go).
+// any node to the leader, where the assigner serves it (claim_assigner.go). It has both ends of these calls. It also withdraws
+// claims, and reports whether ready runs lack a host.
+//
+// A claim gets runs in one of two ways:
+//
+//   - A pick is a run that the leader has chosen for the claim, and reserves for a short time. Nothing is written yet: the
+//     caller must acquire the run with a command.
+//   - If a run is created while the claim waits, the leader can acquire that run for the claim, in the same log entry.
 
 // Picked is the leader's response to a claim.
 type Picked struct {
 	Picks []event.Pick
-	// Expired is [lease.Waiter.Expired]. A leader of an earlier version leaves it empty.
+	// Expired lists the picks that would take over an expired lease, whose old host can still be at work. A leader of an earlier
+	// version leaves it empty.
 	Expired []event.Pick
 	// Index is a log entry at which all of these runs were ready.
 	Index uint64
@@ -44,6 +52,7 @@ func (n *Node) Claims() Claims { return Claims{n.lessorClient, n.assigner} }
 // call. Such a response comes early if the claim was retried or withdrawn. The error is ErrUnavailable if there was no leader
 // for Config.HoldFor.
 func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
+	// Checked is a log entry at which the host's credential was valid. With 0, the leader acquires no runs for the claim.
 	c.Checked = 0
 	return cs.request(ctx, c, wait)
 }
@@ -52,9 +61,12 @@ func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (P
 // [Permit] in ctx first. After ErrOutcomeUnknown, a retry of the claim gets the runs if there are any.
 func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	state := cs.assigner.state
+	// Only a claim that waits and has room for runs can get new runs, and only if all members know the command for that.
 	if wait <= 0 || c.Max == 0 || state.Roster().Level < event.KindClaimNewRuns.Level() {
 		return cs.Pick(ctx, c, wait)
 	}
+	// The index is read before the permit is checked, so the credential was valid at this entry. If an access key changes
+	// later, the leader acquires no runs for the claim.
 	c.Checked = state.Applied()
 	if err := checkPermit(ctx); err != nil {
 		return Picked{}, err
@@ -62,7 +74,8 @@ func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (P
 	return cs.request(ctx, c, wait)
 }
 
-// request retries a claim until a leader responds.
+// request retries a claim until a leader responds. Two times limit this: end is when the claim stops waiting for runs, and
+// giveUp is when the claim has been without a leader for too long.
 func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	l, end, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
 	for giveUp := time.Now().Add(l.leaderWait); ; {
@@ -75,10 +88,14 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 		giveUp = giveUp.Add(time.Since(began)) // the time at a leader does not count as time without one
 		switch stopErr := l.leadership.pause(ctx, changed); {
 		case stopErr != nil:
+			// The node closes, or ctx has ended.
 			err = stopErr
 		case time.Now().Before(giveUp) && time.Since(end) <= l.leaderWait:
+			// There is time for another attempt.
 			continue
 		}
+		// The claim has failed. If an attempt had an unknown outcome, the leader may have acquired runs for the claim. The caller
+		// must learn that, unless a leader now confirms that the claim has no runs.
 		if maybeAcquired && !cs.gotNothing(ctx, c.Key) {
 			return Picked{}, fmt.Errorf("%w: claim: %w", ErrOutcomeUnknown, err)
 		}
@@ -100,6 +117,7 @@ func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args 
 		return picked, errNotReady
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(args.Wait, 0)+l.leaderWait)
+	// Cancel the call if the leader changes, so that the claim does not keep waiting at the old leader.
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
@@ -116,6 +134,7 @@ func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args 
 	case picked.Unknown:
 		return Picked{}, ErrOutcomeUnknown
 	case err != nil && args.Claim.Checked > 0:
+		// The leader was allowed to acquire runs for this claim. So a call that may have arrived has an unknown outcome.
 		return picked, forwardError(err)
 	}
 	return picked, err
@@ -155,7 +174,8 @@ func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
 	return unserved
 }
 
-// Unclaimed is [lease.Claims.Unclaimed]. ok is false unless this node is the leader.
+// Unclaimed reports in ok whether one of these runs is ready, which means that its hosts have no room for it. newestHost grows
+// when a further host begins to take such runs: see [lease.Claims.Unclaimed]. ok is false unless this node is the leader.
 func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
 		cs.lessorClient.lessor.withClaims(lt, func(cs *lease.Claims) { newestHost, ok = cs.Unclaimed(runs) })
@@ -184,6 +204,7 @@ func (s *connection) Pick(args *PickArgs, reply *Picked) (err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, max(args.Wait, 0)+s.n.cfg.HoldFor)
 	defer cancel()
 	if *reply, err = s.n.assigner.pick(ctx, lt, args); errors.Is(err, ErrOutcomeUnknown) {
+		// net/rpc sends no reply together with an error, and only the text of that error. So a field reports this outcome.
 		reply.Unknown, err = true, nil
 	}
 	return err
@@ -197,8 +218,9 @@ func (s *service) Withdraw(key *event.IdempotencyKey, reply *WithdrawReply) erro
 	return nil
 }
 
-// withClaims calls f with the claims, after the core has got all changes that were applied. It returns false, and does not
-// call f, if the lessor does not serve that leader term.
+// withClaims calls f, under the lessor's lock, with the leader's record of waiting claims and ready runs. That record is part
+// of the lessor's core, which first gets all changes that were applied. withClaims returns false, and does not call f, if the
+// leader term lt is over, or if the lessor has not loaded its leases yet.
 func (l *lessor) withClaims(lt *leaderTerm, f func(*lease.Claims)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,10 +9,12 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
-// assigner serves claims while this node is the leader.
+// assigner serves claims, the requests of hosts for ready runs, while this node is the leader. The lessor, the leader's loop
+// for leases, keeps the queue of waiting claims. A [lease.Waiter] is one claim in that queue.
 //
-// A claim that finds ready runs gets picks, and its node proposes the command. A claim that already waits when a run is
-// created gets the run in the entry that creates it (claim_assignment.go). This saves a commit between a request and its agent.
+// A claim that finds ready runs gets picks: the leader only chooses the runs, and the claim's node proposes the command that
+// acquires them. A claim that already waits when a run is created gets an assignment: the leader adds the acquiring command to
+// the entry that creates the run (claim_assignment.go). This saves a commit between a request and its agent.
 type assigner struct {
 	lessor *lessor
 	state  interface {
@@ -35,12 +37,16 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 		return picked, err
 	}
 	err = a.await(ctx, w, changed, args.Wait)
+	// The wait is over. Take the claim out of the queue, and collect its picks.
 	serves := l.withClaims(lt, func(cs *lease.Claims) {
 		picked = Picked{Picks: cs.Leave(w), Expired: w.Expired(), Index: a.state.Applied()}
 	})
+	// An assignment comes first, because its entry may have given leases to the host already. If that entry has acquired no
+	// run, the claim continues below as if it had no assignment.
 	if assigned := a.takeAssignment(w); assigned != nil {
 		switch {
 		case !a.awaitOutcome(ctx, assigned) || assigned.err != nil:
+			// Nobody knows yet whether the entry was committed.
 			return Picked{}, ErrOutcomeUnknown
 		case len(assigned.result.Claimed()) > 0:
 			return Picked{Index: assigned.result.Index, Acquired: assigned.result.Claim, Waited: assigned.at.Sub(began)}, nil
@@ -48,10 +54,13 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 	}
 	switch {
 	case !serves:
+		// The leader term is over. The caller asks the next leader.
 		return Picked{}, errors.Join(err, errNotReady)
 	case len(picked.Picks) > 0:
+		// Picks need no confirmation, because Apply checks the command that acquires them.
 		return picked, nil
 	case err == nil:
+		// The claim has got nothing. That is right only if no newer leader has created a run, so a majority must confirm this one.
 		_, err = l.quorumCheck.thorough.await(ctx)
 	}
 	return picked, err

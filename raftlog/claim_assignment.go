@@ -9,7 +9,12 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
-// assignment is a command that the leader adds to an entry, so that a waiting claim gets runs that the entry creates.
+// assignment is a command that the leader adds to an entry, so that a waiting claim gets runs that the entry creates. A claim
+// is the request of a host for ready runs. The steps are:
+//
+//  1. Before the leader proposes an entry, reserve finds waiting claims for the runs that the entry creates.
+//  2. When the entry has an outcome, finish stores it in the assignments, and wakes the claims that have got runs.
+//  3. The goroutine of each such claim gets its assignment with takeAssignment, and responds to the host.
 type assignment struct {
 	waiter  *lease.Waiter
 	command event.ClaimNewRuns
@@ -25,11 +30,11 @@ const assignmentBytes = 160
 // creation is a command of an entry that creates a run.
 type creation struct {
 	event.CreateRun
-	position int
+	position int // of the command in the entry
 }
 
-// assignable reports whether the new run can be ready at once, and needs no slot in a limit. A retry of a run is never
-// assignable, because it inherits these properties.
+// assignable reports whether a claim can get the new run at once. The run must have its first event (Started), and neither a
+// host, nor a start time, nor a concurrency limit. A retry of a run is never assignable, because it inherits these properties.
 func assignable(c *event.CreateRun) bool {
 	return c.Started != nil && c.Holder == "" && c.StartAt == 0 && c.Limit == (event.Limit{}) && !c.Retry
 }
@@ -43,6 +48,7 @@ func (g *group) creations() (all []creation) {
 	position := 0
 	for _, command := range g.commands {
 		if command == nil {
+			// The command was withdrawn or rejected, so it has no position in the entry.
 			continue
 		}
 		if c, ok := event.Creation(command); ok && assignable(&c) {
@@ -59,6 +65,7 @@ func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment)
 	if len(creations) == 0 || a.state.Roster().Level < event.KindClaimNewRuns.Level() {
 		return nil
 	}
+	// A claim gets a run only if its credential was checked after the last change of an access key.
 	keysChanged := a.state.KeysChanged()
 	a.lessor.withClaims(lt, func(cs *lease.Claims) {
 		for i := range creations {
@@ -67,6 +74,7 @@ func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment)
 			if w == nil {
 				continue
 			}
+			// A claim has one assignment for all runs that it gets from this entry.
 			if a.undelivered[w] == nil {
 				assignments = append(assignments, a.begin(w))
 			}
@@ -102,10 +110,13 @@ func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []e
 	}
 	for i, assigned := range assignments {
 		if err == nil {
+			// With 5 results and 2 assignments, for example, the assignments get results[3] and results[4].
 			assigned.result = results[len(results)-len(assignments)+i]
 		} else if errors.Is(err, ErrOutcomeUnknown) {
 			assigned.err = err
 		}
+		// After any other error, the entry is certainly not in the log, and the result stays empty. The claim stops waiting only
+		// if it has got runs, or may have got them.
 		claimEnds := assigned.err != nil || len(assigned.result.Claimed()) > 0
 		delete(a.inFlight, assigned.command.Key)
 		if !claimEnds {
@@ -113,6 +124,7 @@ func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []e
 		}
 		close(assigned.done)
 		if l.servedTerm == lt {
+			// Wake the claim, or let it wait again at its old position in the queue.
 			l.core.Claims().Settle(assigned.waiter, claimEnds)
 		}
 	}
@@ -133,6 +145,7 @@ func (a *assigner) awaitOutcome(ctx context.Context, assigned *assignment) bool 
 	case <-ctx.Done():
 	case <-a.lessor.abort:
 	}
+	// If several cases were ready, select has chosen one at random. An outcome that is there must count.
 	select {
 	case <-assigned.done:
 		return true

@@ -31,7 +31,8 @@ var (
 		"Ready runs that no live host claims, by agent name. Only the leader reports them.", []string{"agent"}, nil)
 )
 
-// AgentService is what only the leader knows about an agent: see [event.AgentStatus].
+// AgentService says how well hosts serve an agent: how many live hosts claim its runs, and how long its oldest ready run has
+// waited. Only the leader knows this. See also [event.AgentStatus].
 type AgentService struct {
 	Hosts         int
 	OldestReadyMs int64
@@ -55,6 +56,7 @@ func (cs Claims) Service(ctx context.Context) (map[event.AgentName]AgentService,
 		if leader, ok := l.leadership.remoteLeader(); ok {
 			err = l.requests.Ask(ctx, leader, "AgentService", &Empty{}, &reply)
 		} else {
+			// This node is the leader, or it knows none. In the second case, the call fails, and the loop tries again.
 			reply.Agents, err = l.lessor.service()
 		}
 		if err == nil {
@@ -119,7 +121,8 @@ func (m backlogMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// limitAgentLabels bounds the number of names. The empty name is always there, so that a query finds something.
+// limitAgentLabels keeps the maxAgentLabels names with the most ready runs, and adds up the others under otherAgents. The
+// empty name is always there in addition, so that a Prometheus query finds a series even without any backlog. It changes all.
 func limitAgentLabels(all map[event.AgentName]lease.Backlog) map[event.AgentName]lease.Backlog {
 	few := map[event.AgentName]lease.Backlog{"": all[""]}
 	delete(all, "")

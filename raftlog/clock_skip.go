@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Skipper is the test clock: it moves the log's time forward; see [Config.Skips]. Leases and takeover windows do not move,
-// because the lessor counts their time itself.
+// Skipper is the test clock: it moves the log's time forward; see [Config.Skips]. The log's time is the timestamp that the
+// leader writes into each entry. Leases and takeover windows do not move, because the leader measures them with another clock.
 type Skipper struct {
 	leadership *leadership
 	propose    func(context.Context, event.Command) (event.Result, error)
@@ -21,8 +21,8 @@ type Skipper struct {
 
 // skip is one jump of the log's time.
 type skip struct {
-	to    event.Time
-	sumMs int64 // with all earlier ones
+	to    event.Time // the log's time directly after the jump
+	sumMs int64      // the length of this jump and all earlier ones
 }
 
 // NewSkipper returns the skipper of a node with [Config.Skips].
@@ -45,6 +45,7 @@ func (s *Skipper) Skip(ctx context.Context, ms int64) error {
 	lt.skippedMs.Add(ms)
 	s.mu.Unlock()
 	defer s.leadership.changed.Notify() // the loops of the leader set their timers again
+	// The state learns the time only from an entry. This command changes nothing, but its entry has the new time.
 	_, err := s.propose(context.WithoutCancel(ctx), event.SetClock{AheadMs: s.state.Clock().AheadMs})
 	return err
 }

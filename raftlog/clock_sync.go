@@ -21,6 +21,10 @@ const (
 
 // clockSync keeps the log's time in step with the wall clocks of the members; see [event.Clock]. It uses the median of their
 // clocks. If a leader used only its own clock, one wrong clock would end all waits.
+//
+// The log's time is the timestamp that the leader writes into each entry, and it never goes back. So if the clocks were once
+// an hour too fast and are right again, the log's time stays an hour ahead of the time of day. The state stores this offset
+// as AheadMs, and the command SetClock changes it. SetClock exists from event.LevelEndings on.
 type clockSync struct {
 	wallClock    func() time.Time
 	skips        bool // see [Config.Skips]
@@ -45,6 +49,7 @@ func (s *clockSync) termStart(ctx context.Context) (event.Time, []event.Command)
 	if readings := readClocks(replies); len(readings) > 0 {
 		agreed = median(readings, was.TimeOfDay())
 	}
+	// If the agreed time is later than the log's, the log's time jumps forward. If it is earlier, the offset records that.
 	now := max(was.Now, agreed)
 	if ahead := aheadMs(now, agreed); ahead != was.AheadMs && s.state.Roster().Level >= event.LevelEndings {
 		return now, []event.Command{event.SetClock{AheadMs: ahead}}
@@ -69,14 +74,17 @@ func (s *clockSync) askMajority(ctx context.Context) (replies []memberReply) {
 // log's time.
 func (s *clockSync) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
 	stored, readings := s.state.Clock().AheadMs, readClocks(replies)
+	// The test clock follows no wall clock, older members do not know SetClock, and a median needs a majority of the clocks.
 	if s.skips || s.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
 		return event.SetClock{}, false
 	}
+	// Compute the offset from the present readings, and store it if it differs too much from the stored one.
 	if ahead := aheadMs(now, median(readings, now-event.Time(stored))); max(ahead-stored, stored-ahead) > correctionMs {
 		return event.SetClock{AheadMs: ahead}, true
 	}
-	// A node counts the log's time from the moment at which it applied the last entry. After a restart, its count is behind.
-	// Then a new entry corrects it, even if the entry changes nothing.
+	// The offset is right. But each member estimates the log's time by counting from the moment at which it applied the last
+	// entry, and after a restart that estimate is behind. If a member has all entries and is still behind, a new entry corrects
+	// it, even if the entry changes nothing.
 	return event.SetClock{AheadMs: stored}, slices.ContainsFunc(replies, func(r memberReply) bool {
 		return r.hasClocks() && r.status.Applied == s.state.Applied() && now-r.advanceToNow(r.status.LogTime) > correctionMs
 	})

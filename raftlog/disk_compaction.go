@@ -17,6 +17,7 @@ import (
 )
 
 // The limits of how many entries are kept behind a snapshot, whatever their size.
+// Raft calls these entries the trailing log.
 const (
 	minTrailing = 64
 	maxTrailing = 1_000_000
@@ -25,7 +26,7 @@ const (
 const (
 	// trimEvery is how often a leader asks a member that needs old entries how far it has come.
 	trimEvery = 500 * time.Millisecond
-	// lostAfter is how long such a member can be silent. Then the leader keeps no entries for it.
+	// lostAfter is how long such a member can fail to respond. Then it counts as lost: the leader keeps no entries for it.
 	lostAfter = 5 * time.Second
 	// starvedAfter is the same for a member that responds, but at which no entry arrives. Raft can need 20 s to try again.
 	starvedAfter = 30 * time.Second
@@ -33,6 +34,9 @@ const (
 
 // compactor keeps the log short. It takes a snapshot after each snapshotBytes of log. It also takes one when the disk
 // becomes low, and then keeps almost no log behind it.
+//
+// A snapshot removes no entries. Raft only releases them, which means that Raft itself needs them no longer. The compactor
+// then trims the log: it removes the released entries that nobody else needs.
 //
 // A leader keeps the entries that a member still needs, until that member has caught up or is lost, or until the disk of
 // one of them is low. Otherwise the entries after a snapshot would be gone when the member has installed it. Under load,
@@ -44,7 +48,7 @@ type compactor struct {
 	growth                       *guard.Growth // of the log
 	statusPoller                 *statusPoller
 	disk                         func() diskspace.Reading // this node's
-	diskLow                      <-chan struct{}          // see space.low
+	diskLow                      <-chan struct{}          // gets a signal when this node's disk has become low
 	snapshotBytes, trailingBytes int64
 	logger                       *slog.Logger
 
@@ -72,6 +76,7 @@ func (c *compactor) run(ctx context.Context) {
 		case <-c.growth.Full():
 			c.snapshot(c.snapshotBytes, c.trailingBytes)
 		case <-c.diskLow:
+			// Take a snapshot however little the log has grown, and keep only minTrailing entries.
 			c.snapshot(0, 0)
 		case <-c.log.Released(): // Raft also takes snapshots by itself
 		case <-again:
@@ -79,6 +84,7 @@ func (c *compactor) run(ctx context.Context) {
 			return
 		}
 		again = nil
+		// Trim returns false while released entries must stay. Then try again soon.
 		if !c.log.Trim(func() uint64 { return c.needed(ctx) }) {
 			again = time.After(trimEvery)
 		}
@@ -109,6 +115,7 @@ func (c *compactor) snapshot(least, trailing int64) {
 func (c *compactor) needed(ctx context.Context) uint64 {
 	first := uint64(math.MaxUint64)
 	conf, err := configuration(c.raft)
+	// Only a leader with enough disk space keeps entries for others. The highest index means "keep nothing".
 	if err != nil || c.raft.State() != raft.Leader || c.disk().Level != diskspace.Ample {
 		c.members = nil
 		return first
@@ -119,14 +126,18 @@ func (c *compactor) needed(ctx context.Context) uint64 {
 		p := c.members[id]
 		switch {
 		case r.status != nil && r.status.Disk != diskspace.Ample:
+			// The member's disk is low, so no entries are kept for it.
 			continue
 		case r.status != nil:
-			// A snapshot's state can be newer than its index, and the end of a log can differ from the leader's.
+			// The member needs the entries from the lower of its two indexes. Its state can be ahead of its log, because a snapshot's
+			// state can be newer than the snapshot's index. And the unapplied end of its log can differ from the leader's.
 			p = memberProgress{index: min(r.status.Applied, r.status.LastIndex)}
+			// Starved means that the member gets neither entries nor a snapshot. That is normal while this leader exports a snapshot.
 			if r.status.Starved && !c.statusPoller.status().Exporting {
 				p.starvedSince = cmp.Or(c.members[id].starvedSince, time.Now())
 			}
 		case p.silentSince.IsZero():
+			// The member has stopped responding. Its last known index counts until the member is lost.
 			p.silentSince = time.Now()
 		}
 		members[id] = p

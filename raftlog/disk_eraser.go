@@ -50,12 +50,14 @@ type eraser struct {
 
 	mu      sync.Mutex
 	erased  erasurePoint // where the last complete erasure began
-	wanted  uint64       // a request has asked for the deletions up to this index
-	step    string       // of the running erasure. Empty: none runs
-	failure error        // of that step, until it is repeated
+	wanted  uint64       // a request has asked to erase the deletions up to this log index
+	step    string       // the name of the step at which the running erasure is. Empty: none runs
+	failure error        // the error of that step, until the step is repeated
 }
 
-// erasurePoint is a moment in the history of the state.
+// erasurePoint is a moment in the history of the state. applied is the index of the last applied entry. deletions is a number
+// that the state changes whenever its files may have got deleted content. So two points with the same number have no deletion
+// between them.
 type erasurePoint struct{ applied, deletions uint64 }
 
 // now returns the present point. Its deletions include those of all its applied entries.
@@ -67,6 +69,7 @@ func (e *eraser) now() erasurePoint {
 // erasedUpTo reports whether the files have nothing that was deleted up to index. The caller holds mu.
 func (e *eraser) erasedUpTo(index uint64) bool {
 	now := e.now()
+	// Either the last erasure began after that entry, or the entry is applied and nothing was deleted since that erasure began.
 	return index <= e.erased.applied || index <= now.applied && now.deletions == e.erased.deletions
 }
 
@@ -90,8 +93,10 @@ func (e *eraser) progress(index uint64, start bool) event.ErasureProgress {
 	case e.step != "":
 		return event.ErasureProgress{State: event.ErasureRunning, Detail: e.step}
 	case index > e.wanted:
+		// Nobody has requested this erasure, so it waits for its regular time.
 		return event.ErasureProgress{State: event.ErasurePending}
 	case index > e.state.Applied():
+		// The erasure is requested, but this node has not applied the deletion yet.
 		return event.ErasureProgress{State: event.ErasureRunning, Detail: "catching up"}
 	}
 	return event.ErasureProgress{State: event.ErasureRunning}
@@ -103,17 +108,21 @@ func (e *eraser) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		e.mu.Lock()
 		now, wanted := e.now(), e.wanted
+		// pending: something was deleted since the last erasure began. requested: a request is not fulfilled yet.
 		pending, requested := now.deletions != e.erased.deletions, !e.erasedUpTo(wanted)
 		e.mu.Unlock()
 		if pending && since.IsZero() {
 			since = e.writePending(time.Now())
 		}
 		e.pendingSince.Set(float64(max(0, since.Unix()))) // the zero time is negative
+		// Erase when the delay is over, or earlier for a request, as soon as this node has applied the requested entry.
 		if pending && (requested && wanted <= now.applied || time.Since(since) >= delay) {
 			began := time.Now()
 			if !e.erase(ctx, now) {
 				return
 			}
+			// Content that was deleted during the erasure can still be in the files, and its delay counts from began. If there is
+			// none, the zero time removes pendingFile.
 			if e.state.Deletions() == now.deletions {
 				began = time.Time{}
 			}

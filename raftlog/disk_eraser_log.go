@@ -30,7 +30,8 @@ type logEraser struct {
 	files     *logstore.Log
 	log       *trimming.Log
 	snapshots *snapshot.Store
-	// maxWait is how long a leader waits for a member or the backup. After that, they need a snapshot or a base.
+	// maxWait is how long a leader keeps the old entries for a member or the continuous backup. After that, it removes them,
+	// and the member or the backup needs a full copy of the state.
 	maxWait time.Duration
 }
 
@@ -39,6 +40,8 @@ var emptyCommand = event.DeleteRun{}
 
 // erase returns nil when no file has an entry that was stored before the call. It needs a leader.
 func (e *logEraser) erase(ctx context.Context) error {
+	// Renew begins to replace the files of the log. It needs a new entry, which ends the old files, and then the removal of
+	// all entries up to that one. finish returns nil when the old files are gone.
 	finish, err := e.files.Renew()
 	if err != nil {
 		return err
@@ -47,6 +50,7 @@ func (e *logEraser) erase(ctx context.Context) error {
 		return err
 	}
 	last := e.raft.LastIndex() // the old files end here or before
+	// One more entry must follow, so that the log is not empty after the trim.
 	if err := e.applyAfter(ctx, last); err != nil {
 		return err
 	}
@@ -81,8 +85,9 @@ func (e *logEraser) applyAfter(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// snapshot takes a snapshot that includes the entry at index. A received snapshot that was never restored still has its
-// content. Newer snapshots replace it.
+// snapshot takes a snapshot that includes the entry at index. It also checks that no snapshot from another node is left: one
+// that was never restored still contains a whole state, with the deleted content. Newer snapshots replace it, so a later
+// attempt can succeed.
 func (e *logEraser) snapshot(ctx context.Context, index uint64) error {
 	if err := e.await(ctx, e.raft.Snapshot()); err != nil {
 		return err
@@ -96,6 +101,7 @@ func (e *logEraser) snapshot(ctx context.Context, index uint64) error {
 
 // trim returns nil when the log has no entry up to index. A snapshot must include that entry.
 func (e *logEraser) trim(ctx context.Context, index uint64) error {
+	// Release only allows the removal. The compactor removes the entries when nobody needs them, and this loop waits for that.
 	e.log.Release(index)
 	for began := time.Now(); ; {
 		first, err := e.log.FirstIndex()
@@ -103,6 +109,7 @@ func (e *logEraser) trim(ctx context.Context, index uint64) error {
 			return err
 		}
 		if time.Since(began) > e.maxWait {
+			// Remove the entries before index+1 now, whoever still needs them.
 			e.log.Trim(func() uint64 { return index + 1 })
 		}
 		if err := sleep.For(ctx, trimEvery/10); err != nil {

@@ -61,6 +61,7 @@ func progressOf(srv raft.Server, reply event.NodeErasure, err error) event.Erasu
 	serverErr, _ := errors.AsType[rpc.ServerError](err)
 	switch {
 	case strings.Contains(string(serverErr), "can't find method"):
+		// This is net/rpc's text for a method that the other node does not have.
 		return event.ErasureProgress{State: event.ErasureBlocked, Detail: "its version cannot erase: upgrade the node"}
 	case err != nil:
 		return event.ErasureProgress{State: event.ErasureUnreachable, Detail: err.Error()}

@@ -24,7 +24,7 @@ type fileWatch struct {
 	closeSignals
 	log      *logstore.Log
 	raft     *raft.Raft
-	pauses   chan<- (<-chan struct{}) // see committer
+	pauses   chan<- (<-chan struct{}) // send a channel here to stop new writes until that channel is closed
 	failStop func(error)
 }
 
@@ -49,6 +49,7 @@ func (w *fileWatch) saveState(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, saveWithin)
 	defer cancel()
 	select {
+	// The writes resume only when the node closes. Raft's snapshot flushes the state to disk.
 	case w.pauses <- w.closing:
 		return w.await(ctx, w.raft.Snapshot())
 	case <-ctx.Done():

@@ -10,7 +10,11 @@ import (
 	"github.com/runlog/runlog/raftlog/guard"
 )
 
-// scrubber reads everything on this node's disk once in each interval. If it finds damage, the node stops, as always.
+// This file has two periodic checks for silent damage on disk: the scrub of the log and the state, and the repair of the
+// small files that are stored twice.
+
+// scrubber reads everything on this node's disk once in each interval. The stores verify checksums as they read, and stop the
+// node if they find damage. So the scrubber itself only logs errors.
 type scrubber struct {
 	interval time.Duration // 0: never
 	log      *guard.Log

@@ -111,6 +111,7 @@ func (s *spaceMonitor) checkMembers(ctx context.Context, reports map[raft.Server
 			continue
 		}
 		voters = append(voters, reports[server.ID])
+		// This voter can take over: it has enough space, and is at most promoteLag entries behind.
 		if r.status != nil && r.status.Disk == diskspace.Ample && r.status.Applied+promoteLag >= commit {
 			better = &server
 		}
@@ -123,6 +124,7 @@ func (s *spaceMonitor) checkMembers(ctx context.Context, reports map[raft.Server
 			s.logger.Info("there is enough disk space again: appends are accepted")
 		}
 	}
+	// A transfer helps only if the cluster has enough space, and this node does not.
 	if short || s.disk().Level == diskspace.Ample {
 		return nil
 	}
@@ -136,8 +138,10 @@ func shortOfSpace(voters []memberSpace, now time.Time) bool {
 	for _, v := range voters {
 		switch {
 		case v.level != diskspace.Ample:
+			// A low disk counts until the member reports otherwise, however old the report is.
 			low++
 		case now.Sub(v.at) < silentFor:
+			// Enough space counts only if the report is recent. A member that has never reported has the zero time.
 			ample++
 		}
 	}

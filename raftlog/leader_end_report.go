@@ -7,9 +7,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// endReport counts and logs the runs that the cluster ended. The node that proposed an end does this, so each end is
-// counted once in the cluster. It counts applied entries, not the results of verdicts. A leader that loses its
-// leadership gets no result, but it still applies the committed entry as a follower.
+// endReport counts and logs the runs that the cluster has ended by itself, for example because their host was lost. Only the
+// node that proposed an end, the leader of that term, does this. So each end is counted once in the cluster.
+//
+// It reads the applied entries, not the results of its proposals. A leader that loses its leadership gets no result, but it
+// still applies the committed entry as a follower.
 type endReport struct {
 	term    atomic.Uint64 // of this node's latest leader term, set before it can propose an end. 0: this node was never the leader
 	metrics *metrics
@@ -25,16 +27,19 @@ func (r *endReport) applied(term uint64, views []leaseView) {
 	for i := range views {
 		v := &views[i]
 		reason := ""
+		// EndedBy is the run's new status if the cluster has ended the run in this entry, and otherwise empty.
 		switch d := v.Offer.Dispatch; {
 		case v.EndedBy == event.StatusLost:
 			reason = endedLost
-		case v.EndedBy == event.StatusCancelled && v.CancelRequested: // otherwise it is a deferred child that was not needed
+		case v.EndedBy == event.StatusCancelled && v.CancelRequested: // without a request, it is a deferred child that was not needed
 			reason = endedCancelled
 		case v.EndedBy == event.StatusFailed && d.TimedOut():
 			reason = endedTimeout
 		case v.EndedBy == event.StatusFailed && d.OrZero().GivenBack.Failed:
+			// Hosts kept giving the run back, because their code does not fit its recorded steps.
 			reason = endedDiverged
 		case v.EndedBy == event.StatusFailed:
+			// The remaining cause of a failure: the run was taken over too often.
 			reason = endedPoison
 		default:
 			continue

@@ -18,8 +18,8 @@ const (
 	maxFirings  = 500 // the largest number of schedules in one round. Many share one time, such as midnight
 )
 
-// expiry ends expired items while this node is the leader. The state machine decides with the clocks of the log. This
-// node's clock only decides when to ask.
+// expiry ends expired items and fires due schedules, while this node is the leader. It asks the state for the commands that
+// are due, and proposes them. The state machine then decides with the log's time. This node's clock only decides when to ask.
 type expiry struct {
 	leadership *leadership
 	splitBrain *splitBrain
@@ -30,7 +30,7 @@ type expiry struct {
 	}
 	queue   *queue
 	noSpace *atomic.Bool    // commands that make the log grow are rejected
-	abort   <-chan struct{} // see ending
+	abort   <-chan struct{} // closed when the closing node stops waiting for open work
 	metrics *metrics
 	logger  *slog.Logger
 }
@@ -92,8 +92,8 @@ func (e *expiry) dueSchedules() []event.Command {
 	return due
 }
 
-// expire proposes ends, waits for the results, and returns how many runs were purged. The proposals do not need
-// admission, like verdicts about leases. They are not forwarded, because a new leader searches for itself.
+// expire proposes the commands, waits for the results, and returns how many runs were purged. The commands go directly into
+// the queue, so the limit on pending proposals does not reject them.
 func (e *expiry) expire(due []event.Command) (purged int) {
 	if len(due) == 0 || e.splitBrain.err() != nil {
 		return 0
@@ -102,6 +102,7 @@ func (e *expiry) expire(due []event.Command) (purged int) {
 	for i, c := range due {
 		commands[i] = event.AppendCommand(nil, c)
 	}
+	// true marks the commands like those of another node, which are never forwarded. A new leader searches for itself.
 	queued, err := e.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil {
 		return 0 // the node closes
@@ -117,6 +118,7 @@ func (e *expiry) expire(due []event.Command) (purged int) {
 		case o.err != nil:
 			failed, failure = failed+1, o.err
 		case o.result.Refusal != nil && !errors.Is(o.result.Refusal, event.ErrStaleVerdict):
+			// A stale verdict is normal: the item has changed since the search. Any other refusal is unexpected.
 			e.logger.Error("the end of an expired item was rejected", "what", due[i], "error", o.result.Refusal)
 		case o.result.Refusal == nil && due[i].Kind() == event.KindPurgeRun:
 			purged++

@@ -9,8 +9,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// leaderTerm is the time in which this node is the leader in one term. It begins when the term's LeaderStart is applied.
-// Outside of that time, a node proposes only LeaderStart. A leaderTerm is also the leader's clock for the log's time.
+// leaderTerm is the time in which this node is the leader in one term. It begins when LeaderStart, the first command of each
+// leader, is applied. Outside of that time, a node writes only LeaderStart to its log.
+//
+// A leaderTerm is also the leader's clock for the log's time, which is the timestamp that the leader writes into each entry.
 type leaderTerm struct {
 	term  uint64
 	base  event.Time // the log's time at since
@@ -19,7 +21,7 @@ type leaderTerm struct {
 	asleep func() time.Duration // how long this machine has been suspended, counted from any fixed moment
 	slept  time.Duration        // the value of asleep when the leader term began
 
-	skippedMs atomic.Int64 // see [Skipper]
+	skippedMs atomic.Int64 // how far the test clock has moved the time forward; see [Skipper]
 }
 
 // beginLeaderTerm begins a leader term. Its log time starts at base.
@@ -39,6 +41,7 @@ func (t *leaderTerm) now() event.Time {
 // asleep returns how long this machine has been suspended since it started. The result can be too small by the time
 // between the two readings, but never too large.
 func asleep() time.Duration {
+	// Only clockAlways continues during a suspension, so the two clocks differ by the suspended time.
 	always := readClock(clockAlways)
 	return always - readClock(clockAwake)
 }

@@ -18,6 +18,9 @@ const retryEvery = 50 * time.Millisecond
 
 // leadership follows who is the leader of the cluster, and begins and ends this node's leader terms. Everything that only
 // a leader does depends on it.
+//
+// Winning Raft's election is not enough. The winner first commits a LeaderStart command. Its leader term begins when that
+// command is applied, because then its state includes all that earlier leaders committed.
 type leadership struct {
 	self  raft.ServerID
 	raft  *raft.Raft
@@ -29,8 +32,8 @@ type leadership struct {
 	}
 	level     func() event.Level // of a cluster that this node creates
 	clockSync *clockSync
-	ends      *endReport         // learns of a term before its leader term begins
-	announce  func(index uint64) // see Node.announce
+	ends      *endReport         // logs the runs that the cluster ends. It learns of a term before the leader term begins
+	announce  func(index uint64) // tells the followers that the entry at index is committed
 	closeSignals
 	metrics *metrics
 	logger  *slog.Logger
@@ -95,7 +98,8 @@ func (n *Node) Lead(ctx context.Context, work func(ctx context.Context, term uin
 	}
 }
 
-// awaitOtherThan waits until the leader term is not ten. It returns false if ctx ends or the node closes.
+// awaitOtherThan waits until the present leader term is not lt. With nil, it waits until this node leads. It returns false if
+// ctx ends or the node closes.
 func (l *leadership) awaitOtherThan(ctx context.Context, lt *leaderTerm) bool {
 	for {
 		changed := l.changed.C()
@@ -160,8 +164,10 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 		}
 		return true
 	case lt != nil && lt.term == term:
+		// The leader term is that of Raft's term already.
 		return true
 	}
+	// Raft has made this node the leader of a new term.
 	l.leaderTerm.Store(nil)
 	lt, err := l.startTerm(ctx, term)
 	if err != nil {
@@ -170,6 +176,7 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 		}
 		return false
 	}
+	// The node can have lost its leadership, or won a later term, while LeaderStart was committed.
 	if l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term || l.state.LeaderTerm() != term {
 		return false
 	}
@@ -188,6 +195,7 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, e
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	commands := []event.Command{c}
 	if c.ClusterID == "" {
+		// This is the first leader of a new cluster. It chooses the cluster's id, and its level: the version of the rules.
 		c.ClusterID = datadir.NewID()
 		commands = append(commands[:0], c)
 		if level := l.level(); level > event.LevelRuns {

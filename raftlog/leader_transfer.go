@@ -38,13 +38,16 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 //
 // Raft's own transfer is not used. After two of them have timed out, the node can reject all writes until it restarts
 // (hashicorp/raft#696). It can also choose a voter that is down.
+//
+// The type has two more jobs. A leader whose disk has failed nominates a voter without preparation (nominateBest). A closing
+// leader waits until the others know the next one (awaitNewLeader).
 type leaderTransfer struct {
 	self         raft.ServerID
 	raft         *raft.Raft
 	transport    raft.Transport
 	statusPoller *statusPoller
-	early        *transport.Early         // nil: entries are sent after their write
-	pauses       chan<- (<-chan struct{}) // see committer.pauses
+	early        *transport.Early         // sends entries while the leader writes them. nil: they are sent afterwards
+	pauses       chan<- (<-chan struct{}) // send a channel here to stop new writes until that channel is closed
 	timeout      time.Duration            // for a voter to catch up, and again for its election
 }
 
@@ -76,6 +79,7 @@ func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) e
 	defer asking.Wait()
 	preparing, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
+	// Stop new writes until this function returns, so that a voter can catch up.
 	resume := make(chan struct{})
 	defer close(resume)
 	select {
@@ -83,6 +87,7 @@ func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) e
 	case <-preparing.Done():
 		return t.failed("the last write has not finished")
 	}
+	// Poll all voters at once. A poll also ends if this node has lost its leadership in another way.
 	complete := make(chan raft.Server, len(voters))
 	for _, v := range voters {
 		asking.Go(func() {
@@ -99,6 +104,7 @@ func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) e
 			t.nominate(electing, next)
 		}
 		poll(electing, func() bool { return !t.leads() })
+		// This is also the path of success: failed returns nil if this node leads no longer.
 		return t.failed(fmt.Sprintf("node %s was not elected in time", next.ID))
 	case <-preparing.Done():
 		return t.failed("no other voter has caught up in time")
@@ -164,6 +170,7 @@ const arrivalTimeout = 100 * time.Millisecond
 // bestCandidate returns the voter with the longest log, or nil if none responds. The entry that this node could not write
 // may be on its way to them. bestCandidate waits for it, because a voter that gets it would not elect one that lacks it.
 func (t *leaderTransfer) bestCandidate(ctx context.Context, voters []raft.Server) (next *raft.Server) {
+	// sent is the last entry that followers may get although it is not on this node's disk. 0: there is none.
 	var sent, longest uint64
 	if t.early != nil {
 		sent = t.early.Unwritten()

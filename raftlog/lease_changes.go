@@ -10,16 +10,18 @@ import (
 
 type leaseView = event.LeaseView
 
-// leaseChanges collects what the state machine reports about leases while this node is the leader. The state machine's
-// goroutine must not wait for the lessor. For each run, only the last view is kept, so the number of runs limits what
-// is collected.
+// leaseChanges collects what the state machine reports about leases while this node is the leader, until the lessor, the
+// leader's loop for leases, fetches it. The state machine's goroutine must not wait for the lessor.
+//
+// A view describes one run or lock after a change. For each run, only the last view is kept, so the number of runs limits
+// what is collected.
 type leaseChanges struct {
 	mu    sync.Mutex
-	on    bool
+	on    bool // views are collected. Otherwise this node does not lead, and they are dropped
 	views []leaseView
 	at    map[lockOrRun]int // positions in views
 
-	agents atomic.Pointer[event.Agents] // the settings that the lessor follows
+	agents atomic.Pointer[event.Agents] // the settings of the agents, as the lessor last saw them
 
 	idle atomic.Bool   // the lessor has nothing to do, so every change wakes it
 	wake chan struct{} // has a token if there are changes for which the lessor must not wait until its next tick
@@ -47,14 +49,19 @@ func (c *leaseChanges) wakeLessor() {
 	}
 }
 
-// urgent reports whether a verdict can be due now, or a waiting claim can get a run.
+// urgent reports whether the lessor must see this change before its next tick: a run may have to end now, or a waiting claim
+// of a host can get a run.
 func (c *leaseChanges) urgent(v leaseView) bool {
 	if v.Ended {
+		// Either the view is about no run, and brings new settings of the agents. Or the ended run frees a concurrency slot, of its
+		// limit or of its agent, so that another run can start.
 		return v.Agents != nil || v.Offer.Dispatch.Limited() || c.agents.Load().Of(v.Offer.Dispatch.OrZero().Agent).Concurrency > 0
 	}
 	if v.State == event.LeaseStateHeld {
+		// A running run matters only if it has yielded its concurrency slot, because it waits for its children.
 		return v.Offer.Dispatch != nil && v.Offer.Dispatch.Place == event.PlaceYielded
 	}
+	// The run has no live lease. So a cancel can end it at once, and a claim can get it unless its Order is 0.
 	return v.CancelRequested || v.Offer.Order != 0
 }
 
@@ -85,6 +92,7 @@ func (c *leaseChanges) add(views []leaseView) bool {
 			c.views = append(c.views, views[i])
 			continue
 		}
+		// The old view can say that the host has renewed its lease. That counts only for the lease of the same epoch.
 		renewed := c.views[at].Renewed && c.views[at].Epoch == views[i].Epoch
 		c.views[at] = views[i]
 		c.views[at].Renewed = renewed || views[i].Renewed

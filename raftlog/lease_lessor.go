@@ -17,8 +17,10 @@ import (
 // I/O. The lessor tells the core how much time has passed and what was applied. It serves renewals (lease_lessor_renewal.go)
 // and claims (claim.go), and proposes the core's verdicts (lease_lessor_verdicts.go).
 //
+// A verdict is a command that the leader proposes when a time is over, such as the expiry of a lease.
+//
 // At each tick, the lessor probes whether a majority still follows this leader. Time is counted from probe to probe, and only
-// if renewals were certainly received ([stallDetector]).
+// if renewals were certainly received ([stallDetector]). So a host does not lose its lease because the cluster has stalled.
 type lessor struct {
 	leadership  *leadership
 	splitBrain  *splitBrain
@@ -32,7 +34,7 @@ type lessor struct {
 		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		ClosingBytes(ctx context.Context, run event.RunID, status event.Status) (uint64, error)
 	}
-	abort   <-chan struct{} // see ending
+	abort   <-chan struct{} // closed when the closing node stops waiting for open work
 	metrics *metrics
 	logger  *slog.Logger
 
@@ -84,6 +86,7 @@ func (l *lessor) serve(ctx context.Context, lt *leaderTerm) {
 	defer l.end()
 	timer := time.NewTimer(l.tick)
 	defer timer.Stop()
+	// timer gives the ticks. alarm fires at the next start time of a waiting run.
 	alarm := time.NewTimer(0)
 	defer alarm.Stop()
 	for {
@@ -93,16 +96,19 @@ func (l *lessor) serve(ctx context.Context, lt *leaderTerm) {
 		}
 		due := timer.C
 		if l.checkIdle() {
+			// An idle lessor does not tick: a nil channel is never ready.
 			due = nil
 		}
 		l.startRuns(lt, alarm)
 		select {
 		case <-alarm.C:
+		// The next turn of the loop starts the runs.
 		case <-due:
 			l.step(lt)
 			timer.Reset(l.tick)
 		case <-l.changes.wake:
 			l.proposeUrgent(lt)
+			// The lessor was idle, so its ticks begin again.
 			if due == nil {
 				timer.Reset(l.tick)
 			}
@@ -174,6 +180,7 @@ func (l *lessor) step(lt *leaderTerm) {
 	l.mu.Lock()
 	now := time.Now()
 	elapsed := now.Sub(l.last)
+	// The probe has succeeded in time, and in the same leader term.
 	contact := err == nil && elapsed <= l.maxStep() && l.leadership.leaderTerm.Load() == lt
 	counts := l.stalls.observe(now, contact, l.maxStep(), l.state.Applied(), l.raft.LastIndex())
 	// Everything that was applied until here was applied before now. The core learns of it before the time advances,
@@ -236,19 +243,22 @@ func (l *lessor) renewRejected(commands ...[]byte) {
 // An append that was rejected because of overload does not stop the time for all leases. It only renews the lease of
 // its own run (lessor.renewRejected). Otherwise a cluster with a long overload would never end a run.
 type stallDetector struct {
-	index  uint64    // last index in the log
-	since  time.Time // the time of the last check
+	index  uint64    // the watched entry: the last index in the log at since
+	since  time.Time // when the detector began to watch that entry
 	streak int       // number of good probes in a row
 }
 
 // observe evaluates a probe. contact is the result of the caller's check. bound is how long entries may wait until they
 // are applied. applied was read before last, the last index in the log.
+// Only one entry is watched at a time: s.index, the end of the log at s.since.
 func (s *stallDetector) observe(now time.Time, contact bool, bound time.Duration, applied, last uint64) bool {
 	counts := contact
 	switch {
 	case applied >= s.index:
+		// The watched entry is applied. Watch the present end of the log.
 		s.index, s.since = last, now
 	case now.Sub(s.since) > bound:
+		// The watched entry has waited too long, so appends are stuck.
 		counts = false
 	}
 	s.streak++

@@ -12,6 +12,9 @@ import (
 
 // This file is the leader's side of a renewal. The leader extends the lease in memory, and then lets a majority confirm that it
 // still leads. lease_renewal.go is the caller's side.
+//
+// The core is the [lease.Lessor] that has all leases in memory. A verdict is a command with which the leader ends a lease or a
+// run. While a verdict about a lease has no result yet, a renewal of that lease waits, and is then tried again.
 
 // remaining implements [Node.LeaseRemaining], and [Node.LockRemaining] for a lock.
 func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
@@ -34,6 +37,7 @@ func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
 // renew responds to renewals during one leader term.
 func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) ([]RenewResult, error) {
 	results := make([]RenewResult, len(renewals))
+	// todo has the positions of the renewals without a result.
 	todo := make([]int, len(renewals))
 	for i := range todo {
 		todo[i] = i
@@ -57,6 +61,7 @@ func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) 
 			return nil, ctx.Err()
 		}
 	}
+	// The leases are extended. Now a majority must confirm that no other leader exists, which could expire them.
 	if err := awaitNextRound(ctx); err != nil {
 		return nil, err
 	}
@@ -102,9 +107,11 @@ func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal,
 		var refusal event.Refusal
 		switch {
 		case errors.Is(err, lease.ErrJudged):
+			// A verdict about this lease is on its way through the log.
 			awaitingVerdict = append(awaitingVerdict, i)
 			continue
 		case errors.Is(err, event.ErrRunNotFound):
+			// The core has no such lease. The state tells why, but it is read only after the lock is released.
 			unknown = append(unknown, i)
 			continue
 		case errors.As(err, &refusal):
@@ -112,6 +119,7 @@ func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal,
 			continue
 		}
 		results[i] = RenewResult{ExpiresInMs: r.Left.Milliseconds(), CancelRequested: r.CancelRequested}
+		// The lease had expired, or is now longer than the log says. A new leader must know that.
 		if r.Write {
 			write = append(write, i)
 		}
@@ -135,6 +143,7 @@ func (l *lessor) extendOne(r *Renewal) (lease.Renewal, error) {
 // unrenewable returns the refusal for the renewal of a run or lock that the core does not know.
 func (l *lessor) unrenewable(ctx context.Context, r *Renewal) (event.Refusal, error) {
 	if r.Lock {
+		// The lock is free, so the caller's epoch is over.
 		return &event.Fenced{Epoch: r.Epoch}, nil
 	}
 	run, err := l.state.RunHead(ctx, r.Run)
@@ -145,13 +154,14 @@ func (l *lessor) unrenewable(ctx context.Context, r *Renewal) (event.Refusal, er
 	case err != nil:
 		return nil, fmt.Errorf("renew run %s: %w", r.Run, err)
 	case run.Epoch != r.Epoch || run.TerminalOffset == nil:
+		// The run has another epoch than the caller's, or it is still open and has no lease.
 		return &event.Fenced{Epoch: r.Epoch, CurrentEpoch: run.Epoch}, nil
 	}
 	return &event.RunEnded{TerminalOffset: *run.TerminalOffset}, nil
 }
 
-// write writes the renewals to the log that the next leader must know. They do not need admission, like verdicts. So
-// a full queue ends no run.
+// write appends the renewals at the positions in which to the log, because the next leader must know them. They go directly
+// into the queue, past the limit on pending proposals. So an overload ends no run.
 func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewResult, which []int) error {
 	if len(which) == 0 {
 		return nil
@@ -161,6 +171,7 @@ func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewR
 		r := &renewals[i]
 		commands[k] = event.AppendCommand(nil, event.ReviveLease{Run: r.Run, Epoch: r.Epoch, LeaseMs: r.LeaseMs})
 	}
+	// true marks the commands like those of another node, which are never forwarded to a new leader.
 	queued, err := l.queue.add(make([]queuedCommand, 0, len(which)), true, commands...)
 	if err != nil {
 		return err

@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A verdict is a command that the leader proposes when a time is over, such as the expiry of a lease. This file proposes the
-// verdicts that the lessor's core finds due, and reports their results back to it.
+// A verdict is a command that the leader proposes when a time is over, such as the expiry of a lease or the start of a waiting
+// run. The lessor's core, a [lease.Lessor], finds the verdicts that are due. This file proposes them, and reports their results
+// back to the core.
 
 // maxVerdicts limits the verdicts without a result, so that the end of many runs at once neither fills an entry nor delays the
 // probes. A verdict that has failed is retried after one of the two times.
@@ -21,8 +22,8 @@ const (
 	closingSlack = 1 << 10
 )
 
-// propose proposes the verdicts that are due. They do not need admission, because runs must end even if the node is
-// overloaded. They are never forwarded, because another leader decides for itself.
+// propose proposes the verdicts that find returns, and does not wait for their results. They go directly into the queue, past
+// the limit on pending proposals, because runs must end even if the node is overloaded.
 func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 	l.mu.Lock()
 	due := find(maxVerdicts - int(l.pending.Load()))
@@ -43,6 +44,7 @@ func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 		sent = append(sent, verdict)
 		commands = append(commands, event.AppendCommand(nil, ready))
 	}
+	// true marks the commands like those of another node, which are never forwarded. Another leader decides for itself.
 	queued, err := l.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil { // the node is closing
 		l.finishVerdicts(lt, verdictRetryAfter, sent...)
@@ -57,8 +59,8 @@ func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 	})
 }
 
-// startRuns proposes the start of the runs whose time has come, and sets the alarm for the next one. Starts get half of the
-// open verdicts, so that leases still expire while very many runs start.
+// startRuns proposes the start of the runs whose time has come, and sets the alarm for the next one. Starts may use only half
+// of maxVerdicts, so that leases still expire while very many runs start.
 func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
 	l.propose(lt, func(limit int) []event.Command { return l.core.Starts(lt.now(), limit-maxVerdicts/2) })
 	l.mu.Lock()
@@ -67,13 +69,13 @@ func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
 	l.mu.Unlock()
 	alarm.Stop()
 	if ok {
-		// The timer stands still while the machine is suspended, and the log's time does not.
+		// The timer stands still while the machine is suspended, and the log's time does not. So the alarm waits a minute at most.
 		alarm.Reset(min(max(time.Duration(next-lt.now())*time.Millisecond, minTick), time.Minute))
 	}
 }
 
-// withMaxBytes adds how much an end would write. This also checks that the run can be read. Otherwise its end in the log
-// would stop every node.
+// withMaxBytes sets MaxBytes in a verdict that ends a run: a limit for the closing events that Apply writes. Computing it also
+// checks that the run can be read. Otherwise its end in the log would stop every node. Other verdicts stay as they are.
 func (l *lessor) withMaxBytes(verdict event.Command) (event.Command, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -112,7 +114,8 @@ func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCo
 	l.finishVerdicts(lt, verdictRetryAfter, verdict)
 }
 
-// finishVerdicts tells the core that verdicts have a result.
+// finishVerdicts tells the core that verdicts have a result, and wakes the renewals that wait for one. If a verdict has changed
+// nothing, it is due again after the time in again.
 func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...event.Command) {
 	l.mu.Lock()
 	if l.servedTerm == lt {

@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// This file is the caller's side of leases: any node sends renewals and queries to the lessor of the leader.
-// lease_lessor_renewal.go is the leader's side.
+// This file is the caller's side of leases: any node sends renewals and queries to the lessor, the leader's loop that keeps all
+// leases in memory. It also has the RPC methods that receive these calls. lease_lessor_renewal.go extends the leases.
 
 // Renewal asks for a lease to last LeaseMs from now.
 type Renewal struct {
@@ -66,6 +66,7 @@ type lessorClient struct {
 
 // renew implements [Node.Renew].
 func (l *lessorClient) renew(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
+	// A node that takes no writes, because it has found a second cluster, renews no leases either.
 	if err := l.lessor.splitBrain.err(); err != nil {
 		return nil, err
 	}
@@ -77,6 +78,7 @@ func (l *lessorClient) renew(ctx context.Context, renewals []Renewal) ([]RenewRe
 		if err == nil {
 			return results, nil
 		}
+		// Wait a moment, or until the leader changes. pause returns nil if there is time for another attempt.
 		switch end := l.leadership.pause(ctx, changed); {
 		case errors.Is(end, ErrClosed):
 			return nil, fmt.Errorf("%w: %w", ErrUnavailable, ErrClosed)

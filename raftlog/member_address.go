@@ -14,12 +14,14 @@ import (
 // addresses when a node joins or moves.
 
 // storeOwnAddress stores this node's present address, if it is the only member. In a larger cluster, a node must ask
-// with [Node.AddNode], because its directory could be the copy of one that is in use. The caller has the lock.
+// with [Node.AddNode], because its directory could be the copy of one that is in use. The caller has the membership's lock.
 func (m *membership) storeOwnAddress(ctx context.Context) error {
 	conf, index, err := m.currentConfiguration()
+	// An address for all interfaces, such as 0.0.0.0, is not stored either.
 	if err != nil || len(conf.Servers) != 1 || conf.Servers[0].Address == m.address || address.Any(string(m.address)) {
 		return err
 	}
+	// For a node that is a voter already, AddVoter only changes the address.
 	if err := m.await(ctx, m.raft.AddVoter(m.self, m.address, index, 0)); err != nil {
 		return err
 	}
@@ -31,6 +33,8 @@ func (m *membership) storeOwnAddress(ctx context.Context) error {
 // the identity at the new address. Both addresses can lead to one process, as a name and its IP address do.
 func (m *membership) checkMove(ctx context.Context, old raft.ServerAddress, moved *Greeting) error {
 	there, err := m.peerIdentity.identify(ctx, old)
+	// DirID names a data directory and all its copies, and Instance names one process. The move is fine if the old address does
+	// not respond, has another node, or has the very process that moves.
 	if err != nil || there.DirID != moved.DirID || there.Instance == moved.Instance {
 		return nil
 	}
@@ -42,14 +46,17 @@ func (m *membership) checkMove(ctx context.Context, old raft.ServerAddress, move
 // until this node is no longer the leader.
 func (m *membership) checkReachableFrom(ctx context.Context, conf raft.Configuration, spec NodeSpec) error {
 	self, _ := serverOf(conf, string(m.self))
+	// Let the new node call this node's stored address, and report whom it finds there.
 	var found Greeting
 	err := m.requests.Call(ctx, raft.ServerAddress(spec.Raft), "GreetAt", &self.Address, &found)
 	switch {
 	case errors.As(err, new(rpc.ServerError)):
 		return nil // an older version does not know the call
 	case err != nil || found.Instance == m.peerIdentity.instance:
+		// Either the call has failed, or the new node has reached this very process, and err is nil.
 		return err
 	case self.Address != m.address:
+		// The new node has not reached this one, and the stored address is outdated.
 		return rejectChange("node %s cannot reach node %s at %s, the address that the cluster has stored. Restart node %[2]s with --join instead of --bootstrap, "+
 			"so that the cluster stores %[4]s", spec.ID, m.self, self.Address, m.address)
 	}

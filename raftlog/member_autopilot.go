@@ -15,9 +15,14 @@ import (
 // autopilotEvery is how often a leader checks the membership.
 const autopilotEvery = 500 * time.Millisecond
 
-// autopilot manages the membership on the leader, as Consul's autopilot does. It stores who the members are. It
-// raises the level when all members support it. It gives a vote to each member that should have one and has caught
-// up. It also compares the clocks of the members.
+// autopilot manages the membership on the leader, as Consul's autopilot does. In each round, it polls all members, and then:
+//
+//   - raises the level, the version of the rules that the cluster uses, when all members support a newer one;
+//   - corrects the log's clock if the members' clocks disagree with it;
+//   - updates the roster, the state's list of the members with their data directories and HTTP addresses;
+//   - gives a vote to a member that should have one and has caught up.
+//
+// On every node, also on a follower, it keeps a copy of the member list on disk ([memberListFile]).
 type autopilot struct {
 	closeSignals
 	members *membership
@@ -75,6 +80,7 @@ func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) erro
 		return err
 	}
 	replies := a.statusPoller.ask(ctx, conf.Servers)
+	// The remaining steps need the roster, which exists only from LevelMembers on.
 	if err := a.raiseLevel(ctx, replies); err != nil || a.state.Roster().Level < event.LevelMembers {
 		return err
 	}
@@ -86,6 +92,7 @@ func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) erro
 			return err
 		}
 	}
+	// Remove the nodes from the roster that Raft's configuration no longer has.
 	for _, record := range a.state.Roster().Members {
 		if _, member := serverOf(conf, record.ID); !member {
 			if _, err := a.propose(ctx, event.DropMember{ID: record.ID}); err != nil {
@@ -101,6 +108,7 @@ func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error
 	level := a.level
 	for _, r := range replies {
 		if r.status == nil || r.status.HoldsLevel {
+			// A member that does not respond may have an older version.
 			return nil
 		}
 		level = min(level, r.status.Level)
@@ -140,6 +148,7 @@ func (a *autopilot) updateRoster(ctx context.Context, s raft.Server, status *Sta
 		record.HTTP = status.HTTP
 	}
 	if record.DirID != status.DirID {
+		// Another data directory responds with this member's id. It must not replace the recorded one.
 		return nil
 	}
 	return a.members.storeMember(ctx, record)
@@ -151,6 +160,7 @@ func (a *autopilot) promote(ctx context.Context, conf raft.Configuration, index 
 	for i, s := range conf.Servers {
 		record, _ := a.state.Roster().Member(string(s.ID))
 		status := replies[i].status
+		// Skip a member that votes already, should not vote (record.Voter is the wish), does not respond, or is too far behind.
 		if s.Suffrage == raft.Voter || !record.Voter || status == nil || status.Applied+promoteLag < commit {
 			delete(caughtUp, string(s.ID))
 			continue
@@ -178,7 +188,8 @@ func (a *autopilot) applyNow(ctx context.Context, c event.Command) error {
 	return a.leadership.commit(ctx, entry)
 }
 
-// memberListFile keeps the list of the members on disk up to date. Every node has one.
+// memberListFile keeps the list of the members on disk up to date. Every node has one. A node whose log is damaged finds the
+// others with it.
 type memberListFile struct {
 	dir          string // the node's data directory
 	raft         *raft.Raft

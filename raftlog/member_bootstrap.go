@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file creates a new cluster from the bootstrap list, unless one of the listed nodes belongs to a cluster already.
+// This file creates a new cluster from the bootstrap list, unless one of the listed nodes belongs to a cluster already. The
+// bootstrap list names the members of a new cluster, and comes from the flag --bootstrap.
 
 // pollListEvery is how often a node polls the other nodes of its bootstrap list, as long as their responses matter.
 const pollListEvery = 500 * time.Millisecond
@@ -35,6 +36,7 @@ func (n *Node) bootstrap(rc *raft.Config) error {
 	if err := n.bootstrapGuard.checkListed(context.Background()); err != nil {
 		return err
 	}
+	// The node has a history already, or an existing cluster has it as a member and will send the log.
 	if has || n.bootstrapGuard.expected.Load() {
 		return nil
 	}
@@ -56,11 +58,12 @@ type bootstrapGuard struct {
 	log          raft.LogStore
 	snapshots    raft.SnapshotStore
 
-	expected atomic.Bool // an existing cluster has this node as a member
+	expected atomic.Bool // an existing cluster has this node as a member, or may have
 }
 
 // empty reports whether this node has at most its first configuration. So it has never led or followed a leader.
 func (w *bootstrapGuard) empty() bool {
+	// The first configuration is entry 1 of the log.
 	if last, err := w.log.LastIndex(); err != nil || last > 1 || w.peerIdentity.state.Applied() > 0 {
 		return false
 	}
@@ -86,6 +89,7 @@ func (w *bootstrapGuard) checkListed(ctx context.Context) error {
 	}
 	var existing []listedNode
 	for _, other := range w.peerIdentity.identifyListed(ctx, w.list) {
+		// Only one kind of rejection matters here. Stranger says that the other node knows this node's id with another directory.
 		if err := w.peerIdentity.checkResponse(&other.Greeting); other.Stranger {
 			return err
 		}
@@ -93,7 +97,8 @@ func (w *bootstrapGuard) checkListed(ctx context.Context) error {
 			existing = append(existing, other)
 		}
 	}
-	// A node that is still opening cannot name its members. Waiting is safe, and the next check decides.
+	// Known says that the other node has this node in its configuration. A node that is not Opened yet cannot say that. Then
+	// waiting is safe, and the next check decides.
 	expected := slices.ContainsFunc(existing, func(other listedNode) bool { return other.Known || !other.Opened })
 	w.expected.Store(expected)
 	if expected || len(existing) == 0 {

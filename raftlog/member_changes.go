@@ -103,7 +103,7 @@ type membership struct {
 	peerIdentity   *peerIdentity
 	statusPoller   *statusPoller
 	requests       *peer.Client
-	forget         func(raft.ServerAddress) // closes the connections to a node
+	forget         func(raft.ServerAddress) // closes the RPC connections to a node
 	propose        func(context.Context, event.Command) (event.Result, error)
 	leaderWait     time.Duration // how long a change can take
 	logger         *slog.Logger
@@ -122,6 +122,7 @@ func (m *membership) change(ctx context.Context, method string, args any, change
 	for {
 		changed := m.leadership.changed.C()
 		err := m.changeOnce(ctx, method, args, changeLocally)
+		// A rejection is final. So is a RivalError, with which a single node reports a second cluster. Other errors are retried.
 		if err == nil || errors.As(err, new(*MembershipError)) || errors.As(err, new(*RivalError)) {
 			return err
 		}
@@ -229,12 +230,16 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 	id, addr := raft.ServerID(spec.ID), raft.ServerAddress(spec.Raft)
 	switch {
 	case member && have.Suffrage == raft.Voter && !spec.Voter:
+		// A voter should lose its vote.
 		return m.demote(ctx, conf, index, have)
 	case member && have.Address == addr:
+		// The node is a member at this address already. If it should get a vote, the autopilot gives it one.
 		return nil
 	case member && have.Suffrage == raft.Voter:
+		// A voter has moved. AddVoter then only changes its address.
 		err = m.await(ctx, m.raft.AddVoter(id, addr, index, 0))
 	default:
+		// The node is new, or has moved and has no vote. First remove the mark which says that this node has always been alone.
 		if err := datadir.SetAlone(m.dir, false); err != nil {
 			return err
 		}
@@ -271,6 +276,7 @@ func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, 
 	if remote.Level < roster.Level {
 		return none, rejectChange("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", spec.ID, remote.Level, roster.Level)
 	}
+	// A new node must be able to reach this one. A member with a new address must not still run at its old one.
 	if have, member := serverOf(conf, spec.ID); !member {
 		err = m.checkReachableFrom(ctx, conf, spec)
 	} else if string(have.Address) != spec.Raft {
@@ -288,7 +294,7 @@ func (m *membership) identifyNode(ctx context.Context, spec NodeSpec) (remote Gr
 		return remote, unreachable("node %s at %s: %v", spec.ID, addr, err)
 	}
 	if remote.NodeID != spec.ID {
-		m.forget(addr) // the check of the archive may have reached the wrong node, too
+		m.forget(addr) // an earlier call, such as the check of the archive, may have left a connection to the wrong node
 		return remote, unreachable("the node at %s is %s, not %s", addr, remote.NodeID, spec.ID)
 	}
 	switch err := m.peerIdentity.checkResponse(&remote); {
@@ -353,7 +359,8 @@ func (m *membership) demote(ctx context.Context, conf raft.Configuration, index 
 	return m.await(ctx, m.raft.DemoteVoter(server.ID, index, 0))
 }
 
-// stepDown gives leadership to another node, which can then remove this one.
+// stepDown gives leadership to another node, which can then remove or demote this one. After a success, it returns
+// errNotLeader, so that the caller sends the change to the new leader.
 func (m *membership) stepDown(ctx context.Context) error {
 	if err := m.leaderTransfer.transfer(ctx); err != nil {
 		return fmt.Errorf("transfer leadership first: %w", err)

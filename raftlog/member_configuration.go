@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
+// This file reads Raft's configuration, the list of the members, and tracks the log index of that configuration.
+
 // configuration returns the members of the cluster, as Raft knows them.
 func configuration(r *raft.Raft) (raft.Configuration, error) {
 	f := r.GetConfiguration()

@@ -37,7 +37,7 @@ func (e *RivalError) Unwrap() error { return ErrUnavailable }
 //
 // The node stays the leader, so that all kinds of reads work.
 type splitBrain struct {
-	list         []Member // nil: the rule does not apply to this node
+	list         []Member // the bootstrap list. nil: the rule does not apply to this node
 	peerIdentity *peerIdentity
 	raft         *raft.Raft
 	logger       *slog.Logger
@@ -73,12 +73,14 @@ func (s *splitBrain) checkListed(ctx context.Context) {
 		}
 	}
 	switch {
-	case ctx.Err() != nil: // silence proves nothing now
+	case ctx.Err() != nil: // the node closes, so missing responses do not mean that the conflict is over
 	case len(conflict.Rivals) > 0:
+		// Log only when the conflict begins.
 		if s.conflict.Swap(conflict) == nil {
 			s.logger.Error("there are two clusters", "error", conflict)
 		}
 	case s.conflict.Swap(nil) != nil:
+		// There was a conflict, and the Swap above has ended it.
 		s.logger.Info("no listed node responds for another cluster: this node takes writes again")
 	}
 }
@@ -104,8 +106,9 @@ func newSplitBrain(ctx context.Context, n *Node) (*splitBrain, error) {
 	return s, nil
 }
 
-// wasAlwaysAlone reports whether the node has created its cluster alone, and never had another member. The log shows
-// this only until the node changes its address, so the directory gets a mark.
+// wasAlwaysAlone reports whether the node has created its cluster alone, and never had another member. That is so if the
+// first configuration, entry 1 of the log, is still the only one. But a new address also adds a configuration. So the function
+// stores its result as a mark in the data directory, and trusts that mark at later starts.
 func wasAlwaysAlone(n *Node) (bool, error) {
 	if !isSoleMember(n.raft, n.cfg.NodeID) {
 		return false, datadir.SetAlone(n.cfg.Dir, false)
@@ -114,6 +117,7 @@ func wasAlwaysAlone(n *Node) (bool, error) {
 		return true, nil
 	}
 	after := uint64(1) // the first configuration
+	// Search for a later configuration: first in the newest snapshot, and then in the entries after it.
 	newest, err := n.snapshots.Newest()
 	if err != nil || newest != nil && newest.ConfigurationIndex > after {
 		return false, err

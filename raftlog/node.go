@@ -39,14 +39,14 @@ type Node struct {
 	state     State
 	stores    *logstore.Stores
 	snapshots *snapshot.Store
-	guard     *guard.Log
+	guard     *guard.Log    // the log, with checks that stop the node if the disk fails
 	log       *trimming.Log // the guard, as Raft uses it
 	applied   *applied.Log  // the guard, as the continuous backup reads it
 	network   Network
-	early     *transport.Early
-	matching  *transport.Matching // nil: the transport is used without it and without early
+	early     *transport.Early    // the transport's layer that sends entries while the leader still writes them
+	matching  *transport.Matching // the layer that sees incoming messages. nil: a test's transport is used without both layers
 	raft      *raft.Raft
-	exports   atomic.Int32 // see snapshotSender
+	exports   atomic.Int32 // how many snapshots are being exported for other nodes
 
 	configIndex configIndex
 
@@ -61,7 +61,7 @@ type Node struct {
 	repairSource        repair.Lender
 
 	// The parts that work with Raft. Calls of other nodes and errors of the store can come before Open has made these
-	// parts. So they must call started first.
+	// parts. So the code that handles them must check [Node.started] first.
 	leadership     *leadership
 	leaderTransfer *leaderTransfer
 	assigner       *assigner
@@ -120,6 +120,7 @@ func Open(cfg Config) (n *Node, err error) {
 	if err = n.openFiles(); err != nil {
 		return n, err
 	}
+	// After a restore from a backup, the state still has the old cluster's id, and only the log has the new one.
 	restored, err := readRestoredCluster(n.guard, n.state.Applied())
 	if err != nil {
 		return n, err
@@ -138,6 +139,7 @@ func Open(cfg Config) (n *Node, err error) {
 	n.network = cfg.Network
 	if n.network == nil {
 		if n.network, err = transport.Listen(cfg.RaftAddr, cfg.RaftAdvertised, handshake{n.peerIdentity, n.bootstrapGuard}, cfg.Security, n.logger); err != nil {
+			// Listen has returned a nil pointer, which is not nil inside the interface. release must not close it.
 			n.network = nil
 			return n, err
 		}
@@ -149,6 +151,7 @@ func Open(cfg Config) (n *Node, err error) {
 	if n.server, err = peer.ServeEach(n.network.Peers(), (&service{n}).on); err != nil {
 		return n, err
 	}
+	// These two must listen before Raft starts, because Raft applies entries at once.
 	changes, ends := newLeaseChanges(), &endReport{metrics: n.metrics, logger: n.logger}
 	n.state.OnLease(func(_ uint64, views []leaseView) { changes.applied(views) })
 	n.state.AfterLease(ends.applied)
@@ -173,6 +176,7 @@ func Open(cfg Config) (n *Node, err error) {
 // openFiles opens the log, the stable store and the snapshots.
 func (n *Node) openFiles() (err error) {
 	dir := filepath.Join(n.cfg.Dir, "raft")
+	// Some damage kills the process while it opens the log. A file counts such attempts, and opened removes that file.
 	opened, err := damage.Opening(n.cfg.Dir, damage.Log)
 	if err != nil {
 		return err
@@ -199,6 +203,7 @@ func (n *Node) startRaft() error {
 	if err != nil {
 		return err
 	}
+	// GoOn means that the state on disk is kept, and only the log after it is replayed.
 	rc.NoSnapshotRestoreOnStart = how == startup.GoOn
 	if err := n.bootstrap(rc); err != nil {
 		return err
@@ -216,9 +221,17 @@ func (n *Node) startRaft() error {
 			return err
 		}
 	}
+	// While Raft starts, it reads the entries after the last snapshot. They count towards the next snapshot.
 	n.guard.Growth.CountReads(true)
 	t, snapshots := n.network.Raft(), raft.SnapshotStore(n.snapshots)
 	if full, ok := t.(transport.Full); ok {
+		// Wrap the transport in layers. From the network up to Raft:
+		//
+		//   - Early sends entries while the leader still writes them.
+		//   - Filling makes the messages longer for a follower that is behind.
+		//   - snapshotSender exports the state only for a member that responds. So the snapshot store must not: it is Lazy.
+		//   - Matching lets a follower accept entries that follow a removed part of its log.
+		//   - Heartbeats responds to heartbeats while Raft's main loop is busy.
 		n.early = transport.NewEarly(full, n.commitIndex)
 		n.guard.Writing = n.early.Writing
 		sender := snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, exports: &n.exports}

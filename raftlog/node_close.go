@@ -27,6 +27,8 @@ func (n *Node) shutdown() error {
 	if !n.committer.drain() {
 		n.logger.Error("closing with proposals in flight")
 	}
+	// Keep the connections open while followers still forward commands to this node. They then get a clear rejection instead of
+	// an unknown outcome.
 	if led {
 		n.leaderTransfer.awaitNewLeader()
 	}

@@ -71,7 +71,7 @@ type Config struct {
 	// that was away for a short time does not need the snapshot. The default is 64 MiB for each. A leader keeps more
 	// while a follower catches up.
 	SnapshotBytes, TrailingBytes int64
-	// Level is the newest level of commands that this node supports. Tests lower it to behave like an older version.
+	// Level is the newest level, or version of the rules, that this node supports. Tests lower it to behave like an older build.
 	// The default is event.LevelCurrent.
 	Level event.Level
 	// HoldLevel keeps the cluster at its level while this node is a member, so that all nodes can return to their earlier
@@ -80,7 +80,7 @@ type Config struct {
 	// WallClock returns the time. The leader believes it if most members agree. The default is time.Now; tests set wrong
 	// clocks.
 	WallClock func() time.Time
-	// Skips says that the node is alone, and that a [Skipper] moves its time. The log's time then follows no wall clock.
+	// Skips turns on the test clock: the node is alone, and a [Skipper] moves its time. The log's time then follows no wall clock.
 	Skips bool
 	// Disk returns the last reading of the disk with Dir. If it is nil, there is always enough space.
 	Disk func() diskspace.Reading

@@ -55,9 +55,10 @@ func (f *failure) check(store string) Check {
 // voter to take over. Then the cluster need not wait for an election timeout.
 func (n *Node) failStop(err error) {
 	n.failure.markDamaged(err)
+	// The node stops being ready at once. Its process is told to exit only after the nomination below.
 	n.failure.first.CompareAndSwap(nil, &err)
-	// Before the node is open, its parts do not exist, or this goroutine must not read them yet. Later, this must be
-	// checked now, because Raft gives up leadership when it gets an error.
+	// Before the node is open, its parts do not exist, or this goroutine must not read them yet. The role is read here and not
+	// in the goroutine below, because Raft gives up leadership as soon as the store's error reaches it.
 	leads := n.started() == nil && n.leaderTransfer.leads()
 	go func() {
 		if leads {

@@ -107,6 +107,7 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 	gauge("commit_index", "Last log entry that is committed, as far as this node knows.", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("applied_index", "Last log entry that the state includes.", func() float64 { return float64(n.state.Applied()) })
 	for _, p := range []damage.Part{damage.State, damage.Log} {
+		// Repairs happen only before the node opens, so the count is read once.
 		count := float64(repair.ReadHistory(n.cfg.Dir).Repairs[p])
 		m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "runlog_repairs_total", Help: "How often this node replaced damaged data with another node's.",

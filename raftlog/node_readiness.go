@@ -23,6 +23,7 @@ const readyLag = 1000
 // reachable, the state must have caught up with that leader's term, the disk must not be full, and the store must not
 // have failed. Ready asks no other node and does not wait.
 func (n *Node) Ready() []Check {
+	// following says that a leader has recently sent this node its log. Without n.matching, in tests, that is assumed.
 	following := n.matching == nil || n.matching.Progress.Following()
 	return []Check{
 		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
@@ -52,9 +53,12 @@ func memberCheck(r *raft.Raft, self string) Check {
 	return Check{"member", true, "without a vote"}
 }
 
-// caughtUpCheck requires that the LeaderStart of the present leader is applied. started is the term of the last
-// applied one. A follower learns the commit index only from its leader. So right after a restart, a lag of zero means
-// nothing. The same holds while the follower waits for a snapshot, and so is not following the leader's log.
+// caughtUpCheck reports whether this node's state is close to the leader's. A small lag does not prove that, because a
+// follower learns the commit index only from its leader. So there are two more conditions:
+//
+//   - The node must have applied LeaderStart, the first command of the present leader. started is the term of the last
+//     LeaderStart that it has applied. Otherwise, right after a restart, a lag of zero would mean nothing.
+//   - A follower must be following: it must get the leader's log. It does not while it waits for a snapshot.
 func caughtUpCheck(s Status, started uint64, following bool) Check {
 	detail := fmt.Sprintf("applied %d of %d, term %d of %d", s.Applied, s.Commit, started, s.Term)
 	if s.Role != RoleLeader && !following {

@@ -46,7 +46,8 @@ type Status struct {
 	Version string `json:"version,omitempty"`
 	// HoldsLevel: the node keeps the cluster at its level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
-	// Instance is that of the node's [Greeting], and Raft the address that it advertises. Older versions send neither.
+	// Instance is a random id that the node gets at each start, and Raft the address that it advertises. Older versions send
+	// neither.
 	Instance string `json:"-"`
 	Raft     string `json:"-"`
 	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time. Older versions send 0.
@@ -124,6 +125,7 @@ func (n *Node) Status() Status {
 		s.Role = RoleFollower
 	}
 	if n.matching != nil {
+		// Raft's commit index on a follower is never beyond its own log. The transport has seen the leader's real one.
 		s.Commit = max(s.Commit, n.matching.Progress.Committed())
 		s.Starved = s.Role != RoleLeader && n.matching.Progress.Starved()
 	}
@@ -160,11 +162,14 @@ func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterSta
 		}
 	}
 	for i, srv := range servers {
+		// Later sources replace earlier ones: Raft's configuration and the bootstrap list, then the roster (the state's list of
+		// the members), then the member's own reply.
 		ns := NodeStatus{
 			ID: string(srv.ID), Raft: string(srv.Address), HTTP: httpOf(n.cfg.Bootstrap, srv.ID),
 			Role: RoleUnreachable, Voter: srv.Suffrage == raft.Voter,
 		}
 		if m, ok := roster.Member(ns.ID); ok {
+			// The roster says whether the member should vote, and Raft's configuration whether it does.
 			ns.Promoting = m.Voter && !ns.Voter
 			if m.HTTP != "" {
 				ns.HTTP = m.HTTP

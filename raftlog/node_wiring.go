@@ -21,8 +21,11 @@ const minContactPeriod = 500 * time.Millisecond
 // makeParts makes the parts of the node after Raft has started. It returns the loops to start when the node is open.
 // changes and ends already get the changes of leases.
 func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(context.Context)) {
+	// queue has the commands that wait for the next group commit. A part that sends a channel into pauses stops the group
+	// commits until it closes that channel.
 	cfg, queue, pauses := &n.cfg, newQueue(), make(chan (<-chan struct{}))
 
+	// The parts that decide who leads, and confirm it for reads.
 	n.leaderTransfer = &leaderTransfer{
 		self: n.id, raft: n.raft, transport: n.network.Raft(), statusPoller: n.statusPoller, early: n.early, pauses: pauses, timeout: cfg.ElectionTimeout,
 	}
@@ -33,6 +36,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	}
 	n.succession = &failover.Succession{Contact: n.contact, Questions: n.requests, HandOver: n.leaderTransfer.transferTo, Logger: n.logger}
 	if n.matching != nil {
+		// These need the layers of the real transport, which some tests leave out.
 		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign
 		n.succession.Starved = n.matching.Progress.Starved
 	}
@@ -51,6 +55,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 		leaderWait: cfg.HoldFor,
 	}
 
+	// Leases and claims.
 	n.lessor = &lessor{
 		leadership: n.leadership, raft: n.raft, quorumCheck: n.quorumCheck, queue: queue, changes: changes, state: n.state, splitBrain: n.splitBrain,
 		abort: n.abort, metrics: n.metrics, logger: n.logger, tick: lessorTick(cfg.MinLease), core: lease.New(),
@@ -58,6 +63,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	n.lessorClient = &lessorClient{leadership: n.leadership, lessor: n.lessor, requests: n.requests, leaderWait: cfg.HoldFor}
 	n.assigner = &assigner{lessor: n.lessor, state: n.state, inFlight: make(map[event.IdempotencyKey]*assignment), undelivered: make(map[*lease.Waiter]*assignment)}
 
+	// Background work: disk space, expiry, compaction, and the checks of the state and the files.
 	n.space = &spaceMonitor{
 		raft: n.raft, leadership: n.leadership, leaderTransfer: n.leaderTransfer, statusPoller: n.statusPoller, disk: cfg.disk, logger: n.logger,
 		low: make(chan struct{}, 1),
@@ -77,6 +83,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	scrubber := &scrubber{interval: cfg.ScrubInterval, log: n.guard, state: n.state, metrics: n.metrics, logger: n.logger}
 	files := &fileWatch{closeSignals: n.closeSignals, log: n.stores.Log, raft: n.raft, pauses: pauses, failStop: n.failStop}
 
+	// Writes, and the parts that propose commands through the committer.
 	n.committer = &committer{
 		closeSignals: n.closeSignals, raft: n.raft, leadership: n.leadership, lessor: n.lessor, assigner: n.assigner, proposals: n.proposals, state: n.state,
 		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics,
@@ -102,6 +109,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 		},
 		propose: n.committer.propose, leaderWait: cfg.HoldFor, logger: n.logger, free: make(chan struct{}, 1),
 	}
+	// free is a lock that is unlocked while it has this token.
 	n.membership.free <- struct{}{}
 	autopilot := &autopilot{
 		closeSignals: n.closeSignals, members: n.membership, raft: n.raft, state: n.state, leadership: n.leadership, statusPoller: n.statusPoller, clockSync: clockSync,

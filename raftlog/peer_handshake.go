@@ -13,8 +13,11 @@ import (
 )
 
 // handshake implements transport.Handshake. Both ends of a Raft connection first exchange a message: a 16-bit length
-// and JSON. The node that opened the connection sends a [Greeting], and the other one responds with its own. So this
-// node never gets a vote or an entry from a node with a wrong identity.
+// and JSON. The node that opened the connection sends a [Greeting], which names its id, its data directory and its cluster.
+// The other one responds with its own. So this node never gets a vote or an entry from a node with a wrong identity.
+//
+// The accepting node also rejects a caller if the two could end up in two clusters, or mix their logs: see mixesClusters. And
+// with TLS, each end checks that the other's certificate names the node of its greeting.
 type handshake struct {
 	peerIdentity   *peerIdentity
 	bootstrapGuard *bootstrapGuard
@@ -27,6 +30,7 @@ const handshakeTimeout = 2 * time.Second
 func (h handshake) Open(c net.Conn) error {
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout))
 	local := h.peerIdentity.greeting()
+	// A newcomer has at most the first configuration in its log: it has never led or followed a leader.
 	local.Newcomer = h.bootstrapGuard.empty()
 	remote := new(Greeting)
 	err := writeGreeting(c, &local)
@@ -69,15 +73,24 @@ func (h handshake) Accept(c net.Conn) error {
 }
 
 // mixesClusters reports whether the connection could create a second cluster, or mix the logs of two. A cluster gets its id
-// only after its first election, so the ids do not show this. local is this node's response to the caller.
+// only after its first election, so a comparison of the ids does not show this.
+//
+// local is this node's response to the caller. local.Known says that the caller is a member in this node's configuration.
+// remote.Newcomer says that the caller has never led or followed a leader, so it calls to get votes for a first election.
 func (h handshake) mixesClusters(local, remote *Greeting) bool {
 	switch {
 	case local.ClusterID != "":
+		// This node belongs to a cluster. It rejects a newcomer, which must wait for the log of that cluster's leader. It also
+		// rejects a caller that has no cluster id yet and is no member: that is the first leader of another cluster. A member
+		// without an id is fine, because it only has not applied its log yet.
 		return remote.Newcomer || remote.ClusterID == "" && !local.Known
 	case len(h.bootstrapGuard.list) == 1:
-		// All first entries have the same index and term. So this node would take the caller's log, and stay its own majority.
+		// This node is about to become a cluster of its own, and a node that is no member calls it. All first entries have the
+		// same index and term. So this node would take the caller's log, and stay its own majority.
 		return !local.Known
 	}
+	// This node has no cluster id yet. Normally, such nodes elect their first leader together. But expected says that a node
+	// of the bootstrap list already has a cluster that includes this node. Then two empty nodes must not elect another leader.
 	return remote.Newcomer && h.bootstrapGuard.expected.Load()
 }
 

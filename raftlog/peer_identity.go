@@ -14,8 +14,12 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
-// Raft knows neither a cluster id nor the identity of a disk. So two nodes exchange their identities on each new connection.
-// This file decides whether this node accepts the other one.
+// Raft knows neither a cluster id nor the identity of a disk. So two nodes exchange their identities, called greetings, on each
+// new connection. This file makes that exchange for the internal RPC, and decides whether this node accepts the other one. It
+// rejects a node of another cluster, one with too old a version, and one that uses a member's id with another data directory.
+//
+// The greetings also give a new cluster its first level, the version of its rules. And after a restore from a backup, this file
+// finds the id of the new cluster ([restoredCluster]).
 
 // Greeting is the identity of a node: the first message that two nodes exchange on a new connection.
 type Greeting struct {
@@ -78,7 +82,8 @@ func (g *peerIdentity) checkPeer(remote *Greeting) error {
 	if local := g.clusterID(); local != "" && remote.ClusterID != "" && local != remote.ClusterID {
 		return fmt.Errorf("node %s is of cluster %s, node %s of cluster %s", g.nodeID, local, remote.NodeID, remote.ClusterID)
 	}
-	// The snapshot of a newer cluster must not reach an older version, which would show its step records.
+	// A node below the cluster's level must not get its snapshot either. It would, for example, show the content of step records,
+	// which newer versions hide.
 	if reached := g.state.Roster().Level; remote.Level != 0 && remote.Level < reached {
 		return fmt.Errorf("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", remote.NodeID, remote.Level, reached)
 	}
@@ -86,9 +91,9 @@ func (g *peerIdentity) checkPeer(remote *Greeting) error {
 	if g.stateIsOfOldCluster() {
 		return nil // the state still has the members of another cluster
 	}
-	// The other node can have a new data directory for a good reason. If it has applied more entries than this node, one of
-	// them may record the new directory, and this node may have to get that entry from it. A node that has lost its history
-	// has applied nothing, and is still rejected.
+	// The roster, the state's list of the members, has the data directory of each. Another directory is fine if the member was
+	// replaced, and this node has not applied that change yet. So a node that has applied more entries than this one is accepted:
+	// this node may have to get the change from it. A node that has lost its history has applied nothing, and is still rejected.
 	if m, ok := g.state.Roster().Member(remote.NodeID); ok && m.DirID != remote.DirID && remote.Applied <= g.state.Applied() {
 		return fmt.Errorf("node %s: %w", remote.NodeID, ErrStranger)
 	}
@@ -133,8 +138,9 @@ func (g *peerIdentity) respondTo(remote *Greeting) Greeting {
 	return local
 }
 
-// checkResponse checks the response to this node's greeting. If this node knows nothing of the cluster yet and its id belongs
-// to another directory, it must stop. Otherwise the other node may only be behind.
+// checkResponse checks the response to this node's greeting. remote.Stranger says that the other node knows this node's id with
+// another data directory. If this node has no cluster yet, it has lost its data, and must stop. Otherwise the other node may
+// only be behind, and just this connection fails.
 func (g *peerIdentity) checkResponse(remote *Greeting) error {
 	if remote.Stranger {
 		err := fmt.Errorf("node %s rejects node %s: %w", remote.NodeID, g.nodeID, ErrStranger)
@@ -228,8 +234,8 @@ func (g *peerIdentity) identify(ctx context.Context, addr raft.ServerAddress) (G
 
 // restoredCluster is the new cluster of a node that starts from a restored state. That state still has the cluster id and the
 // members of the backup's cluster, until the first log entry, an [event.Refound], is committed. So the node reads the new id
-// from its log. With the old data, the nodes of the new cluster would reject each other: at once if they have the ids of old
-// nodes, or later, when the other nodes have the new cluster id.
+// from its log. Otherwise the nodes of the new cluster would reject each other. A node with the id of an old member would have
+// the wrong data directory. And a node that has applied the entry would have another cluster id than the rest.
 type restoredCluster struct {
 	index     uint64 // the index of the entry. 0: there is none
 	clusterID string

@@ -32,6 +32,7 @@ func (s *service) LogEnd(_ *Empty, reply *LogEndReply) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.HoldFor)
 	defer cancel()
+	// The node must have the same leader term before the confirmation and after it has read the index.
 	lt := n.leadership.leaderTerm.Load()
 	if _, err := n.quorumCheck.thorough.await(ctx); err != nil {
 		return err
@@ -66,8 +67,8 @@ func (s *service) OpenCopy(args *CopyArgs, reply *repair.Copy) (err error) {
 	return err
 }
 
-// freshSnapshot opens a snapshot that includes the entry at index. If it must take a new one, this costs only a
-// marker.
+// freshSnapshot opens a snapshot that includes the entry at index. Taking a snapshot is cheap, because it only records that the
+// state is on disk. The state is exported when the snapshot is opened.
 func (n *Node) freshSnapshot(ctx context.Context, index uint64) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := n.state.WaitApplied(ctx, index); err != nil {
 		return nil, nil, fmt.Errorf("the state ends at entry %d, before %d: %w", n.state.Applied(), index, err)
@@ -133,6 +134,7 @@ func (l *Lenders) hello(call peer.Call) error {
 		return err
 	}
 	if remote.Stranger {
+		// The cluster knows this node's id with another data directory. No retry can change that, so the repair ends.
 		return repair.Final(ErrStranger)
 	}
 	if remote.Refused != "" {

@@ -13,6 +13,9 @@ import (
 
 // This file declares the service of the internal RPC, with its small methods. The other methods are in the files of their
 // subjects. Nodes of different versions call each other, so the names of methods and fields must not change.
+//
+// It also has two services for other packages: opaque requests to a node or to the leader ([Node.Ask], [Node.AskLeader]), and
+// the broadcast of tracing data ([Node.ShareTraced]).
 
 // started returns an error until the node is open. Other nodes can call it before.
 func (n *Node) started() error {
@@ -33,7 +36,7 @@ type connection struct {
 	ctx context.Context // ends when the other node is gone
 }
 
-// on is a [peer.Receiver].
+// on returns the receiver of the calls on one connection. It is a [peer.Receiver].
 func (s *service) on(ctx context.Context) any { return &connection{s, ctx} }
 
 // leaderTerm returns the node's leader term. It is also nil while the node starts.
@@ -50,6 +53,7 @@ type Empty struct{ Unused bool }
 // Forward commits the group of another node.
 func (s *service) Forward(args *ForwardArgs, reply *ForwardReply) (err error) {
 	if s.leaderTerm() == nil {
+		// A reply without outcomes tells the caller that this node does not lead, and that nothing was appended.
 		return nil
 	}
 	reply.Answers, err = s.n.committer.accept(args.Commands)
@@ -168,7 +172,8 @@ type Traced struct {
 	To   uint64 // the offset after the last event
 	// Parent is the span of the request, as the value of a traceparent header.
 	Parent string
-	// Exported is set instead of the other fields. The leader has exported the runs before this offset of the stream of changes.
+	// Exported makes this another kind of message, and the other fields are then empty. It says that the leader has exported the
+	// traces of the runs before this offset of the stream of changes.
 	Exported uint64
 }
 

@@ -26,6 +26,8 @@ const probeBytes = 32 << 10
 
 // InstallSnapshot implements raft.Transport.
 func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	// A node's own snapshot has no content on disk. Unexported is its placeholder, and Export writes the state to a temporary
+	// file. Raft has put the placeholder's size into args, so the size is replaced, too.
 	if marker, ok := data.(*snapshot.Unexported); ok {
 		if err := s.probe(target); err != nil {
 			return fmt.Errorf("the member does not respond to a message of %d KiB: %w", probeBytes>>10, err)

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file is the caller's side of a write. It admits a command unless too many are pending, puts the command into the queue
+// for the next group commit, and retries it across changes of the leader. Before a retry, it checks the caller's [Permit].
+
 // Propose sends cmd to the leader, waits until it is committed and applied there, and returns the result of the state
 // machine. Result.Refusal is set if the state machine rejected the command.
 //
@@ -48,7 +51,10 @@ func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Resul
 	return r, err
 }
 
-// admit encodes a command if the node has room for it. The caller must then leave the admission with that size.
+// admit encodes a command, and counts it in the admission, which limits the pending proposals. It returns ErrOverloaded if
+// there is no room. Otherwise the caller must later call admission.leave with that size.
+//
+// A rejected append still shows that its host is alive. So renewRejected renews the host's lease.
 func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err error) {
 	if a, ok := cmd.(*event.Append); ok {
 		if size, err = c.admitAppends(a); err != nil {
@@ -169,6 +175,7 @@ func (p *proposal) run(ctx context.Context) (event.Result, error) {
 		if err := p.mayResend(ctx); err != nil {
 			return event.Result{}, err
 		}
+		// false says that the command comes from this node, so it may be forwarded to the leader.
 		queued, err := p.committer.queue.add(make([]queuedCommand, 0, 1), false, p.encoded)
 		if err != nil {
 			return event.Result{}, p.giveUp(err)
@@ -189,7 +196,8 @@ func (p *proposal) run(ctx context.Context) (event.Result, error) {
 	}
 }
 
-// mayResend asks whether a proposal that has waited is still wanted.
+// mayResend checks the permit of a proposal that has waited. If an earlier attempt may have been written, the error also says
+// that the outcome is unknown.
 func (p *proposal) mayResend(ctx context.Context) error {
 	if !p.waited {
 		return nil
@@ -205,18 +213,23 @@ func (p *proposal) mayResend(ctx context.Context) error {
 func (p *proposal) evaluate(ctx context.Context, o outcome) (r event.Result, final bool, err error) {
 	switch {
 	case o.err == nil && p.unknownOutcome != nil:
+		// The retry has a result, but an earlier attempt may have been written, and may be the cause of a refusal.
 		r, err = p.resolveRetry(ctx, o.result)
 		return r, true, err
 	case o.err == nil:
 		return o.result, true, nil
 	case rejectedForNow(o.err) && p.unknownOutcome == nil:
+		// Nothing was written, so the caller gets the rejection. After an unknown outcome, that would be a false promise, and the
+		// proposal tries again.
 		return event.Result{}, true, o.err
 	case errors.Is(o.err, ErrOutcomeUnknown):
+		// Only a command that cannot take effect twice is sent again.
 		p.unknownOutcome = o.err
 		if !event.Repeatable(p.cmd) {
 			return event.Result{}, true, o.err
 		}
 	}
+	// This attempt was certainly not appended, or it is safe to repeat.
 	return event.Result{}, false, nil
 }
 

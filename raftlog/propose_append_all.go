@@ -47,6 +47,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 
 	until := time.Now().Add(c.leaderWait)
 	outcomes := c.sendAll(ctx, encoded)
+	// Deliver the final outcomes at once. again gets the positions of the appends that need a retry.
 	results, finishedBytes := make([]Answer, 0, len(encoded)), 0
 	var again []int
 	for i, o := range outcomes {
@@ -64,6 +65,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 	if len(again) == 0 {
 		return
 	}
+	// Each run gets one goroutine, so that its appends are retried in their order.
 	var retries sync.WaitGroup
 	for _, run := range byRun(appends, again) {
 		retries.Go(func() {
@@ -111,8 +113,9 @@ func (c *committer) sendAll(ctx context.Context, encoded [][]byte) []outcome {
 			continue
 		case <-ctx.Done():
 		case <-deadline.C:
-			deadline.Reset(0) // for the next ones
+			deadline.Reset(0) // the timer fires only once, and the remaining commands must not wait either
 		}
+		// The wait is over. A command that is still in the queue is taken back. Otherwise it was sent, and its outcome is unknown.
 		outcomes[i].err = errNotAppended
 		if !c.queue.withdraw(qc) {
 			outcomes[i].err = errNoResponse

@@ -14,7 +14,7 @@ import (
 type commitDelay struct {
 	expected atomic.Pointer[expectation] // nil: the next group does not wait
 
-	// Only wait uses these.
+	// Only wait uses these. They turn the delay off for a while if the writers are often late.
 	credit int // grows with each wait that succeeds
 	pause  int // this many groups do not wait
 }
@@ -37,6 +37,7 @@ const (
 
 // expect is called before a group gets its results. The group has this many commands, and its commit took this long.
 func (g *commitDelay) expect(q *queue, commands int, took time.Duration) {
+	// For example, 100 commands were ever queued, and the group has 8. Its writers are back when the count reaches 108.
 	g.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxCommitDelay))})
 }
 
@@ -56,6 +57,7 @@ func (g *commitDelay) wait(q *queue) {
 	}
 	back := q.reaches(e.count)
 	if back == nil {
+		// The writers are back already, or a group is full.
 		return
 	}
 	late := time.NewTimer(left)

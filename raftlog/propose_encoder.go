@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Events of these sizes are compressed before they go into the log. Smaller ones compress much better together, in their
-// segment. Larger ones are mostly attachments: they hardly shrink, and all other writes would wait while Apply decompresses them.
+// Events of these sizes are compressed with zstd before they go into the log. Smaller ones compress much better later, when
+// the state stores many of them together in a segment. Larger ones are mostly attachments: they hardly shrink, and all other
+// writes would wait while Apply decompresses them.
 const (
 	minCompressedBytes = 8 << 10
 	maxCompressedBytes = event.MaxBatchBytes
@@ -31,10 +32,11 @@ func newEncoder() encoder {
 	return encoder{z}
 }
 
-// frameBuffers has memory for the frames of an append, which are needed only until it is encoded.
+// frameBuffers has memory for the frames of an append, which are needed only until it is encoded. A frame is the compressed form
+// of one event.
 var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// encode encodes an append for a cluster at that level.
+// encode encodes an append. It compresses large events only if the cluster's level says that all members can read them.
 func (e encoder) encode(a *event.Append, level event.Level) []byte {
 	size := appendSize(a)
 	if !compresses(a, level) {
@@ -43,11 +45,12 @@ func (e encoder) encode(a *event.Append, level event.Level) []byte {
 	buf := frameBuffers.Get().(*[]byte)
 	defer frameBuffers.Put(buf)
 	*buf = (*buf)[:0]
+	// Compress calls the function for each event, and keeps the event as it is if the function returns nil.
 	c := a.Compress(func(ev event.Event) []byte {
 		if !compressible(ev) {
 			return nil
 		}
-		// A frame that saves nothing is used, too. Otherwise each node would try again.
+		// A frame is used even if it is no smaller than its event. Otherwise each node would try to compress the event again.
 		from := len(*buf)
 		*buf = e.zstd.EncodeAll(ev.Raw, *buf)
 		frame := (*buf)[from:]
@@ -91,6 +94,7 @@ func compressible(e event.Event) bool {
 
 // appendSize estimates the [event.Size] of an append before it is encoded. For common appends, the estimate is not too small.
 func appendSize(a *event.Append) int {
+	// The numbers are allowances for the fixed fields and the length prefixes.
 	size := 32 + len(a.Run)
 	if a.Producer != nil {
 		size += 32 + len(a.Producer.ID)

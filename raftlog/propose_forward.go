@@ -43,6 +43,7 @@ func (c *committer) forward(g *group) {
 	}
 	g.outcomes = make([]outcome, len(g.commands))
 	defer close(g.done)
+	// at[k] is the position in the group of commands[k].
 	commands, at := g.localCommands(c.level())
 	if len(commands) == 0 {
 		return
@@ -59,14 +60,18 @@ func (c *committer) forward(g *group) {
 		if k < len(reply.Answers) {
 			g.outcomes[i] = decodeOutcome(reply.Answers[k])
 		} else {
+			// The other node is not the leader, and has sent no outcomes.
 			g.outcomes[i].err = errNotAppended
 		}
 	}
 }
 
-// localCommands returns the commands that were proposed on this node, and their positions. Commands from other nodes and
-// withdrawn ones are not forwarded, and get their outcome here. So do commands above the level: an older leader would accept a
-// kind that it does not know, and every node of that version would stop at the entry.
+// localCommands returns the commands that were proposed on this node, and their positions. The other commands are not
+// forwarded, and get their outcome here:
+//
+//   - a command from another node, which retries it itself, and a withdrawn one, which is nil;
+//   - a command above the cluster's level, the version of the rules that all members support. An older leader would accept a
+//     kind that it does not know, and every node of that version would stop at the entry.
 func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
 	for i, c := range g.commands {
 		switch {
@@ -84,6 +89,7 @@ func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
 // forwardError turns the error of a call into an outcome: certainly not appended, or unknown.
 func forwardError(err error) error {
 	var serverErr rpc.ServerError
+	// A ServerError is the leader's own response, and the leader sends one only if it has queued nothing.
 	if errors.Is(err, peer.ErrNotSent) || errors.As(err, &serverErr) {
 		return fmt.Errorf("%w: %w", errNotAppended, err)
 	}
@@ -114,6 +120,7 @@ func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) erro
 	var grace <-chan time.Time
 	for {
 		changed := c.leadership.changed.C()
+		// Another node has become the leader. The old one may still respond, so it gets a grace period.
 		if now, _ := c.raft.LeaderWithID(); now != leader && now != "" && grace == nil {
 			grace = time.After(c.electionTimeout)
 		}
@@ -138,6 +145,7 @@ func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 	}
 	outcomes := make([][]byte, len(commands))
 	if err := c.admission.enter(len(commands), bytes); err != nil {
+		// The node is overloaded. A rejected append still shows that its host is alive, so its lease is renewed.
 		c.lessor.renewRejected(commands...)
 		for i := range outcomes {
 			outcomes[i] = encodeOutcome(outcome{err: err})
@@ -145,6 +153,7 @@ func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 		return outcomes, nil
 	}
 	defer c.admission.leave(len(commands), bytes)
+	// true says that the commands come from another node, so this node never forwards them.
 	queued, err := c.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil {
 		return outcomes, err

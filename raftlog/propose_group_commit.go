@@ -15,8 +15,8 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
-// The leader writes one group at a time. Meanwhile, the next group collects commands. With more, the groups would be
-// smaller, and each group costs a write and a sync on every node.
+// The leader writes one group at a time. Meanwhile, the next group collects commands. With several writes at a time, the
+// groups would be smaller, and each group costs a write and a sync on every node.
 //
 // Another node sends up to two groups to the leader at a time. There they become part of the leader's groups.
 const (
@@ -27,8 +27,9 @@ const (
 // enqueueTimeout limits how long Raft's main loop can take to accept an entry.
 const enqueueTimeout = time.Second
 
-// committer brings commands to the log, wherever the leader is, and returns the results of the state machine.
-// Commands wait in its queue and are sent in groups. The callers keep and repeat them (propose.go).
+// committer brings commands to the log, wherever the leader is, and returns the results of the state machine. Commands wait
+// in its queue, and all that wait at the same time leave as one group. On the leader, a group becomes one log entry (group
+// commit). Other nodes forward the group to the leader. The committer retries nothing: the callers do that (propose.go).
 type committer struct {
 	closeSignals
 	raft       *raft.Raft
@@ -54,8 +55,8 @@ type committer struct {
 	admission   admission
 	encoder     encoder
 	queue       *queue
-	commitDelay commitDelay
-	announcer   transport.Announcer
+	commitDelay commitDelay              // lets the next group wait briefly for the writers of the last one
+	announcer   transport.Announcer      // decides when the followers get an extra message about a commit
 	pauses      <-chan (<-chan struct{}) // no group is sent until the received channel is closed
 	loop        sync.WaitGroup           // run
 	inFlight    sync.WaitGroup           // groups that were sent. Only run adds to it
@@ -63,6 +64,7 @@ type committer struct {
 
 // run sends one group after the other until the node closes. The groups are committed in the order of the queue.
 func (c *committer) run() {
+	// The two channels are semaphores. A group takes a slot before it leaves the queue, and frees the slot with done.
 	written, forwarded := make(chan struct{}, writtenGroups), make(chan struct{}, forwardedGroups)
 	for {
 		slots := forwarded
@@ -97,6 +99,7 @@ func (c *committer) nextGroup() *group {
 		select {
 		case <-c.queue.ready:
 		case resume := <-c.pauses:
+			// Another part, such as a leadership transfer, stops the writes until it closes resume.
 			<-resume
 			continue
 		case <-c.closing:
@@ -119,12 +122,14 @@ func (c *committer) nextGroup() *group {
 func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 	count, rejected := c.admissible(g)
 	if count == 0 {
+		// No command is left, so no entry is written.
 		g.outcomes = make([]outcome, len(g.commands))
 		g.unwritten(rejected)
 		close(g.done)
 		done()
 		return
 	}
+	// If the entry creates runs, waiting hosts can get them at once. An assignment is an extra command for that.
 	assignments := c.assigner.reserve(lt, g)
 	entry := g.entry(count, assignments, lt.now())
 	began := time.Now()
@@ -171,8 +176,8 @@ func (g *group) entry(count int, assignments []*assignment, now event.Time) []by
 // level returns the level that all members support, as far as this node knows.
 func (c *committer) level() event.Level { return max(c.state.Roster().Level, event.LevelRuns) }
 
-// admissible removes the commands that must not be written now. It returns how many are left, without the withdrawn
-// ones, and why the others were removed.
+// admissible removes the commands that must not be written now, by setting them to nil in the group. It returns how many are
+// left, without the withdrawn ones, and the error of each removed command by its position.
 func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 	level := c.level()
 	noSpace, conflict := c.noSpace.Load(), c.splitBrain.err()
@@ -180,12 +185,17 @@ func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 		var err error
 		switch {
 		case command == nil:
+			// The caller has withdrawn the command.
 			continue
 		case conflict != nil:
+			// This single node has found a second cluster, and takes no writes.
 			err = conflict
 		case exceeds(command, level) && !(g.fromPeer[i] && provesLevel(command)):
+			// The command needs a newer level than all members support. The exception is a command whose form shows that the
+			// sending node has applied the newer level a moment before this one.
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):
+			// The disks are nearly full. The host of a rejected append is alive, so its lease is renewed.
 			c.lessor.renewRejected(command)
 			err = ErrNoSpace
 		default:

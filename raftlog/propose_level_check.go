@@ -13,13 +13,16 @@ import (
 
 // exceeds reports whether a command needs a higher level than the one that all members support.
 func exceeds(command []byte, level event.Level) bool {
+	// The first byte of an encoded command is its kind.
 	if event.Kind(command[0]).Level() > level {
 		return true
 	}
 	if kind := event.Kind(command[0]); kind == event.KindConditional || kind == event.KindExcluding {
+		// These two kinds wrap another command, which must not exceed the level either.
 		c, err := event.DecodeCommand(command)
 		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
 	}
+	// The remaining rules are about old kinds of commands with new content.
 	if level < event.LevelRetries && hasInterruptWith(command, event.NeedsKey, func(t event.Terms) bool { return t.NeedsWrite }) {
 		return true // older versions would let everybody resume the interrupt
 	}
@@ -35,8 +38,9 @@ func exceeds(command []byte, level event.Level) bool {
 	return event.HasStepRecord(events) || level < event.LevelAgentStreams && sizeOf(events) > event.MaxBatchBytes
 }
 
-// provesLevel reports whether another node has chosen the form of this command because it has applied the level. The leader
-// can apply that entry a moment later. It must not reject the command then, because its client has asked for nothing new.
+// provesLevel reports whether a forwarded command proves that the cluster has reached the command's level. A node compresses an
+// append only after it has applied the entry that raises the level, and the leader can apply that entry a moment later. The
+// leader must not reject the append in that moment, because the client has asked for nothing new.
 func provesLevel(command []byte) bool { return event.Kind(command[0]) == event.KindCompressedAppend }
 
 // hasInterruptWith reports whether a command raises an interrupt whose [event.Terms] satisfy hasTerm. It decodes only commands
@@ -49,7 +53,7 @@ func hasInterruptWith(command []byte, key string, hasTerm func(event.Terms) bool
 
 // eventsOf returns the events that a command adds to a run.
 func eventsOf(command []byte) []event.Event {
-	switch c, _ := event.DecodeCommand(command); c := c.(type) { // a node encoded it
+	switch c, _ := event.DecodeCommand(command); c := c.(type) { // no error is expected, because a node has encoded the command
 	case *event.Append:
 		return c.Events
 	case *event.AppendRunStream:

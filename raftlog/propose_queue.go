@@ -19,11 +19,12 @@ type outcome struct {
 // group contains commands that are sent together, to the log or to the leader.
 type group struct {
 	commands [][]byte // encoded by event.AppendCommand; nil: withdrawn
-	// fromPeer[i] says that another node sent commands[i], because it thinks that this node is the leader. Such a
-	// command is never forwarded again. Otherwise two nodes could send it back and forth.
+	// fromPeer[i] says that commands[i] must not be forwarded. Usually another node has sent it, because it thinks that this node
+	// is the leader, and two nodes could otherwise send it back and forth. The leader also sets it for its own decisions, such as
+	// the expiry of a lease, which a new leader makes for itself.
 	fromPeer []bool
-	bytes    int  // sum of event.Size
-	cost     int  // sum of event.Cost
+	bytes    int  // sum of event.Size: the size of the commands, with their events decompressed
+	cost     int  // sum of event.Cost: the most bytes that applying the commands can write to the state
 	taken    bool // no longer in the queue
 	// done is closed when outcomes has one outcome for each command. outcomes must not be read before.
 	done     chan struct{}
@@ -56,15 +57,16 @@ type queue struct {
 	// ready has a token while there may be groups.
 	ready chan struct{}
 
-	added   uint64        // commands since the beginning
-	awaited uint64        // see reaches
-	reached chan struct{} // nil: nobody has asked
+	// With these, the committer delays a group until a number of commands has arrived; see reaches.
+	added   uint64        // how many commands were ever added
+	awaited uint64        // the value of added that the committer waits for
+	reached chan struct{} // closed at that value. nil: nobody waits
 }
 
 func newQueue() *queue { return &queue{ready: make(chan struct{}, 1)} }
 
-// add queues commands in order. They are in the same group, unless they are too large for one. So either all of them are
-// written, or none. It fails after close.
+// add queues commands in order, and appends their positions to queued. They are in the same group, unless they are too large
+// for one. So either all of them are written, or none. It fails after close.
 func (q *queue) add(queued []queuedCommand, fromPeer bool, commands ...[]byte) ([]queuedCommand, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -115,7 +117,7 @@ func (q *queue) reaches(n uint64) <-chan struct{} {
 	return q.reached
 }
 
-// enough reports whether the wait of reaches is over.
+// enough reports whether the wait of reaches is over. A second group exists only if the first one is full.
 func (q *queue) enough() bool { return q.added >= q.awaited || len(q.groups) > 1 }
 
 // makeRoom begins a new group if the last one has no room for all the commands.

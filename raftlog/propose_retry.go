@@ -13,7 +13,13 @@ import (
 )
 
 // After an unknown outcome, a command that cannot take effect twice is sent again. The first attempt may have been written, so
-// a refusal of the retry does not mean that nothing was. This file finds the right result for the caller.
+// a refusal of the retry does not mean that nothing was. This file finds the right result for the caller. There are three:
+//
+//   - The retry's result, if the first attempt cannot have changed it.
+//   - A success without the refusal, if what the caller wanted is true now.
+//   - ErrOutcomeUnknown, which p.giveUp returns, if the first attempt may have caused the refusal.
+//
+// The file also logs unknown outcomes, at a limited rate.
 
 // resolveRetry decides what the result of a retry means for the whole request.
 func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Result, error) {
@@ -21,6 +27,7 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 	case *event.Append:
 		return p.resolveAppendRetry(ctx, &c.Batch, r)
 	case event.CreateRun:
+		// The retry has created the run, or an idempotency key shows that the run belongs to this request.
 		if r.Refusal == nil && (r.Created || c.Key != (event.IdempotencyKey{})) {
 			return r, nil
 		}
@@ -28,6 +35,7 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 		// something that the first attempt created.
 		return event.Result{}, p.giveUp(r.Refusal)
 	case event.DeleteRun:
+		// The run is deleted, as requested. Here and below, a Result with only an index is a plain success.
 		if errors.Is(r.Refusal, event.ErrRunDeleted) {
 			return event.Result{Index: r.Index}, nil
 		}
@@ -66,12 +74,16 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
 	switch {
 	case r.Refusal == nil:
+		// The retry was written, or was recognised as a duplicate.
 		return r, nil
 	case errors.Is(r.Refusal, event.ErrRunNotFound):
 		return r, nil // nothing was ever written to it
 	case b.Producer != nil && !beforeDuplicates(r.Refusal):
-		return r, nil // certainly not a duplicate, so it was never written
+		// The state machine remembers the sequence numbers of a producer. It has checked for a duplicate before this refusal,
+		// and found none. So the first attempt was never written.
+		return r, nil
 	case b.Expect != nil && len(b.Events) > 0 && !errors.Is(r.Refusal, event.ErrRunDeleted):
+		// The append names the offset at which it must land. So the events at that offset show whether the first attempt did.
 		return p.compare(ctx, b, r)
 	}
 	return event.Result{}, p.giveUp(r.Refusal)

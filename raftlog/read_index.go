@@ -24,7 +24,8 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	return n.state.WaitApplied(ctx, index)
 }
 
-// readIndexer updates this node's state to what is committed when a read begins.
+// readIndexer asks the leader for its commit index, and waits until this node's state has reached that index. It also serves a
+// cheaper variant for checks of credentials: see [Node.KeyIndex].
 type readIndexer struct {
 	self        datadir.Identity
 	term        func() uint64
@@ -98,12 +99,15 @@ func (s *service) ReadIndex(reader *ReadIndexArgs, reply *ReadIndexReply) (err e
 	if err := s.n.started(); err != nil {
 		return err
 	}
-	// A node that was replaced can still have a connection. It must not confirm the term for the new node with its id.
+	// Shortcut: in a cluster of three, the leader and the reading follower are a majority, so no other node must be asked. The
+	// roster has each member's data directory. It excludes a node that was replaced and still has a connection, which must not
+	// confirm the term for the new node with its id.
 	if member, ok := s.n.state.Roster().Member(reader.NodeID); ok && member.DirID == reader.DirID {
 		if reply.Index, err = s.n.quorumCheck.confirmedByReader(raft.ServerID(reader.NodeID), reader.Term); err == nil {
 			return nil
 		}
 	}
+	// Otherwise ask the voters whether this node is still the leader.
 	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
 	defer cancel()
 	reply.Index, err = s.n.quorumCheck.quick.await(ctx)

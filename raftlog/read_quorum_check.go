@@ -19,10 +19,11 @@ type quorumCheck struct {
 	leadership *leadership
 	requests   *peer.Client
 
-	// A round is one such check. Both kinds return an index that includes everything that was committed before the call.
-	quick    sharedRounds // take one round trip
-	thorough sharedRounds // also wait for Raft's main loop
-	asking   sync.WaitGroup
+	// A round is one such check, and concurrent callers share it. Both kinds return an index that includes everything that was
+	// committed before the call.
+	quick    sharedRounds   // for reads: one round trip
+	thorough sharedRounds   // for leases and repairs: also waits for Raft's main loop, and so notices a hanging disk
+	asking   sync.WaitGroup // the open requests to voters
 }
 
 // quickRounds is how many rounds for reads can overlap. With one, a read would first wait for the round of another read.
@@ -56,6 +57,7 @@ func (v *quorumCheck) commitIndex(confirm func(term uint64) error) (uint64, erro
 // follower was in remoteTerm after its read began.
 func (v *quorumCheck) confirmedByReader(other raft.ServerID, remoteTerm uint64) (uint64, error) {
 	return v.commitIndex(func(term uint64) error {
+		// still counts the voters that are still in this term or an earlier one.
 		voters, still := v.voters(), 0
 		for _, s := range voters {
 			if s.ID == v.self || s.ID == other && remoteTerm <= term {
@@ -98,7 +100,9 @@ func (v *quorumCheck) askVoters(term uint64) error {
 	return fmt.Errorf("%d of %d voters confirm term %d: %w", still, len(voters), term, errNotReady)
 }
 
-// askRaftAndVoters returns late if Raft waits for its disk. The lessor must notice this, and [service.LogEnd] depends on it.
+// askRaftAndVoters is askVoters after a call through Raft's main loop. So it returns late if Raft waits for its disk. The time
+// of leases must stop then, and [service.LogEnd] must wait for the write.
+//
 // Raft's VerifyLeader alone is not enough. It counts responses that were sent earlier, and a leader that was paused finds such
 // responses when it continues.
 func (v *quorumCheck) askRaftAndVoters(term uint64) error {

@@ -46,6 +46,7 @@ func (rs *sharedRounds) join() *round {
 		return nil
 	}
 	if rs.next == nil {
+		// This caller is the first of the next round. If maxRunning rounds are running, the first goroutine that finishes starts it.
 		rs.next = &round{done: make(chan struct{})}
 		if rs.running < rs.maxRunning {
 			rs.running++

@@ -22,7 +22,7 @@ const (
 type staleness struct {
 	after    time.Duration
 	status   func() Status
-	matching *transport.Matching // nil: the node cannot know whether it gets the log
+	matching *transport.Matching // knows when the leader last sent its log. nil: the node cannot know
 	logger   *slog.Logger
 
 	stale atomic.Bool
@@ -30,12 +30,14 @@ type staleness struct {
 
 // run checks until ctx ends.
 func (s *staleness) run(ctx context.Context) {
+	// commits is a ring buffer with the leader's commit index at each of the last checks. 0: the leader was silent.
 	var commits [staleChecks]uint64
 	checks, last := 0, time.Now()
 	every(ctx, s.after/staleChecks, func() {
 		status := s.status()
 		commits[checks%staleChecks], last = s.committed(status, last), time.Now()
 		checks++
+		// The node is not stale during its first checks, or if it has applied up to any known index in the buffer.
 		stale, applied := checks >= staleChecks, status.Applied
 		for _, commit := range commits {
 			stale = stale && (commit == 0 || commit > applied)

@@ -19,9 +19,12 @@ import (
 // compareEvery is how often a node compares its state with the others'.
 const compareEvery = time.Second
 
-// hashCheck compares this node's state with the states of the other members. Every node does this for itself, also
-// the leader, so no node has to trust another one's judgement. (In etcd, the leader checks its members and can stop
-// all writes.)
+// hashCheck compares the hash of this node's state with those of the other members, at the same log entry. If a majority agrees
+// on another hash, it stops this node, whose next start repairs the state. If nodes differ without such a majority, it logs
+// that, and the node is not ready unless a majority has its hash.
+//
+// Every node does this for itself, also the leader, so no node has to trust another one's judgement. (In etcd, the leader
+// checks its members and can stop all writes.)
 type hashCheck struct {
 	self  string
 	raft  *raft.Raft
@@ -51,7 +54,7 @@ func (c *hashCheck) run(ctx context.Context) {
 		// index is what this node had applied one tick ago. By now, the others have applied it, too.
 		now := c.compare(ctx, index)
 		if ctx.Err() != nil {
-			return // no node responded
+			return // the node closes, and its requests were cancelled
 		}
 		c.latest.Store(&now)
 		if now.confirmed {
@@ -61,6 +64,7 @@ func (c *hashCheck) run(ctx context.Context) {
 			c.failStop(fmt.Errorf("%w: at entry %d it has %016x, %s", damage.ErrDiverged, index, now.local, now.others()))
 			return
 		}
+		// Log a difference only when the set of differing members changes.
 		if now.status == stateDisputed && !slices.Equal(now.differ, last.differ) {
 			c.logger.Error("states differ between nodes", "index", index, "hash", now.hashOf(c.self), "others", now.others(),
 				"majority", now.confirmed)
@@ -108,7 +112,7 @@ const (
 	stateUnknown hashStatus = iota
 	// stateConfirmed: a majority has the same state.
 	stateConfirmed
-	// stateDisputed: another member has a different state, and nobody knows which node is wrong.
+	// stateDisputed: another member has a different state, and no majority contradicts this node.
 	stateDisputed
 	// stateDiverged: a majority has another state.
 	stateDiverged
@@ -203,8 +207,8 @@ func (s *service) StateHash(args *StateHashArgs, reply *StateHashReply) error {
 	return nil
 }
 
-// check fails if another member has a different state. A majority decides which node is wrong, but an operator should
-// look at it.
+// check is the readiness check. It fails if another member has a different state, unless a majority has the same state as this
+// node.
 func (c *hashCheck) check() Check {
 	a := c.latest.Load()
 	switch {

@@ -25,16 +25,17 @@ type State interface {
 	WaitApplied(ctx context.Context, index uint64) error
 	// LogTime returns the time of the last applied entry. It never decreases.
 	LogTime() event.Time
-	// Clock estimates the log's clock at this moment. It is never ahead of the leader's.
+	// Clock estimates the log's time at this moment, and its offset from the time of day. It is never ahead of the leader's.
 	Clock() event.Clock
-	// ClusterID returns the id that the first LeaderStart set. It is empty before.
+	// ClusterID returns the id that the first LeaderStart set. It is empty before. LeaderStart is the first command of each leader.
 	ClusterID() string
 	// LeaderTerm returns the term of the last applied LeaderStart.
 	LeaderTerm() uint64
 	// StateHashAt returns a hash of everything that was applied up to the entry at index. It is the same on every
 	// healthy node. It is not known for later entries and for very old ones.
 	StateHashAt(index uint64) (hash uint64, known bool)
-	// Roster returns what the cluster stores about itself. The value must not be changed.
+	// Roster returns what the cluster stores about itself: its members, and its level, the version of the rules. The value must
+	// not be changed.
 	Roster() *event.Roster
 	// KeysChanged returns the index of the last log entry that changed an access key, or of a later one that is applied.
 	KeysChanged() uint64
@@ -44,11 +45,12 @@ type State interface {
 	WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// RunHead reads a run, but none of its events. It is needed to say why a lease cannot be renewed.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	// Leases returns everything that the lessor must check: open runs with a lease, a takeover window or a cancel, those
-	// that claims can get, and locks. Runs that cannot be read are returned as errors and do not affect the others.
+	// Leases returns everything that the lessor, the leader's loop for leases, must check: open runs with a lease, a takeover
+	// window or a cancel, those that claims can get, and locks. Runs that cannot be read are returned as errors and do not affect
+	// the others.
 	Leases() (views []event.LeaseView, unreadable []error)
-	// OnLease sets a function that gets every change of them, and the term of the entry with the change. It is called
-	// on Raft's goroutine before readers can see the change. OnLease is called once, before the first entry. f must
+	// OnLease sets a function that gets every change of what Leases returns, and the term of the entry with the change. It is
+	// called on Raft's goroutine before readers can see the change. OnLease is called once, before the first entry. f must
 	// neither block nor read the state.
 	OnLease(f func(term uint64, changed []event.LeaseView))
 	// AfterLease is like OnLease, but f is called when readers can see the change, and it may block.

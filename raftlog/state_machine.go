@@ -13,8 +13,15 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
-// raftFSM is the state machine for Raft. It is the State, and also tells the snapshot store about local and restored
-// snapshots.
+// raftFSM is the state machine for Raft. It wraps the State, and adds what the node must record around it:
+//
+//   - the commit index, so that a restart can replay the committed entries without a leader;
+//   - the index of the last configuration;
+//   - damage that Apply finds;
+//   - which snapshots are markers. A marker has no copy of the state. It only says that the state on this disk includes an
+//     index. A local snapshot is always a marker, and a received one becomes a marker when it is restored.
+//
+// When another node needs a marker's content, the [exporter] at the end of this file writes a copy of the state.
 type raftFSM struct {
 	State
 	snapshots       *snapshot.Store
@@ -75,6 +82,8 @@ func (m *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	return localSnapshot{s}, nil
 }
 
+// localSnapshot is a snapshot of this node's own state. Raft uses the same kind of sink for local and received snapshots, so
+// this type tells the sink which one it gets.
 type localSnapshot struct{ raft.FSMSnapshot }
 
 // Persist implements raft.FSMSnapshot. It is called only for local snapshots.

@@ -43,6 +43,7 @@ func Condemn(dir string, err error) (Part, error) {
 func (n Note) Write(dir string) error {
 	if have, err := Noted(dir); err == nil && have != nil {
 		if have.Part == Log {
+			// The repair of the log also replaces the state, so the existing marker covers this damage.
 			return nil
 		}
 		n.Diverged = n.Diverged || have.Diverged

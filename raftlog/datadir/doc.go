@@ -4,6 +4,11 @@
 // Both are stored twice, and one copy can replace the other. A directory always belongs to the same node id and the same
 // kind of log store. [Claim] returns an error for any other.
 //
-//	node.1, node.2            the identity; node.json has the same content for people
+//	node.1, node.2                the identity; node.json has the same content for people
 //	raft/peers.1, raft/peers.2    the members
+//
+// Two more files are stored once:
+//
+//	origin.json    the cluster from which a restored cluster has got its state ([Origin])
+//	raft/alone     the mark of a node that has always been the only member ([Alone])
 package datadir

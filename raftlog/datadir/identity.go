@@ -48,13 +48,15 @@ func Claim(dir, nodeID, logStore string) (Identity, error) {
 	return id, id.write(dir)
 }
 
-// twins returns the two copies of the identity that this version reads first. node.json is for people and for older versions.
+// twins returns the two files with checksums in which the identity is stored. Either one can replace the other. node.json is a
+// third copy, for people and for older versions.
 func twins(dir string) durable.Twins { return durable.Twins{Path: filepath.Join(dir, "node")} }
 
 // Read returns the directory's identity. [fs.ErrNotExist]: it has none yet.
 func Read(dir string) (id Identity, err error) {
 	b, err := twins(dir).Peek()
 	if errors.Is(err, durable.ErrMissing) || errors.Is(err, durable.ErrDamaged) {
+		// An older version has written only node.json, or both copies are damaged.
 		b, err = os.ReadFile(filepath.Join(dir, identityFile))
 	}
 	if err == nil {

@@ -26,7 +26,7 @@ type Watch struct {
 	Hangups <-chan struct{}
 	// Dial opens a connection to another node.
 	Dial func(context.Context, raft.ServerAddress) (net.Conn, error)
-	// Questions reaches the other nodes. Their method LeaderGone must return [Watch.Look].
+	// Questions is the RPC client for the other nodes. Their method LeaderGone must return the result of their [Watch.Look].
 	Questions *peer.Client
 	// Campaign makes Raft stand for election.
 	Campaign func()
@@ -44,8 +44,8 @@ const (
 
 // Finding says whether the asked node follows the same leader and is refused by its port, too.
 type Finding struct {
-	Gone      bool
-	LastIndex uint64
+	Gone      bool   // the leader's port refuses connections
+	LastIndex uint64 // the end of the asked node's log
 }
 
 // Run checks the leader after each hangup, until ctx ends.
@@ -72,9 +72,11 @@ func (w *Watch) try(ctx context.Context) (done bool) {
 	leader, _ := leaderOf(w.Raft)
 	voters := votersOf(w.Raft)
 	if !follows(w.Raft, leader) || !slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == w.Self }) {
+		// This node follows no leader any more, or it has no vote.
 		return true
 	}
 	local := w.Look(ctx, leader)
+	// The requests take time, so check again at the end that no other election has begun.
 	if !local.Gone || !w.isBestCandidate(ctx, voters, leader, local.LastIndex) || !follows(w.Raft, leader) {
 		return false
 	}
@@ -101,7 +103,7 @@ func (w *Watch) Look(ctx context.Context, leader Leader) Finding {
 // isBestCandidate asks the other voters. It reports whether a majority finds the leader gone, and this node has the longest log
 // among them. Of equal logs, the one with the lowest id counts. So they do not all stand for election.
 func (w *Watch) isBestCandidate(ctx context.Context, voters []raft.Server, leader Leader, last uint64) bool {
-	agreeing := 1
+	agreeing := 1 // this node
 	for i, r := range askVoters[Finding](ctx, w.Questions, "LeaderGone", w.Self, voters, leader) {
 		if !r.Gone {
 			continue

@@ -36,7 +36,7 @@ type Contact struct {
 	silence atomic.Pointer[silence] // nil: the last call got a response
 }
 
-// silence says for how long a leader has not responded.
+// silence says for how many periods a leader has not responded, and what the last error was.
 type silence struct {
 	leader  Leader
 	periods int
@@ -82,6 +82,7 @@ func (c *Contact) Run(ctx context.Context) {
 			if leader.ID == "" || leader.ID == c.Self {
 				continue
 			}
+			// Each period counts as silent at first. A successful response resets the count.
 			c.recordPeriod(leader)
 			if response == nil || leader != called {
 				result := make(chan error, 1)
@@ -117,9 +118,10 @@ func (c *Contact) recordResponse(leader Leader, err error) {
 // call asks the leader for its status with each client. Nodes of all versions respond to this.
 func (c *Contact) call(ctx context.Context, leader Leader, addr raft.ServerAddress) error {
 	for _, client := range c.Clients {
-		// A firewall that has forgotten a connection may never reset it. A node that is not ready gets no writes that would
-		// replace the connection.
+		// A firewall that has forgotten a connection may never reset it, and the call would hang for ever. Nothing else would
+		// replace the connection, because a node that is cut off is not ready, and gets no writes to forward.
 		reconnect := time.AfterFunc(reconnectAfter*c.Period, func() { client.Drop(addr) })
+		// gob matches fields by name, so these two structs stand for the request and the reply of package raftlog.
 		var status struct{ NodeID string }
 		err := client.Call(ctx, addr, "Status", &struct{ Unused bool }{}, &status)
 		reconnect.Stop()

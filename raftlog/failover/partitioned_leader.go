@@ -22,11 +22,18 @@ const (
 	requestTimeout = time.Second
 )
 
-// Succession replaces a leader that still sends heartbeats, but from which a majority of the voters is cut off. They cannot
-// reach it, or they do not get its log.
+// Succession replaces a leader that still sends heartbeats, but from which a majority of the voters is cut off. Raft sees no
+// fault then. A follower is cut off in two cases. It cannot call the leader, for example because of a firewall. Or it is starved:
+// it gets no entries, for example because a wrong MTU lets only small packets pass.
+//
+// Each node runs these steps once in each period of [Contact]:
+//
+//  1. A follower that is cut off asks the other voters. If a majority is cut off, it becomes a candidate (not yet in Raft's sense).
+//  2. The leader asks the voters, and transfers its leadership to a candidate.
+//  3. If the leader has not done that after campaignAfter periods, the best candidate starts an election.
 type Succession struct {
 	Contact *Contact
-	// Questions reaches the other nodes. Their method Reach must return [Succession.Reach].
+	// Questions is the RPC client for the other nodes. Their method Reach must return the result of their [Succession.Reach].
 	Questions *peer.Client
 	// HandOver gives this node's leadership to one of the voters.
 	HandOver func(context.Context, []raft.Server) error
@@ -37,8 +44,8 @@ type Succession struct {
 	Logger  *slog.Logger
 
 	mu       sync.Mutex
-	replaces Leader  // the leader for which this node is a candidate. Zero: none
-	starved  silence // for how long a leader has had entries that do not arrive
+	replaces Leader  // the leader that this node, as a candidate, wants to replace. Zero: none
+	starved  silence // for how many periods a leader has had entries that do not arrive here
 }
 
 // Reach is what a node reports about its contact with a leader.
@@ -55,6 +62,7 @@ type Reach struct {
 func (s *Succession) Reach(leader Leader) Reach {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// Both cases count periods: those without a response from the leader, and those without entries.
 	periods := s.Contact.silenceOf(leader).periods
 	if s.starved.leader == leader {
 		periods = max(periods, s.starved.periods)
@@ -69,6 +77,7 @@ func (s *Succession) recordStarvation(ctx context.Context, leader Leader, addr r
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !starved || s.starved.leader != leader {
+		// The count begins again.
 		s.starved = silence{leader: leader}
 	}
 	if starved {
@@ -76,7 +85,8 @@ func (s *Succession) recordStarvation(ctx context.Context, leader Leader, addr r
 	}
 }
 
-// stuck reports whether the leader has entries that are not committed, and prepares no snapshot. No response counts as yes.
+// stuck reports whether the leader has entries that are not committed. A leader that exports a snapshot is not stuck, because it
+// is normal that the receiver gets no entries meanwhile. A leader that does not respond counts as stuck.
 func (s *Succession) stuck(ctx context.Context, leader raft.ServerAddress) bool {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -102,6 +112,7 @@ func (s *Succession) Run(ctx context.Context) {
 		if !candidate {
 			waited = 0
 		}
+		// The leader has not handed over in time. Only the first candidate stands, and only if it is still cut off.
 		if waited >= campaignAfter && first && s.Campaign != nil && s.Reach(leader).CutOff {
 			s.Logger.Warn("a majority is cut off from the leader: standing for election", "leader", string(leader.ID), "term", leader.Term)
 			waited = 0
@@ -134,12 +145,13 @@ func (s *Succession) transferToCandidate(ctx context.Context, self Leader) {
 func (s *Succession) checkCandidacy(ctx context.Context, leader Leader) (candidate, first bool) {
 	self, voters := s.Contact.Self, votersOf(s.Contact.Raft)
 	if local := s.Reach(leader); local.CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {
-		cutOff := 1
+		cutOff := 1 // this node
 		first = true
 		for i, r := range s.ask(ctx, voters, leader) {
 			if r.CutOff {
 				cutOff++
 			}
+			// An older version sends no index. Its log then counts as equally long, and the ids decide.
 			remoteLast := cmp.Or(r.LastIndex, local.LastIndex)
 			before := remoteLast > local.LastIndex || remoteLast == local.LastIndex && voters[i].ID < self
 			first = first && !(r.Candidate && before)

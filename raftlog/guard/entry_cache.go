@@ -27,12 +27,16 @@ func (r *recentEntries) add(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs {
+		// The slot can still have an older entry: 300 replaces 44, for example.
 		r.clear(l.Index % recentSlots)
 		r.slots[l.Index%recentSlots] = *l
 		r.bytes += len(l.Data)
+		// The slots cover at most recentSlots indexes. If the new entry is outside of that window, because the log has grown or
+		// was replaced, move the window so that it ends at the entry.
 		if l.Index < r.low || l.Index >= r.low+recentSlots {
 			r.low = l.Index - min(l.Index, recentSlots-1)
 		}
+		// Evict the oldest entries while the cache is too large. The new entry always stays.
 		for r.bytes > recentMaxBytes && r.low < l.Index {
 			if r.slots[r.low%recentSlots].Index == r.low {
 				r.clear(r.low % recentSlots)

@@ -29,8 +29,8 @@ const slowestDisk = 4 << 20
 type Log struct {
 	// Growth counts what was stored since the last snapshot.
 	Growth Growth
-	// Writing is called with entries that were checked and are about to be stored. The function that it returns is called
-	// when they are durable. Set it before Raft starts.
+	// Writing is called with entries that were checked and are about to be stored, so that a leader can send them during its
+	// write. The function that it returns is called when they are durable. Set it before Raft starts.
 	Writing func([]*raft.Log) (durable func())
 
 	inner    raft.LogStore
@@ -69,6 +69,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 	}
 	durable := g.Writing(logs)
 	began := time.Now()
+	// A large write gets more time than timeout: a second for each slowestDisk bytes.
 	g.deadline.StartWith(time.Duration(size) * time.Second / slowestDisk)
 	err := g.inner.StoreLogs(logs)
 	g.deadline.Stop()
@@ -93,6 +94,7 @@ func (g *Log) GetLog(index uint64, l *raft.Log) error {
 		return nil
 	}
 	err := g.read(index, l)
+	// At the start, Raft reads the entries after the last snapshot. An earlier process has stored them, so they count here.
 	if err == nil && g.Growth.reads.Load() {
 		g.Growth.add(sizeOf(l), 1)
 	}

@@ -21,12 +21,13 @@ const (
 	nextBoltFile = "log.db.next"
 )
 
-// boltLog is the log in bbolt. Its file can be replaced while it is used.
+// boltLog is the log in bbolt. bbolt only marks the pages of removed entries as free, so their content stays in the file. To
+// erase it, a renewal copies the remaining entries to a new file, and switches to that file while the log is used (rewrite).
 type boltLog struct {
 	dir string
 
 	writing   sync.Mutex // held for each change
-	deletions uint64     // calls of DeleteRange
+	deletions uint64     // counts the calls of DeleteRange, so that a rewrite notices that its copy is outdated
 	broken    error      // of a renewal that may have left the old file. Nothing can be stored after it
 	closed    bool
 
@@ -39,6 +40,7 @@ func openBoltLog(dir string) (*boltLog, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Remove the copy of a rewrite that a crash has interrupted.
 	if err := os.RemoveAll(filepath.Join(dir, nextBoltFile)); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -123,13 +125,15 @@ func (b *boltLog) rewrite() error {
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(path))
 	}
-	// Each copy takes what was stored during the one before, and is shorter.
+	// Copy twice without blocking writers. The second copy takes only what was stored during the first one, and so leaves little
+	// for switchTo, which blocks them.
 	if err = copyNewEntries(next, b); err == nil {
 		err = copyNewEntries(next, b)
 	}
 	if err == nil {
 		next, err = b.switchTo(next, deletions)
 	}
+	// next is now the store that is not used: the old one after a switch, and otherwise the copy.
 	return errors.Join(err, next.Close(), os.RemoveAll(path))
 }
 
@@ -151,6 +155,7 @@ func (b *boltLog) switchTo(next *raftboltdb.BoltStore, deletions uint64) (unused
 	unused, b.store = b.store, next
 	b.mu.Unlock()
 	if err := durable.SyncDir(b.dir); err != nil {
+		// After a power failure, the old file could be back, without the entries that are stored from now on.
 		b.broken = fmt.Errorf("replace %s: %w", boltFile, err)
 	}
 	return unused, b.broken

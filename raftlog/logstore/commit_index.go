@@ -9,9 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft forgets its commit index when its process ends. So the file of the log's last index ([logMark]) has a second record:
-// index and term of a committed entry, and their CRC-32C. Like the first record, it is not synced, so it can be too old after
-// a power failure. Older versions ignore it.
+// Raft forgets its commit index when its process ends. This file stores it, so that a restarted node can apply its committed
+// entries before there is a leader.
+//
+// The file with the log's last index ([logMark]) gets a second record for that: the index (8 bytes) and the term (8) of a
+// committed entry, and their CRC-32C (4). Like the first record, it is not synced, so it can be too old after a power failure.
+// Older versions ignore it.
 const (
 	committedAt    = markBytes
 	committedBytes = 20

@@ -20,7 +20,7 @@ import (
 // and writes do not show this, because an open file works without its name.
 func (c *Log) CheckFiles() error {
 	for _, path := range c.files() {
-		// The log itself can have deleted the file meanwhile.
+		// The log itself can have deleted the file meanwhile. So the file counts as missing only if the log still lists it.
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && slices.Contains(c.files(), path) {
 			return fmt.Errorf("%w: another program has deleted or moved %s", damage.ErrLog, path)
 		}

@@ -23,7 +23,8 @@ import (
 // Renew was called. After an error, finish can be called again. Both can run while the log is used.
 func (c *Log) Renew() (finish func() error, err error) { return c.closableLog.renew() }
 
-// renew makes the next write end its segment.
+// renew makes the next write seal its segment, which is a file of raft-wal that then takes no more entries. So all present
+// segments can be deleted. raft-wal does that itself when their entries are removed, and finish only checks it.
 func (w *walLog) renew() (finish func() error, err error) {
 	files, err := os.ReadDir(w.dir)
 	if err != nil {
@@ -71,8 +72,8 @@ type sealingWriter struct {
 	seal *atomic.Bool
 }
 
-// Append implements types.SegmentWriter. After each call, raft-wal starts a new segment if this one is sealed. For a crash
-// before that, see [finishRotation].
+// Append implements types.SegmentWriter. It seals the segment after the write if a renewal has asked for that. After each call,
+// raft-wal starts a new segment if this one is sealed. For a crash before that, see [finishRotation].
 func (w sealingWriter) Append(entries []types.LogEntry) error {
 	err := w.SegmentWriter.Append(entries)
 	if err == nil && w.seal.CompareAndSwap(true, false) {

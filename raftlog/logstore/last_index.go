@@ -8,8 +8,11 @@ import (
 	"os"
 )
 
-// logMark is the last index that was written to the log, in its own file. It is written after the log and not synced.
-// So it survives the end of the process. After a power failure it can be too low, but never too high.
+// logMark is the last index that was written to the log, in its own file. A log that ends before the mark has lost entries,
+// which the log stores themselves do not notice.
+//
+// The mark is written after the log and not synced. So it survives the end of the process. After a power failure it can be too
+// low, but never too high.
 type logMark struct {
 	file  *os.File
 	index uint64

@@ -36,7 +36,8 @@ func sealOf(l *raft.Log) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 32), l.Index)
 	b = binary.BigEndian.AppendUint64(b, l.Term)
 	b = append(b, byte(l.Type))
-	// The checksum of a command covers the data after it: see event.SealEntry.
+	// A command entry begins with a version byte and its own 4-byte checksum of the rest (event.SealEntry). So the seal needs to
+	// cover only these 5 bytes.
 	data := l.Data
 	if l.Type == raft.LogCommand {
 		data = data[:min(len(data), 5)]
@@ -68,13 +69,14 @@ func (c *Log) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
 // GetLog implements raft.LogStore.
 func (c *Log) GetLog(index uint64, l *raft.Log) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // lengths are read from the file
+		if p := recover(); p != nil { // the stores read lengths from the file, so damage can make them panic
 			err = fmt.Errorf("%w: entry %d: %v", damage.ErrLog, index, p)
 		}
 	}()
 	err = c.closableLog.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) && c.IsMonotonic() && c.inRange(index) {
-		// It may have been replaced just now. Otherwise it is missing.
+		// A monotonic store has no gaps, so an entry between its first and last index must exist. A new leader may have replaced
+		// the entry just now, so it is read once more. Otherwise it is missing.
 		if err = c.closableLog.GetLog(index, l); errors.Is(err, raft.ErrLogNotFound) && c.inRange(index) {
 			return fmt.Errorf("%w: entry %d is missing", damage.ErrLog, index)
 		}
@@ -110,6 +112,7 @@ func (c *Log) DeleteRange(lo, hi uint64) error {
 		return err
 	}
 	if hi >= last {
+		// The log will end at lo-1, or at 0 if lo is 0.
 		if err := c.mark.lower(lo - min(lo, 1)); err != nil {
 			return err
 		}
@@ -126,7 +129,8 @@ func (c *Log) IsMonotonic() bool {
 // Close implements io.Closer.
 func (c *Log) Close() error { return errors.Join(c.closableLog.Close(), c.mark.close()) }
 
-// Check reads the whole log. If nothing was lost, it ends at known or later.
+// Check reads the whole log, and returns an error if an entry is damaged, if the end is lost, or if the terms go down. known is
+// the index of the newest snapshot, or 0. The log need not have the entries up to that index.
 func (c *Log) Check(known uint64) error {
 	first, err := c.FirstIndex()
 	if err != nil {
@@ -152,7 +156,8 @@ func (c *Log) Check(known uint64) error {
 		if l.Term < term {
 			return fmt.Errorf("%w: entry %d is of term %d, after term %d", damage.ErrLog, i, l.Term, term)
 		}
-		if i > known { // before that, bbolt may have entries of this node that the cluster did not commit
+		// Terms are compared only after the snapshot. Before it, bbolt may have entries of this node that the cluster did not commit.
+		if i > known {
 			term = l.Term
 		}
 	}

@@ -60,7 +60,7 @@ func OpenSized(dir, kind string, segmentBytes int, logger *slog.Logger) (*Stores
 	return s, nil
 }
 
-// OpenLog opens only the log, with its mark.
+// OpenLog opens only the log, with its mark: the file with the last index that was written.
 func OpenLog(dir, kind string, logger *slog.Logger) (*Log, error) {
 	return openMarkedLog(dir, kind, 0, logger)
 }
@@ -68,6 +68,7 @@ func OpenLog(dir, kind string, logger *slog.Logger) (*Log, error) {
 // openMarkedLog treats a panic as damage, because lengths are read from the files. The same holds for a memory fault, because
 // bbolt maps its file, and that file may have been cut short.
 func openMarkedLog(dir, kind string, segmentBytes int, logger *slog.Logger) (c *Log, err error) {
+	// The inner call makes memory faults panic now. The deferred call restores the earlier setting.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -122,10 +123,13 @@ func openWAL(path string, segmentBytes int, logger *slog.Logger) (*walLog, error
 	if err := checkSegments(path); err != nil {
 		return nil, err
 	}
-	// If the WAL cannot be opened, it does not close its meta store. Then the directory would stay locked.
+	// Two wrappers go between raft-wal and its files, which it calls segments. usedSegments records which files must exist, and
+	// segmentFS makes syncs cheaper. The meta store, which lists the segments, is made here, because a WAL that cannot be opened
+	// does not close it. Then the directory would stay locked.
 	meta, seal := &metadb.BoltMetaDB{}, new(atomic.Bool)
 	segments := &usedSegments{VFS: segmentFS{walfs.New()}, used: map[string]struct{}{}}
 	var w *wal.WAL
+	// Complete a change to the next segment that a crash has interrupted.
 	err := finishRotation(path, meta, logger)
 	if err == nil {
 		w, err = wal.Open(path, wal.WithLogger(telemetry.Logger(logger).Named("wal")), wal.WithMetaStore(meta),
@@ -155,7 +159,7 @@ type walLog struct {
 	*wal.WAL
 	meta     *metadb.BoltMetaDB
 	dir      string
-	seal     *atomic.Bool // see [sealingFiler]
+	seal     *atomic.Bool // if set, the next write ends its segment; see [sealingFiler]
 	segments *usedSegments
 }
 

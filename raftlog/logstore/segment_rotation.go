@@ -19,7 +19,8 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// finishRotation prepares the log in dir for raft-wal, which cannot open a log whose last segment is sealed.
+// finishRotation prepares the log in dir for raft-wal, which cannot open a log whose last segment is sealed. A segment is one
+// file of the log. A sealed segment takes no more entries, and the change to the next one is a rotation.
 //
 // The write that fills a segment also seals it: an index of the entries follows them in the same write. Only later,
 // in the background, raft-wal records in its meta store that the segment is sealed and which one is next. If the
@@ -35,6 +36,7 @@ func finishRotation(dir string, meta *metadb.BoltMetaDB, logger *slog.Logger) er
 	}
 	last := &state.Segments[len(state.Segments)-1]
 	if !last.SealTime.IsZero() {
+		// The meta store knows already that the segment is sealed.
 		return nil
 	}
 	f, err := os.OpenFile(filepath.Join(dir, segment.FileName(*last)), os.O_RDWR, 0)
@@ -50,12 +52,15 @@ func finishRotation(dir string, meta *metadb.BoltMetaDB, logger *slog.Logger) er
 	case err != nil:
 		return fmt.Errorf("read segment %s: %w", f.Name(), err)
 	case !s.sealing:
+		// The normal case: the segment is still open for entries.
 		return nil
 	case s.index == 0:
+		// The sealing write was cut short. Without its remains, the segment is open again.
 		logger.Info("erasing the unfinished end of a log segment", "segment", last.ID, "from", s.end)
 		return eraseFrom(f, s.end)
 	}
-	// The previous process may have ended before it synced its writes, and nobody will write to this file again.
+	// The sealing write is complete, and only the meta store does not know it. The previous process may have ended before it
+	// synced its writes, and nobody will write to this file again.
 	if err := errors.Join(f.Sync(), durable.SyncDir(dir)); err != nil {
 		return err
 	}
@@ -89,6 +94,7 @@ type segmentScan struct {
 // scanSegment reads a segment in the same way as raft-wal's recovery. Each write ends with a commit frame, which has
 // a checksum of the write. Only the last write can be cut short, because raft-wal waits for each write.
 func scanSegment(r io.ReaderAt) (segmentScan, error) {
+	// now includes all frames that were read. last is the scan at the last commit frame, and before at the one before that.
 	var now, last, before segmentScan
 	var header [frameHeaderBytes]byte
 	var sum uint32 // of the last write, from its commit frame
@@ -100,6 +106,7 @@ frames:
 		} else if err != nil {
 			return now, err
 		}
+		// The value is the length of an entry frame or an index frame, or the checksum in a commit frame.
 		value := binary.LittleEndian.Uint32(header[4:])
 		at += frameHeaderBytes
 		switch header[0] {
@@ -116,7 +123,8 @@ frames:
 			break frames
 		}
 	}
-	// A new write can begin only after a complete one.
+	// A new write can begin only after a complete one. So the checksum matters only if no frame follows the last commit frame.
+	// If it does not match, that write was cut short, and the segment ends at the write before.
 	if last.end > 0 && now == last {
 		write := make([]byte, last.end-frameHeaderBytes-before.end)
 		if _, err := r.ReadAt(write, before.end); err != nil {
@@ -126,6 +134,7 @@ frames:
 			last = before
 		}
 	}
+	// An index frame counts for sealing even if its write is incomplete.
 	last.sealing = now.sealing
 	return last, nil
 }

@@ -84,14 +84,17 @@ var zeros [zeroAhead]byte
 
 // WriteAt implements io.WriterAt.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
+	// A large write gets no zeros. That is safe only in a new file: an older one can have the remains of an unfinished write.
 	if f.created && len(b) >= largeWrite {
 		return f.osFile.WriteAt(b, off)
 	}
 	end := off + int64(len(b))
-	// This is also needed if the write ends where the zeros end. The rest of an earlier unfinished write must not
-	// follow this one.
+	// Write the next zeros when this write reaches the end of the zeroed part. This is also needed if the write ends exactly
+	// there, because the rest of an earlier unfinished write must not follow this one. The second condition skips a write that
+	// begins more than zeroAhead before that end.
 	if end >= f.zeroed && off >= f.zeroed-zeroAhead {
 		if n := min(zeroAhead, f.size-end); n > 0 {
+			// The step is the next power of two above the size of this write, and at least minZeroStep.
 			if err := f.zero(end, end+n, max(minZeroStep, int64(1)<<bits.Len(uint(len(b))))); err != nil {
 				return 0, err
 			}
@@ -106,6 +109,7 @@ func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 // than the later writes.
 func (f *segmentFile) zero(from, to, step int64) error {
 	for from < to {
+		// Each piece ends at a multiple of step.
 		n, err := f.osFile.WriteAt(zeros[:min(step-from%step, to-from)], from)
 		if err != nil {
 			return err

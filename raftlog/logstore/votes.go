@@ -27,7 +27,7 @@ type Votes struct {
 	values map[string][]byte
 	// known is false until something was written. Then the node has no history.
 	known bool
-	// voteTerm is the term of a vote whose candidate comes next. nil: there is none.
+	// voteTerm is the term of a vote for which Raft has not set the candidate yet; see [Votes.Set]. nil: there is none.
 	voteTerm []byte
 	term     atomic.Uint64 // the term in values
 }

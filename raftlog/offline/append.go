@@ -7,9 +7,11 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// newClusterEntry returns the first entry of a cluster that starts with the state of another one. It has no time, so it is the
-// same on each node. It can raise the level even of an old state, because each new member is prepared by a build that
-// supports this level.
+// newClusterEntry returns the first entry of a cluster that starts with the state of another one. Its Refound command gives
+// that state the new cluster's id. Each node writes the entry itself, so it has no time, and is the same on all of them.
+//
+// The entry first raises the level, the version of the rules. That is safe even for an old state, because each new member is
+// prepared by a build that supports this level.
 func newClusterEntry(clusterID string, more ...event.Command) *raft.Log {
 	commands := append([]event.Command{event.RaiseLevel{Level: event.LevelLifetimes}, event.Refound{ClusterID: clusterID}}, more...)
 	return &raft.Log{Type: raft.LogCommand, Data: event.AppendEntry(nil, event.Entry{Commands: commands})}

@@ -24,6 +24,7 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	if err != nil {
 		return 0, err
 	}
+	// A damaged term and vote normally keep a node from starting. Here they can go, because the node leaves its cluster for ever.
 	if _, err := logstore.OpenVotes(filepath.Join(dir, "raft")); errors.Is(err, damage.ErrVote) {
 		if err := logstore.RemoveVotes(filepath.Join(dir, "raft")); err != nil {
 			return 0, err
@@ -41,9 +42,11 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	if last == 0 {
 		return 0, fmt.Errorf("data directory %s holds no log to recover", dir)
 	}
+	// Remove the mark of a node that has always been the only member of its cluster.
 	if err := datadir.SetAlone(dir, false); err != nil {
 		return 0, err
 	}
+	// Append two entries in a new term: a configuration with only this node, and the entry that sets the new cluster id.
 	conf := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(nodeID), Address: raft.ServerAddress(raftAddr)}}}
 	err = appendEntries(s, last, term+1,
 		&raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}, newClusterEntry(clusterID))
@@ -60,6 +63,7 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	if err != nil {
 		return err
 	}
+	// Each snapshot says that the state was on disk up to its index. A state that ends earlier has lost entries.
 	flushed, err := snaps.Highest()
 	if err != nil {
 		return err
@@ -67,6 +71,7 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	if index == 0 || index < flushed {
 		return fmt.Errorf("%w: it ends at entry %d", damage.ErrState, index)
 	}
+	// Continue only if the log is really damaged, because it is removed below.
 	switch _, err := Verify(dir, &index); {
 	case err == nil:
 		return errors.New("the log is not damaged, and can have writes that the state lacks: leave out --without-log")

@@ -26,7 +26,8 @@ type SeedConfig struct {
 	Paused      bool             // begin with the pause of all agents, the same on each member
 }
 
-// Seed prepares Dir for a node that continues with a state which is already restored beside it.
+// Seed prepares Dir for a node that continues with a state which is already restored beside it. It writes the node's identity,
+// a snapshot which says that the state includes cfg.Index, and a log whose only entry starts the new cluster.
 func Seed(cfg SeedConfig) (err error) {
 	if cfg.LogStore == "" {
 		cfg.LogStore = logstore.WAL
@@ -45,7 +46,8 @@ func Seed(cfg SeedConfig) (err error) {
 	if err := snapshot.WriteMarker(filepath.Join(dir, "snapshots"), cfg.Index, cfg.Term, conf); err != nil {
 		return err
 	}
-	if len(cfg.Members) == 1 { // so that a check before the first start finds a list that names others
+	// A single node stores its member list now. So a check before its first start can notice a bootstrap list that names others.
+	if len(cfg.Members) == 1 {
 		if err := (datadir.Cluster{ClusterID: cfg.ClusterID, Members: cfg.Members}).Write(cfg.Dir); err != nil {
 			return err
 		}

@@ -23,20 +23,22 @@ type Report struct {
 	Snapshot    uint64 // index of the newest snapshot. 0: none
 }
 
-// Verify reads the whole log, the snapshots, term and vote of a stopped node, and compares them with a state that
-// includes the entries up to applied. nil: the state cannot be read. The error names everything that is damaged.
+// Verify reads the whole log, the snapshots, term and vote of a stopped node, and compares them with a state that includes the
+// entries up to applied. Pass nil if the state cannot be read. The error names everything that is damaged.
 func Verify(dir string, applied *uint64) (r Report, err error) {
 	id, err := datadir.Read(dir)
 	if err != nil {
 		return r, err
 	}
 	r.NodeID = id.NodeID
+	// A node that finds damage leaves a marker file. Suspected means that its only evidence was a series of crashes.
 	marker, err := damage.Noted(dir)
 	if marker != nil {
 		err = fmt.Errorf("the node has found its %s damaged, and repairs it at its next start: %s", marker.Part, marker.Reason)
 	}
 	if marker != nil && marker.Part == damage.Log && !marker.Suspected {
-		err = errors.Join(err, damage.ErrLog) // a store can open without its deleted files
+		// Trust the marker, because a store whose files were deleted can open without an error.
+		err = errors.Join(err, damage.ErrLog)
 	}
 	errs := []error{err}
 	snaps, err := snapshot.Open(filepath.Join(dir, "raft", "snapshots"), slog.New(slog.DiscardHandler))
@@ -54,6 +56,7 @@ func Verify(dir string, applied *uint64) (r Report, err error) {
 	if err := errors.Join(errs...); err != nil || applied == nil {
 		return r, err
 	}
+	// Each part is healthy by itself. Now check that state, snapshot and log fit together, as a starting node does.
 	d := startup.Found{Applied: *applied, First: r.First, Last: r.Last}
 	d.Take(newest)
 	_, err = startup.Decide(d)

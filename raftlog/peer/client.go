@@ -76,7 +76,7 @@ type conn struct {
 }
 
 // Read implements net.Conn. It never returns io.EOF, because rpc could then end the calls that it has sent with
-// [rpc.ErrShutdown]. So this error is left for calls that come too late.
+// [rpc.ErrShutdown]. So rpc returns ErrShutdown only for a call that it has not sent, and [Client.Call] relies on that.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if err != nil {
@@ -112,7 +112,8 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	// The response can come after ctx has ended. Then nobody waits for it, but rpc still writes it.
+	// The response can come after ctx has ended. Then nobody waits for it, but rpc still writes it. So rpc gets a private reply,
+	// which is copied to the caller's after a success.
 	ownReply := reflect.New(reflect.TypeOf(reply).Elem())
 	call := conn.client.Go(service+"."+method, args, ownReply.Interface(), make(chan *rpc.Call, 1))
 	select {
@@ -145,6 +146,7 @@ func (c *Client) Ask(ctx context.Context, addr raft.ServerAddress, method string
 	}
 	stop := context.AfterFunc(ctx, dropIfSlow) // a call that hangs in its write ends only with the connection
 	err := c.Call(ctx, addr, method, args, reply)
+	// dropIfSlow runs exactly once: when ctx ends, or here if stop has prevented that.
 	if stop() {
 		dropIfSlow()
 	}
@@ -172,6 +174,7 @@ func (c *Client) connect(ctx context.Context, addr raft.ServerAddress) (*conn, e
 		return nil, ctx.Err()
 	}
 	if have := n.conn; have != nil {
+		// Use the open connection, unless it has ended or its node is no longer the one that should be at this address.
 		if !have.ended.Load() && c.greeter.CheckCalled(addr, have.nodeID) == nil {
 			return have, nil
 		}
@@ -209,6 +212,7 @@ func (c *Client) open(ctx context.Context, addr raft.ServerAddress) (*conn, erro
 	fresh.client = rpc.NewClient(fresh)
 	call := func(method string, args, reply any) error { return fresh.client.Call(service+"."+method, args, reply) }
 	fresh.nodeID, err = c.greeter.Greet(addr, raw, call)
+	// stop returns false if ctx has ended, and so has closed the connection.
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

@@ -35,6 +35,7 @@ func Serve(l net.Listener, receiver any) (*Server, error) {
 // ServeEach responds to calls on l. Close it at the end.
 func ServeEach(l net.Listener, receiver Receiver) (*Server, error) {
 	s := &Server{receiver: receiver, listener: l, conns: make(map[net.Conn]struct{})}
+	// This server is thrown away. It only checks the receiver's methods now, because each connection gets its own server.
 	if err := rpc.NewServer().RegisterName(service, receiver(context.Background())); err != nil {
 		return nil, fmt.Errorf("internal rpc: %w", err)
 	}
@@ -75,7 +76,7 @@ func (s *Server) serve(c net.Conn) {
 	server.ServeConn(watchedConn{c, end})
 }
 
-// watchedConn reports the end of its input. net/rpc does not tell the open calls of it.
+// watchedConn calls ended when its input ends. net/rpc does not tell the running methods that their caller is gone.
 type watchedConn struct {
 	net.Conn
 	ended func()

@@ -34,7 +34,7 @@ func ReadHistory(dir string) (h History) {
 	return h
 }
 
-// add stores a repair. damage.None means that no repair was necessary.
+// add stores a repair. damage.None means a false alarm, which counts only for the pause before the next repair.
 func (h History) add(dir string, part damage.Part) error {
 	if h.Repairs == nil {
 		h.Repairs = map[damage.Part]int{}
@@ -65,5 +65,6 @@ func (h History) pause() time.Duration {
 	if h.Recent < 2 {
 		return 0
 	}
+	// The pause doubles with each recent repair: 4 s, 8 s, and so on. The limit of 16 prevents an overflow.
 	return min(firstRepairPause<<min(h.Recent, 16), maxRelapsePause)
 }

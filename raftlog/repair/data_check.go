@@ -9,7 +9,8 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// checkIntactData checks the data that will be kept. If the log is damaged, it marks the log as damaged, too.
+// checkIntactData checks the data that the repair would keep: term and vote, and the log unless that is the damaged part. It
+// records in r.intactData what a new state must include. If the log turns out to be damaged, it marks the log as damaged, too.
 func (r *repair) checkIntactData() error {
 	dir := filepath.Join(r.cfg.Dir, "raft")
 	votes, err := logstore.OpenVotes(dir)
@@ -17,14 +18,17 @@ func (r *repair) checkIntactData() error {
 		return err
 	}
 	if !votes.Known() {
+		// The node has lost its term and vote, and no other node can replace them.
 		return fmt.Errorf("%w: there is no file with them", damage.ErrVote)
 	}
+	// The new state must include at least the entries of this node's snapshots.
 	if r.intactData.need, err = r.intactData.snapshots.Highest(); err != nil {
 		return err
 	}
 	if r.damage.Part == damage.Log {
 		return nil
 	}
+	// Some damage kills the process while it opens the log. Opening counts such attempts, and fails after too many.
 	opened, err := damage.Opening(r.cfg.Dir, damage.Log)
 	if err == nil {
 		err = r.intactData.readLog(dir, r.cfg.LogStore)

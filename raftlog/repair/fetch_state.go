@@ -87,6 +87,7 @@ func (f *stateFetcher) fetchFrom(ctx context.Context, addr raft.ServerAddress, n
 			err = errors.Join(err, sink.Cancel())
 		}
 	}()
+	// Copy the snapshot piece by piece. An empty piece is its end, and closing the sink makes it durable.
 	for offset := int64(0); ; {
 		readCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 		piece, err := f.sources.ReadCopy(readCtx, addr, c.ID, offset)

@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/raftlog/startup"
 )
 
-// kept describes the data that the node keeps while the rest is replaced.
+// intactData describes the data that a damaged node keeps while its state is replaced: its snapshots, and its log if that is
+// healthy. The new state must fit them.
 type intactData struct {
 	snapshots *snapshot.Store
 	// need is the lowest index that a new state must include to match the snapshots and the log.
@@ -40,12 +41,14 @@ func (k *intactData) readLog(dir, kind string) error {
 	if err != nil {
 		return err
 	}
+	// Until here, k.need is the highest index of any snapshot. Newest fails if the newest snapshot is damaged.
 	if _, err := k.snapshots.Newest(); err != nil && last < k.need {
 		// Only that snapshot said which entries this node had acknowledged.
 		return fmt.Errorf("%w: it ends at entry %d, before a damaged snapshot", damage.ErrLog, last)
 	}
 	k.first, k.last = first, last
 	k.replay = first == 1 && k.need == 0
+	// The new state must also reach the entry before the log's first one, so that no entry is missing between them.
 	k.need = max(k.need, first-min(first, 1))
 	return nil
 }
@@ -60,6 +63,7 @@ func (k *intactData) fits(applied uint64) error {
 	d.Take(newest)
 	how, err := startup.Decide(d)
 	if err == nil && how != startup.GoOn {
+		// The node would not start with this state, but restore a received snapshot over it.
 		err = errors.New("a snapshot must replace it")
 	}
 	return err

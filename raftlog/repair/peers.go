@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
-// peerAddresses lists the Raft addresses of the other members that this node's directory and the bootstrap list contain.
+// peerAddresses lists the Raft addresses of the nodes that a damaged node can ask for help. It uses the first of three sources
+// that names another node: the member list in the data directory, the newest healthy snapshot, and the bootstrap list.
 func peerAddresses(cfg Config, snapshots *snapshot.Store) (addrs []raft.ServerAddress) {
 	seen := map[raft.ServerAddress]bool{}
 	add := func(id, addr string) {
@@ -17,7 +18,7 @@ func peerAddresses(cfg Config, snapshots *snapshot.Store) (addrs []raft.ServerAd
 		}
 	}
 	if datadir.Alone(cfg.Dir) {
-		return nil // the nodes of its list have never had its data
+		return nil // the node has always been the only member, so the nodes of its bootstrap list have never had its data
 	}
 	for _, m := range datadir.ReadCluster(cfg.Dir).Members {
 		add(m.ID, m.Raft)

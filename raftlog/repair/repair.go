@@ -60,6 +60,7 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	r := &repair{cfg: cfg, damage: *marker, log: cfg.Logger.With("node", cfg.NodeID)}
 	err = r.run(ctx)
+	// Suspected says that the only sign of damage is that processes died while they opened the data. Absolve removes the marker.
 	if marker.Suspected && (errors.Is(err, errNoHelp) || errors.Is(err, ErrNoPeers)) {
 		// The machine may have killed the processes. Another attempt is better than no node at all.
 		r.log.Warn("no other node can help, and the damage is not certain: trying to open the data again", "part", marker.Part)
@@ -96,6 +97,8 @@ func (r *repair) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	// There are three ways. A log that is complete from entry 1 rebuilds the state, so nothing is fetched. Otherwise another
+	// node's state is fetched. If no node can help, and the state turns out to be healthy, only the marker is removed.
 	if r.intactData.replay {
 		r.log.Warn("repairing this node from its own log, which reaches back to the first entry", "reason", r.damage.Reason)
 	} else if err := r.fetchState(ctx, history); errors.Is(err, errFalseAlarm) {

@@ -34,6 +34,8 @@ func (r *repair) fetchWithRetry(ctx context.Context, addrs []raft.ServerAddress)
 		if round >= roundsBeforeRecheck && round&(round-1) == 0 && r.falseAlarm(ctx) {
 			return errFalseAlarm
 		}
+		// The damage is only suspected, because processes died while they opened the data. So stop waiting for help: Run then lets
+		// the node try its own data again.
 		if r.damage.Suspected && round == roundsBeforeRecheck {
 			return fmt.Errorf("%w: %w", errNoHelp, err)
 		}

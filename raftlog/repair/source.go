@@ -33,6 +33,7 @@ type Lender struct {
 // Open opens a copy for the node to, with the snapshot that open returns. If another node has an open copy, it
 // returns an error and does not call open.
 func (l *Lender) Open(to string, open func() (*raft.SnapshotMeta, io.ReadCloser, error)) (Copy, error) {
+	// The lock is held during the export, which can take minutes. Another node should ask elsewhere instead of waiting.
 	if !l.mu.TryLock() {
 		return Copy{}, errors.New("this node is already helping another node")
 	}
@@ -40,6 +41,7 @@ func (l *Lender) Open(to string, open func() (*raft.SnapshotMeta, io.ReadCloser,
 	if l.file != nil && l.to != to {
 		return Copy{}, fmt.Errorf("this node is already helping node %s", l.to)
 	}
+	// If the same node asks again, its earlier copy is closed.
 	l.release()
 	meta, file, err := open()
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// WriteMarker creates the first snapshot of a store in dir: a marker for a state that was restored on this disk and
-// includes the entry at index.
+// WriteMarker creates the first snapshot of a store in dir, for a state that was restored on this disk and includes the entry
+// at index. The snapshot is a marker: it has no content, and only says that the state on this disk includes that entry.
 func WriteMarker(dir string, index, term uint64, members raft.Configuration) error {
 	m := &Meta{
 		Index: index, Term: term, Seq: 1, Kind: Marker, Restored: index,

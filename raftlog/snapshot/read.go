@@ -14,6 +14,10 @@ import (
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
+// This file opens snapshots for reading. There are two kinds. A received snapshot has another node's state in a file. A marker
+// has no such content, and stands for the state on this disk, so opening it exports that state. When a received snapshot has
+// been restored, this file turns it into a marker.
+
 // Open implements raft.SnapshotStore. The returned snapshot is checked and complete. It has exactly the size in the
 // meta file, because Raft tells the follower this size first.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
@@ -24,7 +28,8 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, content, err
 }
 
-// Lazy is a store that leaves the export of the state to the caller of Open.
+// Lazy is a store that leaves the export of the state to the caller of Open. So a leader can first check that the receiver of
+// the snapshot responds.
 type Lazy struct{ *Store }
 
 // Open is like [Store.Open], but the content of a marker is an [*Unexported].
@@ -97,6 +102,7 @@ func (u *Unexported) Export() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("export state: %w", err)
 	}
+	// The name is removed at once. The open file stays usable until it is closed.
 	if err = os.Remove(f.Name()); err == nil {
 		var index uint64
 		index, err = (*export)(context.Background(), f)
@@ -120,6 +126,7 @@ func (u *Unexported) Export() (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 // Restored must be called when the state was restored from what [Store.Open] returned. The state now includes index.
 func (s *Store) Restored(from io.ReadCloser, index uint64) error {
+	// Raft wraps the reader to count its progress.
 	if w, ok := from.(raft.ReadCloserWrapper); ok {
 		from = w.WrappedReadCloser()
 	}

@@ -50,7 +50,8 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, configu
 	return k, nil
 }
 
-// MarkLocal says that the content is this node's own marker, not a state.
+// MarkLocal says that this node has taken the snapshot itself. Such a snapshot is a marker: it has no copy of the state, and only
+// says that the state on this disk includes the snapshot's index.
 func (k *Sink) MarkLocal() { k.meta.Kind = Marker }
 
 // ID implements raft.SnapshotSink.
@@ -96,6 +97,7 @@ func (k *Sink) Close() error {
 		return fmt.Errorf("write snapshot %s: %w", k.ID(), err)
 	}
 	if k.meta.Kind == Marker {
+		// The state includes a marker's index already. For a received snapshot, that is true only after its restore.
 		s.latest.Store(max(s.latest.Load(), k.meta.Index))
 	}
 	return s.reap()

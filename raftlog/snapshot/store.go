@@ -33,8 +33,8 @@ import (
 type Store struct {
 	dir    string
 	logger *slog.Logger
-	// export writes the state. It is nil while Raft starts, because a marker must not be opened then: the start has
-	// found that its state is missing.
+	// export writes a copy of the state. It is nil while Raft starts. Raft opens a snapshot then only to restore it, and a marker
+	// has nothing to restore from.
 	export atomic.Pointer[func(context.Context, io.Writer) (uint64, error)]
 
 	latest atomic.Uint64 // index of the newest snapshot that the state includes. 0: none
@@ -137,6 +137,7 @@ func (s *Store) Newest() (*Meta, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Both lists begin with their newest snapshot, and the names sort in the order of snapshots.
 	if len(damaged) > 0 && (len(metas) == 0 || damaged[0] > metas[0].ID()) {
 		return nil, fmt.Errorf("%w: the newest snapshot, %s, is damaged", damage.ErrState, damaged[0])
 	}

@@ -10,12 +10,13 @@ import (
 // Found is what a node finds on its disk when it starts. 0 means none.
 type Found struct {
 	Applied uint64 // the last entry that the state includes
-	// Snapshot is the index of the newest snapshot. Whole: it contains a received state that may not be restored yet.
-	// Otherwise it is a marker. If it replaced a received snapshot, Restored is the index of the state after that
-	// restore.
+	// Snapshot is the index of the newest snapshot. Restored is set if that snapshot came from another node and has been
+	// restored: it is the index of the state after the restore, which can be higher than Snapshot.
 	Snapshot, Restored uint64
-	Whole              bool
-	First, Last        uint64 // the first and the last index of the log
+	// Whole says that the snapshot contains a state from another node, which may not be restored yet. Otherwise the snapshot is
+	// a marker: it only says that the state on this disk includes its index.
+	Whole       bool
+	First, Last uint64 // the first and the last index of the log
 }
 
 // Take stores the newest snapshot in f. nil: there is none.
@@ -51,10 +52,13 @@ func Decide(f Found) (How, error) {
 	known := max(f.Last, f.Snapshot, f.Restored)
 	switch {
 	case f.Applied > known:
+		// The state is ahead of everything that could have brought it there.
 		return Refuse, fmt.Errorf("%w: the log was lost or is another node's: the state includes entry %d but log and snapshot end at %d", damage.ErrLog, f.Applied, known)
 	case f.Applied < f.Snapshot:
+		// The state is behind the snapshot.
 		return Refuse, fmt.Errorf("%w: it ends at entry %d but a snapshot says that %d was flushed", damage.ErrState, f.Applied, f.Snapshot)
 	case f.First > f.Snapshot+1 && f.Last > f.Snapshot:
+		// The log continues after the snapshot, but with a gap: for example, the snapshot ends at 10 and the log begins at 15.
 		return Refuse, fmt.Errorf("%w: the log begins at entry %d but the snapshot ends at %d: entries between are missing", damage.ErrState, f.First, f.Snapshot)
 	}
 	return GoOn, nil

@@ -29,6 +29,7 @@ func Examine(applied uint64, stores *logstore.Stores, snapshots *snapshot.Store)
 	if f.Last, err = stores.Log.LastIndex(); err != nil {
 		return f, Refuse, fmt.Errorf("read the log's bounds: %w", err)
 	}
+	// A node with any data has had a term. If none is stored, the node has lost its term and vote.
 	if !stores.Votes.Known() && (f.Applied > 0 || f.Snapshot > 0 || f.Last > 0) {
 		return f, Refuse, fmt.Errorf("%w: there is no file with them", damage.ErrVote)
 	}

@@ -19,7 +19,8 @@ const (
 // for each message. So with a slow disk, it keeps up only if the messages are long.
 //
 // Raft limits a message by its number of entries, and reads all of them before the transport sees their size. So Raft's
-// own limit must stay low. Raft reads the message again after sending, and continues after its last entry.
+// own limit must stay low. Filling appends to Raft's message in place. That works because Raft reads the message again after
+// sending, and continues after its last entry.
 type Filling struct {
 	Full
 	Log interface {
@@ -37,7 +38,10 @@ func (f *Filling) limit(id raft.ServerID) int {
 }
 
 // adapt changes a follower's limit after a message, because a long one would never pass a slow link within its time limit.
-// The messages of a pipeline need not count: it ends when it stalls, or when its follower lags.
+// After an error or a slow message, the limit drops to the minimum. After a fast one, it doubles. The measure is followWithin,
+// the time after which a follower without a message no longer counts as following its leader.
+//
+// The messages of a pipeline need not count: a pipeline ends when it stalls, or when its follower lags.
 func (f *Filling) adapt(id raft.ServerID, took time.Duration, err error) {
 	switch {
 	case err != nil || took >= followWithin:
@@ -59,7 +63,7 @@ func (f *Filling) fill(id raft.ServerID, args *raft.AppendEntriesRequest) {
 	for lastIndex(args) < args.LeaderCommitIndex && len(args.Entries) < filledEntries && bytes < limit {
 		next := new(raft.Log)
 		if err := f.Log.GetLog(lastIndex(args)+1, next); err != nil || next.Term > args.Term {
-			return // Raft notices both with its next message
+			return // the entry is gone, or a later leader has written it. Raft notices both with its next message
 		}
 		args.Entries = append(args.Entries, next)
 		bytes += len(next.Data)

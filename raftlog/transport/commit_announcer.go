@@ -8,7 +8,8 @@ import (
 )
 
 // A follower can serve an entry only when it knows that the entry is committed. This file lets the leader send its commit index
-// at once, if no further entry will soon carry it.
+// at once, if no further entry will soon carry it. [Announcer] decides when, and the pipelines of [Early] send the message. A
+// pipeline is the stream of AppendEntries messages to one follower.
 
 // commit says that a leader has committed its log up to an index, in this term or an earlier one.
 type commit struct{ index, term uint64 }
@@ -32,6 +33,7 @@ func (e *Early) Announce(index, term uint64) {
 
 // sendCommit sends a message without entries, if the follower has got entries and does not know that they are committed.
 func (p *earlyPipeline) sendCommit() {
+	// sending is the pipeline's lock, and next is an empty message that follows all that was sent.
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
 	args := p.next
@@ -40,7 +42,8 @@ func (p *earlyPipeline) sendCommit() {
 	}
 }
 
-// raiseCommit puts the announced index into a message, as far as the message goes. It reports whether this is news.
+// raiseCommit raises the commit index of a message to the announced one, but not beyond the message's last entry. It reports
+// whether the index has changed.
 func (p *earlyPipeline) raiseCommit(args *raft.AppendEntriesRequest) bool {
 	c := p.early.announced.Load()
 	if c == nil || c.term != args.Term || min(c.index, lastIndex(args)) <= args.LeaderCommitIndex {
@@ -62,7 +65,7 @@ type Announcer struct {
 	mu     sync.Mutex
 	index  uint64      // of the last commit
 	soon   time.Time   // an entry that comes until then follows that commit at once
-	streak int         // of such entries
+	streak int         // how many entries in a row have followed at once
 	late   *time.Timer // announces the commit if no entry comes
 }
 
@@ -79,10 +82,12 @@ func (a *Announcer) Committed(index uint64, took time.Duration, waiting bool) {
 	defer a.mu.Unlock()
 	a.index, a.soon = index, time.Now().Add(min(took, announceWithin))
 	switch {
-	case waiting:
+	case waiting: // the next entry carries the commit index
 	case a.streak < busyStreak:
+		// The cluster is not busy, so no entry is expected.
 		a.Announce(index)
 	case a.late == nil:
+		// The cluster is busy. In this case and the next, the commit is announced only if no entry comes in time.
 		a.late = time.AfterFunc(announceWithin, a.stopWaiting)
 	default:
 		a.late.Reset(announceWithin)

@@ -20,6 +20,9 @@ import (
 // It also lowers the leader's commit index to the last entry that the message names. The leader reads its commit index
 // after it has chosen the entries, so this index can be higher. Raft would then apply what the follower has after the last
 // named entry, and this can come from a former leader that no majority followed.
+//
+// Matching passes on the incoming messages, so it has three more jobs. It joins large entries that were sent in pieces. It
+// records how far the leader is ([Progress]). And it can inject the message that starts an election ([Matching.Campaign]).
 type Matching struct {
 	Full
 	// Progress has the leader's commit index before it is lowered.
@@ -117,14 +120,16 @@ func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesReques
 	adjusted := *a // a copy, because the leader may be in this process
 	adjusted.LeaderCommitIndex = min(a.LeaderCommitIndex, last)
 	if gone > 0 {
+		// For example, the log is removed up to 10, and the message has the entries 8 to 12. Then 11 and 12 remain. Raft does not
+		// check the previous entry if its index is 0.
 		adjusted.Entries = a.Entries[min(gone-a.PrevLogEntry, uint64(len(a.Entries))):]
 		adjusted.PrevLogEntry, adjusted.PrevLogTerm = 0, 0
 	}
 	return &adjusted
 }
 
-// removed returns the index up to which the log is removed, if a begins in that part. Otherwise it returns 0, and Raft
-// itself compares a with the log.
+// removed returns the index up to which a snapshot has replaced the log, if the entry before the message is in that part.
+// Otherwise it returns 0, and Raft itself compares the message with the log.
 func (m *Matching) removed(a *raft.AppendEntriesRequest) uint64 {
 	if a.PrevLogEntry == 0 {
 		return 0
@@ -133,6 +138,7 @@ func (m *Matching) removed(a *raft.AppendEntriesRequest) uint64 {
 	if err != nil || first > 0 && a.PrevLogEntry >= first {
 		return 0
 	}
+	// An entry counts as removed only if the snapshot includes it, and the log no longer has it.
 	gone := m.snapshot()
 	if first > 0 {
 		gone = min(gone, first-1)

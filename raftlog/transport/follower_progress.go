@@ -24,6 +24,7 @@ func (p *Progress) record(command any) {
 	defer p.mu.Unlock()
 	switch c := command.(type) {
 	case *raft.AppendEntriesRequest:
+		// Heartbeats do not come here, so this is a message about the log.
 		p.committed, p.at = max(p.committed, c.LeaderCommitIndex), time.Now()
 	case *raft.InstallSnapshotRequest:
 		p.committed, p.at = max(p.committed, c.LastLogIndex), time.Time{}

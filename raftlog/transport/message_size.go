@@ -11,7 +11,8 @@ import (
 // node that catches up would have to store and write hundreds of megabytes at once.
 const maxMessageBytes = 16 << 20
 
-// limitSize returns the message that is sent instead of Raft's.
+// limitSize returns the message that is sent instead of Raft's. It also shortens Raft's own message, so that Raft sends the
+// remaining entries later. Only the returned copy has pieces.
 func limitSize(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	truncate(args)
 	sent := *args
@@ -51,6 +52,7 @@ func split(entries []*raft.Log) []*raft.Log {
 	}
 	var pieces []*raft.Log
 	for _, l := range entries {
+		// This loop runs only for a large entry. A small entry is appended whole, below.
 		for rest := l.Data; len(rest) > 0 && len(l.Data) > wholeBytes; {
 			piece := *l
 			piece.Data = rest[:min(len(rest), pieceBytes)]
@@ -66,6 +68,7 @@ func split(entries []*raft.Log) []*raft.Log {
 
 // joinPieces returns a message with its entries as they were before split.
 func joinPieces(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	// Two neighbours with the same index are pieces of one entry.
 	for i := 1; i < len(a.Entries); i++ {
 		if a.Entries[i].Index == a.Entries[i-1].Index {
 			joined := *a

@@ -14,11 +14,13 @@ import (
 //
 // Raft does not notice this. Its write still returns when the entries are durable, and it gets no response to them before.
 // When it then sends them itself, this message is left out. docs/adr/0059-sending-while-writing.md says why this is safe.
+//
+// A pipeline is Raft's stream of messages to one follower. Early wraps each one in an [earlyPipeline], which does the sending.
 type Early struct {
 	Full
 	committed  func() uint64          // returns Raft's commit index
-	unfinished atomic.Pointer[write]  // its entries may have been sent, and are not durable yet. nil: there is none
-	announced  atomic.Pointer[commit] // see Announce
+	unfinished atomic.Pointer[write]  // the write whose entries may have been sent, and are not durable yet. nil: there is none
+	announced  atomic.Pointer[commit] // the newest commit index for the followers; see Announce
 
 	mu        sync.Mutex
 	pipelines []*earlyPipeline // one for each follower that has caught up. None if this node is not the leader
@@ -56,6 +58,7 @@ func (e *Early) Writing(entries []*raft.Log) (durable func()) {
 func (e *Early) offer(entries []*raft.Log) *write {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	// If a write is still unfinished here, it has failed, and the node is about to stop.
 	if len(e.pipelines) == 0 || !onlyCommands(entries) || e.unfinished.Load() != nil {
 		return nil
 	}

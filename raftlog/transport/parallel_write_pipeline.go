@@ -6,7 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// earlyPipeline is the pipeline of [Early] to one follower, during one term.
+// earlyPipeline is the stream of AppendEntries messages to one follower, during one term. It lets the leader send entries while
+// it still writes them to its own disk ([Early]). It has three jobs:
+//
+//   - It sends the entries of each write at once, and sends new commit indexes.
+//   - It drops Raft's later message with the same entries.
+//   - It keeps the follower's response from Raft until the leader's own write is durable.
 type earlyPipeline struct {
 	inner     raft.AppendPipeline
 	early     *Early
@@ -31,6 +36,7 @@ func lastIndex(a *raft.AppendEntriesRequest) uint64 { return a.PrevLogEntry + ui
 func (p *earlyPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
+	// p.next.PrevLogEntry is the last entry that was sent. A message that ends there or earlier is dropped, without an error.
 	if p.broken != nil || len(args.Entries) > 0 && lastIndex(args) <= p.next.PrevLogEntry {
 		return nil, p.broken
 	}
@@ -71,6 +77,7 @@ func (p *earlyPipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendE
 	future, err := p.inner.AppendEntries(args, resp) // this can shorten args
 	p.broken = err
 	if err != nil || lastIndex(args) < p.next.PrevLogEntry {
+		// After an error, or a message that ends before what was sent already, p.next stays as it is.
 		return future, err
 	}
 	p.next = *args
@@ -106,6 +113,7 @@ func (p *earlyPipeline) passResponses() {
 // awaitDurable waits until the leader has these entries on disk. It returns false if the pipeline is closed before.
 func (p *earlyPipeline) awaitDurable(entries []*raft.Log) bool {
 	w := p.early.unfinished.Load()
+	// The response need not wait if no write is unfinished, or if it is only about entries before that write.
 	if w == nil || len(entries) == 0 || entries[len(entries)-1].Index < w.entries[0].Index {
 		return true
 	}

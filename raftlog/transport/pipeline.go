@@ -37,7 +37,10 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 // connection only when it sends.
 const repeatEvery = 100 * time.Millisecond
 
-// pipeline is used by one goroutine at a time, except for Close.
+// pipeline is Raft's stream of AppendEntries messages to one follower, which does not wait for each response. This wrapper drops
+// messages that say nothing new. It ends the stream if a send is stuck, or if the follower lags. Raft then sends single messages.
+//
+// It is used by one goroutine at a time, except for Close.
 type pipeline struct {
 	raft.AppendPipeline
 	last   raft.AppendEntriesRequest // what the follower knows after the last message, without entries
@@ -75,6 +78,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	}
 	sent := limitSize(args) // this can shorten args
 	if p.lags(args, now) {
+		// Any error makes Raft leave the pipeline. This one is logged as harmless.
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	p.last = raft.AppendEntriesRequest{Term: args.Term, PrevLogEntry: lastIndex(args), LeaderCommitIndex: args.LeaderCommitIndex}

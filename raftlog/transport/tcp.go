@@ -32,7 +32,9 @@ type Handshake interface {
 	Accept(net.Conn) error
 }
 
-// TCP carries Raft's messages and the internal RPC over one TCP port.
+// TCP carries Raft's messages and the internal RPC over one TCP port. After the TLS handshake, if there is one, the first byte
+// of a connection says which of the two it is for. TCP also tracks the accepted connections, so that Close can end them, and
+// reports when a Raft connection ends, which can mean that the leader has died.
 type TCP struct {
 	listener    net.Listener
 	raft, peers *stream
@@ -184,10 +186,11 @@ func (t *TCP) track(c net.Conn) *trackedConn {
 	return &trackedConn{Conn: c, t: t}
 }
 
+// trackedConn is an accepted connection. Its server is Raft or the internal RPC, whichever has got it.
 type trackedConn struct {
 	net.Conn
 	t      *TCP
-	ofRaft atomic.Bool
+	ofRaft atomic.Bool // Raft has got the connection, so its end is a hangup
 	once   sync.Once
 }
 

@@ -45,7 +45,7 @@ const (
 // tlsLayer opens and accepts connections with TLS, and closes them when their certificate is not valid any more.
 type tlsLayer struct {
 	Security
-	waiting atomic.Int32
+	waiting atomic.Int32 // accepted connections whose handshake is not finished
 
 	mu   sync.Mutex
 	open map[*tlsConn]struct{}
@@ -106,6 +106,7 @@ func (s *tlsLayer) accept(c net.Conn) (net.Conn, error) {
 		return nil, errTooManyHandshakes
 	}
 	if s.Transition {
+		// The first byte shows whether the other node speaks TLS. again is the connection with that byte still unread.
 		again, isTLS, err := firstbyte.Peek(c)
 		if err != nil || !isTLS {
 			return again, err

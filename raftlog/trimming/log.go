@@ -10,7 +10,7 @@ import (
 )
 
 // Log is a log store that removes old entries only when [Log.Trim] is called. Raft would remove them after each
-// snapshot, even if a follower still needs them.
+// snapshot, even if a follower still needs them. Here, Raft's request only releases the entries: Trim may remove them later.
 //
 // Log also lets a received snapshot replace all entries. Raft would keep some of them in a store that allows gaps. They
 // may never have been committed, and as a leader, the node would send them to others.
@@ -43,14 +43,17 @@ func (l *Log) DeleteRange(lo, hi uint64) error {
 	if err = errors.Join(err, lastErr); err != nil {
 		return err
 	}
-	if last == 0 { // Raft also compacts an empty log. The replaced one must not be forgotten then
+	// Raft also compacts an empty log. Return early, so that l.replaced keeps the end of the log that was removed before.
+	if last == 0 {
 		return nil
 	}
 	if hi < last {
+		// This is a compaction after a snapshot.
 		l.release(hi)
 		return nil
 	}
 	if lo <= first {
+		// The whole log is removed, as after a received snapshot. GetLog needs to know where that log ended.
 		l.replaced.Store(last)
 	}
 	return l.LogStore.DeleteRange(lo, hi)
@@ -95,9 +98,11 @@ func (l *Log) Trim(needed func() uint64) (done bool) {
 	if err != nil {
 		return false
 	}
+	// Remove the entries that are both released and not needed. With upTo 100 and keep 80, these are the entries up to 79.
 	if first > 0 && first < keep && first <= l.upTo && l.LogStore.DeleteRange(first, min(l.upTo, keep-1)) != nil {
 		return false
 	}
+	// No released entry is left if the log is empty, or if it now begins after upTo.
 	if first == 0 || l.upTo < max(first, keep) {
 		l.upTo = 0
 	}
