@@ -11,6 +11,9 @@ import (
 
 // How Raft applies committed entries to the machine. The rules decide what an entry changes. This file locks the state
 // for them, and afterwards wakes the readers and the flusher.
+//
+// Apply writes only to memory, into the active overlay. A cut freezes that overlay and begins a new one. The flusher, a
+// goroutine of its own, then writes the frozen overlay to Badger.
 
 var _ raft.BatchingFSM = (*Machine)(nil)
 
@@ -32,6 +35,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 
 // Apply applies one command entry; see [Machine.ApplyBatch].
 func (m *Machine) Apply(l *raft.Log) any {
+	// After a restart, Raft can replay entries that the state in Badger includes already.
 	if l.Index <= m.applied.get() {
 		return nil
 	}
@@ -47,7 +51,9 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.state.Change(func() {
 		out = rules.Apply(m.state, entry, m.onLease != nil)
 	})
-	if entry.Frames != nil { // a frame keeps its whole entry in memory, also the refused commands
+	// Frames are the compressed events of the entry, which the overlay can keep. They are slices of l.Data, so a single frame
+	// keeps the whole entry in memory, also its refused commands. Therefore the overlay grows by at least the entry's size.
+	if entry.Frames != nil {
 		m.state.Active.Bytes = max(m.state.Active.Bytes, before+len(l.Data))
 	}
 	m.hashes.add(l.Index, m.state.Active.Meta.StateHash)
@@ -75,7 +81,8 @@ func (m *Machine) Apply(l *raft.Log) any {
 const leaveTime = 3 * time.Second
 
 // waitForRoom blocks Apply while the active overlay is full and the frozen one is not yet flushed. This limits the
-// changes that are only in memory.
+// changes that are only in memory. If the machine has stopped because of a failure, waitForRoom panics. The caller must
+// hold the state's lock.
 func (m *Machine) waitForRoom() {
 	for m.state.Stopped == nil && m.state.Active.Full() {
 		if m.state.Frozen == nil {
@@ -87,9 +94,9 @@ func (m *Machine) waitForRoom() {
 		m.state.Changed.Wait()
 	}
 	if m.state.Stopped != nil {
-		// The owner knows about the failure. It leaves the cluster, closes the clients' connections and then ends the
-		// process. If Apply panicked before that, peers and clients would keep waiting: while the disk hangs, the
-		// kernel keeps the sockets of a dead process open.
+		// The owner of the machine has learned of the failure through Config.Fatal. It leaves the cluster, closes the clients'
+		// connections and then ends the process. If Apply panicked before that, peers and clients would keep waiting: while
+		// the disk hangs, the kernel keeps the sockets of a dead process open.
 		m.state.Mu.Unlock()
 		time.Sleep(min(m.cfg.FlushTimeout, leaveTime))
 		m.state.Mu.Lock()

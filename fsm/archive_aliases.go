@@ -66,8 +66,8 @@ func FillPack(blocks []Block, p Pack) bool {
 	return uint64(size) == p.Size
 }
 
-// BlankPack returns a copy of a pack's content that has zeros outside of its header and the given blocks. The content can
-// be shorter or longer than it must be.
+// BlankPack returns a copy of a pack's content that has zeros outside of its header and the given blocks. The kept blocks
+// stay at their offsets. It also accepts a damaged content, which is shorter or longer than the pack should be.
 func BlankPack(content []byte, keep []Block) []byte {
 	blanked := make([]byte, len(content))
 	copy(blanked, content[:min(len(content), len(stored.PackMagic))])

@@ -22,8 +22,9 @@ func (m *Machine) BackupNoting(ctx context.Context, w io.Writer, secure *bool) e
 	return m.backup(ctx, w, secure, true)
 }
 
-// Base is like [Machine.BackupNoting], but it has the pointers of archived runs instead of their events. It does not
-// read the archive.
+// Base writes a base, which is the copy of the state from which the continuous backup in the archive continues. It is like
+// [Machine.BackupNoting], but instead of the events of an archived run it has only a pointer to them. So it does not read
+// the archive.
 func (m *Machine) Base(ctx context.Context, w io.Writer, secure *bool) error {
 	return m.backup(ctx, w, secure, false)
 }
@@ -37,8 +38,8 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 		return err
 	}
 	defer st.ReleaseLong()
-	// The header stays in the buffer until the archive has responded once. So a caller that has sent nothing yet can
-	// still report why the backup failed.
+	// The header of the backup stays in this buffer until the first read from the archive has succeeded. So if the archive
+	// is down, nothing has reached w yet, and the caller can still respond with an error instead of a truncated backup.
 	out := bufio.NewWriter(w)
 	var read stored.BlockReader
 	if withEvents {

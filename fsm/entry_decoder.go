@@ -27,7 +27,8 @@ func newEntryDecoder() entryDecoder {
 	return entryDecoder{zstd: z}
 }
 
-// decode returns the entry with an [event.Append] instead of each [event.CompressedAppend].
+// decode returns the entry with an [event.Append] instead of each [event.CompressedAppend]. The entry's Frames keep the
+// compressed form of the events, too. The decompressed events are valid until the next call.
 func (d *entryDecoder) decode(l *raft.Log) (rules.Entry, error) {
 	decoded, err := event.DecodeEntry(l.Data)
 	if err != nil {
@@ -56,9 +57,11 @@ func (d *entryDecoder) decode(l *raft.Log) (rules.Entry, error) {
 	return e, nil
 }
 
+// decompress decompresses a zstd frame of that size into the free end of d.events.
 func (d *entryDecoder) decompress(frame []byte, size int) ([]byte, error) {
 	room := size + spareBytes
-	if cap(d.events)-len(d.events) < room { // earlier events of the entry keep the old memory
+	// If the buffer is too small, a larger one replaces it. Nothing is copied: the entry's earlier events stay in the old one.
+	if cap(d.events)-len(d.events) < room {
 		d.events = make([]byte, 0, max(room, min(2*cap(d.events), 2*event.MaxEntryBytes)))
 	}
 	from := len(d.events)

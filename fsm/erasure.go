@@ -13,9 +13,10 @@ import (
 // A deletion only makes content unreachable: Badger's files and the search index still have its bytes. Erasure removes
 // them.
 
-// Deletions returns a number that changes whenever this node's files may have got deleted content: when an entry deletes
-// something, when an entry writes to a deleted run, and when the state is replaced. It is 0 if the machine was opened
-// empty and none of this has happened. It changes before [Machine.Applied] includes the entry.
+// Deletions returns a number that changes whenever deleted content may have reached this node's files, so that another
+// erasure is needed. That is when an entry deletes something, when an entry writes to a deleted run, and when the state is
+// replaced. It is 0 if the machine was opened empty and none of this has happened. It changes before [Machine.Applied]
+// includes the entry.
 func (m *Machine) Deletions() uint64 { return m.state.Deletions.Load() }
 
 // maintenancePoll is how often Erase checks whether Badger's other maintenance has ended.
@@ -32,17 +33,21 @@ func (m *Machine) Erase(ctx context.Context) error {
 }
 
 func (m *Machine) erase(ctx context.Context) error {
-	// Deletions can already count an entry that Applied does not include yet. The flush must have that entry, too.
+	// The caller may have seen a change of Deletions whose entry Applied does not include yet. The flush below covers only
+	// what Applied includes, so wait for that entry first.
 	if err := m.WaitApplied(ctx, m.state.Meta().Index); err != nil {
 		return err
 	}
 	if err := m.indexer.Erase(ctx); err != nil {
 		return err
 	}
+	// Flush the deletions to Badger, and find out which store has them.
 	var st *stored.Store
 	if err := m.viewFlushed(ctx, func(v *stored.View) error { st = v.Store; return nil }); err != nil {
 		return err
 	}
+	// Only the flusher may start background work in Badger, and only one such work can run. So ask the flusher again and
+	// again, until it has started the erasure.
 	ended := make(chan error, 1)
 	for {
 		var started bool
@@ -63,7 +68,7 @@ func (m *Machine) erase(ctx context.Context) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-ctx.Done(): // a merge cannot be interrupted. The store waits for it
+	case <-ctx.Done(): // Badger's merge cannot be interrupted. It continues, and closing the store waits for it
 		return ctx.Err()
 	}
 }

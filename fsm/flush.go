@@ -11,8 +11,10 @@ import (
 )
 
 // flusher is the only goroutine that writes to Badger. Its main job is to write overlays, which hold the changes that
-// are only in memory so far. Between them, it does local maintenance: it writes checkpoints, merges segments, and
-// removes the rest of deleted runs.
+// are only in memory so far. Apply writes to the active overlay. A cut freezes that one, and the flusher writes it.
+//
+// Between flushes, it does local maintenance (package upkeep), such as merging segments and removing the rest of deleted
+// runs. It also runs the tasks of other goroutines that need to write to Badger, such as storing a checkpoint.
 type flusher struct {
 	state       *state.State
 	cfg         *Config
@@ -86,7 +88,8 @@ func (f *flusher) run(st *stored.Store) {
 	for {
 		select {
 		case <-f.quit:
-			for f.flush() != nil { // one flush more than needed if an overlay was already frozen
+			// An overlay can be frozen already, with newer changes in the active one. So flush until nothing is left.
+			for f.flush() != nil {
 			}
 			return
 		case <-f.flushRequests:
@@ -98,6 +101,7 @@ func (f *flusher) run(st *stored.Store) {
 				maintenance.NoteLoad()
 			}
 		case <-maintenanceTick.C:
+			// Maintenance is frequent while it has work. After many idle rounds its ticker slows down, until there is work again.
 			if maintenance.Work() {
 				if idle >= idleRoundsBeforeRest {
 					maintenanceTick.Reset(maintenance.Every)
@@ -118,7 +122,8 @@ func (f *flusher) run(st *stored.Store) {
 	}
 }
 
-// due reports whether the active overlay must be written at this age.
+// due reports whether the active overlay must be written at this age, which counts flush intervals. An overlay with changes
+// of many runs waits for several intervals.
 func (f *flusher) due(age int) bool {
 	f.state.Mu.RLock()
 	defer f.state.Mu.RUnlock()
@@ -156,6 +161,7 @@ func (f *flusher) flush() *stored.Overlay {
 		f.cfg.Logger.Warn("a flush was slow", "took", took.Round(time.Millisecond), "bytes", o.Bytes, "keys", o.Keys)
 	}
 	f.metrics.flushed(start, o)
+	// Badger has the changes now, so the frozen overlay is dropped. Apply may be waiting for that.
 	s.Mu.Lock()
 	s.Drop(names)
 	s.Changed.Broadcast()
@@ -165,7 +171,7 @@ func (f *flusher) flush() *stored.Overlay {
 }
 
 // write writes the frozen overlay, and returns the index of names that includes it. It calls alive whenever it has made
-// progress.
+// progress, which restarts the watchdog for a hanging disk.
 func (f *flusher) write(o *stored.Overlay, alive func()) (names stored.NameIndex, err error) {
 	if err := f.state.Store.Write(o, alive); err != nil {
 		return names, err

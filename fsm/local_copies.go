@@ -16,8 +16,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// LocalCopies drops this node's copies of archived runs. Each node decides this for itself, by its own clock and its own
-// check of the pack. It can be called from any goroutine.
+// LocalCopies drops this node's copies of archived runs. A pack is an object in the archive with many ended runs. After its
+// runs were archived, a node still keeps their events for the time keep-local. Each node decides for itself when it drops
+// them, by its own clock and its own check of the pack. It can be called from any goroutine.
 type LocalCopies struct {
 	machine *Machine
 
@@ -46,11 +47,14 @@ func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damag
 	var readErrors []error
 	last := c.resumeAfter
 	c.resumeAfter = Pack{}
+	// skipped says that this call has begun behind some packs, because the previous call gave up at unreadable ones.
 	for skipped := last != (Pack{}); len(readErrors) < maxUnreadablePacks; {
 		next, err := c.nextDue(ctx, &last, now)
 		switch {
+		// The call has reached the end without an error, but has not seen the packs at the beginning. Without an error, the
+		// caller would not call again for them. So start over from the first pack.
 		case next == nil && err == nil && skipped && len(readErrors) == 0:
-			last, skipped, damaged = Pack{}, false, nil // start over: without an error, the caller would not call again for the skipped packs
+			last, skipped, damaged = Pack{}, false, nil
 			continue
 		case next == nil:
 			return damaged, cmp.Or(err, cmp.Or(readErrors...))
@@ -96,6 +100,7 @@ func (c *LocalCopies) NextDrop(ctx context.Context, now time.Time) (time.Time, e
 	}
 	var next []Pack
 	err := c.machine.viewFlushed(ctx, func(v *stored.View) (err error) {
+		// Packs are sorted by LastEnd, the end of their last run. notDue stands for the first position that is not due at now.
 		notDue := Pack{LastEnd: event.Time(max(0, now.UnixMilli()-a.KeepLocalMs+1))}
 		next, err = stored.PacksWithCopies(v.Txn, &notDue, math.MaxInt64, 1)
 		return err
@@ -130,6 +135,7 @@ func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) er
 	if err != nil {
 		return err
 	}
+	// The last step removes the key that lists the pack among those with local copies.
 	return c.machine.state.Tasks.Await(ctx, st, func() error {
 		defer c.machine.metrics.dropped.Inc()
 		defer c.machine.state.RenewView()
@@ -159,7 +165,7 @@ func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time)
 	return err
 }
 
-// dropSome lets the flusher do one step, and returns the runs that are left.
+// dropSome lets the flusher drop the copies of the first few runs, and returns the runs that are left.
 func (c *LocalCopies) dropSome(ctx context.Context, st *stored.Store, pack event.PackID, runs []stored.StreamID) ([]stored.StreamID, error) {
 	var done int
 	err := c.machine.state.Tasks.Await(ctx, st, func() (err error) {

@@ -45,6 +45,7 @@ type Machine struct {
 	indexer             *search.Indexer
 	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
 
+	// applied and flushes are the indexes of the last entry that was applied, and of the last one that is in Badger.
 	appliedAtOpen uint64 // the applied index that Open found
 	applied       waitIndex
 	flushes       waitIndex
@@ -98,8 +99,9 @@ func newMachine(cfg Config) *Machine {
 	return m
 }
 
-// useStore makes st the machine's store. res contains the data that was read from it. Nothing else can run at this time:
-// either the machine is being opened, or the caller holds the lock and the flusher is stopped.
+// useStore makes st the machine's store, and resets all that was derived from the previous one. res contains the part of st
+// that is always kept in memory. Nothing else can run at this time: either the machine is being opened, or the caller holds
+// the lock and the flusher is stopped.
 func (m *Machine) useStore(st *stored.Store, res *stored.Resident) {
 	m.state.Adopt(st, res, m.cfg.TailCacheBytes)
 	m.flusher.ended.Whole.Store(false)
@@ -192,10 +194,10 @@ func (m *Machine) Agents() *event.Agents { return m.state.Agents.Load() }
 // Retention returns the cluster's retention.
 func (m *Machine) Retention() event.Retention { return m.state.Meta().Retention.Retention }
 
-// OnLease sets a function that gets the changes that the lessor needs: each change of a lease or a lock, and of the
-// tail or end of a run that the lessor watches. term is the term of the leader that made the entry. The function is
-// called on Raft's FSM goroutine, before readers can see the entry. It must neither block nor read the state. It must be
-// set before the first entry.
+// OnLease sets a function that gets the changes that the lessor (the leader's loop that expires leases) needs: each change
+// of a lease or a lock, and of the tail or end of a run that the lessor watches. term is the term of the leader that made
+// the entry. The function is called on Raft's FSM goroutine, before readers can see the entry. It must neither block nor
+// read the state. It must be set before the first entry.
 func (m *Machine) OnLease(f func(term uint64, changed []event.LeaseView)) { m.onLease = f }
 
 // AfterLease sets a function that gets the same changes as that of [Machine.OnLease], when readers can see them. If it

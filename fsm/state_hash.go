@@ -24,6 +24,7 @@ func (p *hashHistory) at(index uint64) (hash uint64, ok bool) {
 	// Entries are in order, so the first match from the end is the right one.
 	for i := 1; i <= hashesKept; i++ {
 		h := p.ring[(p.next-i+hashesKept)%hashesKept]
+		// The rest of the ring was never written.
 		if h.index == 0 {
 			return 0, false
 		}

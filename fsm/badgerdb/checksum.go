@@ -52,7 +52,7 @@ func Sealed(txn *badger.Txn, item *badger.Item) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return nil, nil // no checksum matches this
+	return nil, nil // Unseal rejects an empty value, so the caller reports damage
 }
 
 // Get returns a checked copy of the value under key. If the key is missing, this is damage, because callers use Get

@@ -14,9 +14,10 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Badger frees the space of removed data only when it is busy with new writes, and has no call that forces all of this work.
-// This file forces it: it writes zeros ("filler") until Badger starts new files, and then merges the tables and collects the
-// value log.
+// Badger keeps new writes in a memtable (with a *.mem file), older ones in levels of sorted tables, and large values in the
+// value log (*.vlog files). It frees the space of removed data only when it is busy with new writes, and has no call that
+// forces all of this work. This file forces it: it writes zeros ("filler") until Badger starts new files, and then merges
+// the tables and collects the garbage of the value log.
 
 // StartCompact starts a compaction in the background, and calls ended with its result. No other maintenance can run at the
 // same time: see [DB.Compacted].
@@ -39,7 +40,8 @@ func (db *DB) start(work func() error, ended func(error)) {
 	}()
 }
 
-// Compacted waits until no such maintenance is running, but not longer than most. It reports whether none is running.
+// Compacted waits for the end of the background work that StartCompact, StartCollect or StartErase has started, but not
+// longer than most. It reports whether no such work is running. With most == 0, it only checks.
 func (db *DB) Compacted(most time.Duration) bool {
 	if db.maintenance == nil {
 		return true
@@ -86,7 +88,8 @@ func (db *DB) Compact(ctx context.Context) error {
 // merge moves everything that was written before the call into the tables of one level. fill must fill the memtable.
 func (db *DB) merge(ctx context.Context, fill func(context.Context) error) error {
 	version := db.MaxVersion()
-	// The memtable must not end with removals. A merge can drop them, and then no table has their version.
+	// The loop below waits for a table with at least this version. If the newest writes were all removals, a merge could
+	// drop them, and no table would ever have such a version. So write one key that stays.
 	if err := db.Put(db.fillerKeys(1)[0], nil); err != nil {
 		return err
 	}
@@ -101,11 +104,12 @@ func (db *DB) merge(ctx context.Context, fill func(context.Context) error) error
 	return db.Flatten(1)
 }
 
-// anyShare is the smallest share of a file that Badger accepts.
+// anyShare is a share so close to 0 that a file with any unused value qualifies. Badger does not accept 0 itself.
 const anyShare = 1e-9
 
 // collect removes the files of the value log of which at least the given share is unused. The values that are still
-// used are first written to a new file. It works at most half of the time.
+// used are first written to a new file. After each file it pauses for as long as that file took, so it works at most half
+// of the time.
 func (db *DB) collect(ctx context.Context, share float64) error {
 	for {
 		began := time.Now()
@@ -179,6 +183,7 @@ func (db *DB) newest(pattern string) (string, error) {
 	if err != nil || len(paths) == 0 {
 		return "", err
 	}
+	// A longer name has a higher number. Names of the same length compare as text.
 	return slices.MaxFunc(paths, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }), nil
 }
 

@@ -31,7 +31,8 @@ func keysOfTable(format string, args []any) (keys uint64, ok bool) {
 	return keys, ok
 }
 
-// wait returns when the time for a table and for all tables before it has passed.
+// wait delays a merge that has just filled a table with that many keys. Each key costs timePerKey, and the delays of
+// concurrent merges add up. It returns at once if merging is urgent, and when the database closes.
 func (p *throttle) wait(keys uint64) {
 	if p.urgent() {
 		return

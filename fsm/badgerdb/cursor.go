@@ -40,6 +40,8 @@ func (c *Cursor) LookUp(key []byte) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
+// moveTo moves the iterator to the first key that is not below key. If key lies ahead of the iterator, it first tries a few
+// steps, which are cheaper than a seek.
 func (c *Cursor) moveTo(key []byte) {
 	ahead := c.last != nil && bytes.Compare(c.last, key) <= 0
 	c.last = append(c.last[:0], key...)

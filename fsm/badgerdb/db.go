@@ -8,6 +8,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
+// A view is a read transaction. Badger must stay open while one exists, and keeps all data that the view can still read. So
+// DB counts its views. It also wraps Badger's writes, to detect failed syncs, and has small helpers that list and remove keys.
+
 // DB is one Badger directory. All methods can be called from any goroutine, with five exceptions: [DB.NoteManifest],
 // [DB.StartCompact], [DB.StartCollect], [DB.StartErase] and [DB.Compacted] belong to the goroutine that writes, and
 // later to the one that closes the database.
@@ -54,15 +57,17 @@ func (db *DB) HeldLong() bool { return db.long.Load() > 0 }
 // Closing returns a channel that is closed when the database is about to close. Long views must then end.
 func (db *DB) Closing() <-chan struct{} { return db.closing }
 
-// InParts lets f commit several transactions that [DB.ViewWhole] sees as one. For other readers, the machine's state
-// hides the unfinished part: it has all of these changes in memory and looks there first.
+// InParts is for a flush that is too large for one transaction. It lets f commit several transactions, which [DB.ViewWhole]
+// sees as one. Other views can see a part of them. That is harmless for the machine's readers, because they look in memory
+// first, where all changes of the flush still are.
 func (db *DB) InParts(f func() error) error {
 	db.parts.Lock()
 	defer db.parts.Unlock()
 	return f()
 }
 
-// ViewWhole is View for callers that read only the database. It can wait long, so the state's lock must not be held.
+// ViewWhole is View for callers that read only the database, and not the changes in memory. It waits until a running
+// [DB.InParts] has ended. That can take long, so the caller must not hold the lock of the machine's state.
 func (db *DB) ViewWhole(f func(*badger.Txn) error) error {
 	db.parts.RLock()
 	txn := db.NewTransaction(false)
@@ -130,7 +135,7 @@ func (db *DB) EachKey(prefix []byte, limit int, f func(*badger.Item)) error {
 	})
 }
 
-// FirstKey returns the first key of a kind at or after from, or nil if there is none.
+// FirstKey returns the first key at or after from that begins with the byte kind, or nil if there is none.
 func (db *DB) FirstKey(kind byte, from []byte) (key []byte, err error) {
 	err = db.View(func(txn *badger.Txn) error {
 		opt := badger.DefaultIteratorOptions

@@ -28,13 +28,16 @@ func filesWithUnusedValues(dir string) (map[string]bool, error) {
 	return paths, err
 }
 
-// countOrphans gives the last files of the value log a count, if the last process was killed. Badger writes values before
-// their keys. So these files can have values without a key, which no merge ever counts. Badger must not be open.
+// countOrphans prepares the cleanup after a killed process. Badger writes a value to the value log before it writes the key.
+// So after a kill, the last files can have orphans: values without a key. No merge ever counts those as unused, so Badger
+// might never rewrite these files. countOrphans therefore adds one unused byte to the counts of the last two files. Badger
+// must not be open.
 func countOrphans(opt badger.Options) error {
 	if opt.InMemory || opt.ReadOnly {
 		return nil
 	}
-	if memTables, _ := listFiles(opt.Dir, "*.mem"); len(memTables) == 0 { // closing removes them
+	// A clean close removes the logs of the memtables. So without them, the last process was not killed.
+	if memTables, _ := listFiles(opt.Dir, "*.mem"); len(memTables) == 0 {
 		return nil // if the directory cannot be read, Badger says so
 	}
 	paths, err := listFiles(opt.Dir, "*.vlog")

@@ -14,17 +14,23 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// Removing a key leaves its old value in Badger's files: in the sorted tables (*.sst), in the logs of the memtables (*.mem)
+// and in the value log (*.vlog). This file makes Badger rewrite all those files, so that the bytes are really gone. Badger has
+// no call for that. So each step provokes a merge or a collection by writing filler (see compact.go), checks the result, and
+// repeats if necessary.
+
 // StartErase starts [DB.Erase] in the background, and calls ended with its result. No other maintenance can run at the same
 // time: see [DB.Compacted].
 func (db *DB) StartErase(ctx context.Context, remove func() error, ended func(error)) {
 	db.start(func() error { return db.Erase(ctx, remove) }, ended)
 }
 
-// Erase calls remove. It returns nil when no file has a value that was removed or overwritten until then. It waits for the
-// views that can still read such values.
+// Erase calls remove, in which the caller removes the keys that must go. It returns nil when no file has a value that was
+// removed or overwritten until then. It waits for the views (read transactions) that can still read such values.
 //
-// A removed key can come back: Badger moves its value to another file of the value log, and a merge drops the removal
-// before it meets the moved value. remove sees all such keys, and they do not come back again.
+// A key that was removed earlier can come back: Badger moves its value to another file of the value log, and a merge drops
+// the removal before it meets the moved value. Therefore Erase merges before it calls remove. So remove sees all such keys
+// and can remove them again, and then they do not come back.
 //
 // [DB.Compact] frees most of the space, but promises nothing. Erase rewrites every table, and checks that all files
 // with old values are gone.
@@ -111,6 +117,7 @@ func rewriteTables(ctx context.Context, db *DB) error {
 	if err != nil {
 		return err
 	}
+	// Only the first attempt also makes Badger start a new file of the value log.
 	fill := db.fill
 	return repeat(ctx, func() (bool, error) {
 		if err := touchTables(db, old); err != nil {
@@ -136,6 +143,7 @@ func touchTables(db *DB, paths []string) error {
 			continue
 		}
 		first := t.Left[:len(t.Left)-versionBytes]
+		// The first of these two keys sorts directly after the table's first key, and the second one shortly before it.
 		keys = append(keys, append(append(slices.Clone(first), 0), unused...), append(before(first), unused...))
 	}
 	for part := range slices.Chunk(keys, touchKeys) {
@@ -149,7 +157,8 @@ func touchTables(db *DB, paths []string) error {
 // touchKeys is how many keys touchTables removes in one transaction.
 const touchKeys = 256
 
-// before returns a prefix whose keys sort shortly before key. key must have a byte that is not zero.
+// before returns a prefix whose keys sort shortly before key. For example, for "ab\x00" it returns "aa\xff". key must have a
+// byte that is not zero.
 func before(key []byte) []byte {
 	n := len(key)
 	for key[n-1] == 0 {
@@ -172,7 +181,8 @@ func rewriteValues(ctx context.Context, db *DB, paths []string) error {
 		if done, err := gone(ctx, old); done || err != nil {
 			return done, err
 		}
-		// Badger stops collecting when the file that it writes has the most unused data.
+		// Some files are left. Badger stops collecting when the file with the most unused data is the one that it still writes.
+		// So make it start a new file before the next attempt.
 		return false, db.merge(ctx, db.fill)
 	})
 }
@@ -192,7 +202,7 @@ func gone(ctx context.Context, paths []string) (bool, error) {
 	return false, nil
 }
 
-// exists is also true if it is not known.
+// exists reports whether a file exists. If that cannot be found out, it assumes so.
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return !os.IsNotExist(err)

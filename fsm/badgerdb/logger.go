@@ -8,10 +8,14 @@ import (
 	"sync/atomic"
 )
 
-// badgerLog forwards Badger's warnings and errors. All other messages get the level Debug.
+// badgerLog is the logger that Badger calls. Some events in Badger show only in its log, so the logger has three jobs:
+//
+//   - It forwards Badger's warnings and errors. Harmless ones and all other messages get the level Debug.
+//   - It records a failed sync of the value log, for which Badger returns no error. See [badgerLog.synced].
+//   - It slows down compactions, by blocking the goroutine that reports a finished table. See [throttle].
 type badgerLog struct {
 	log      *slog.Logger
-	unsynced atomic.Pointer[error]
+	unsynced atomic.Pointer[error]    // the first failed sync, or nil
 	throttle atomic.Pointer[throttle] // nil while the database is being opened
 }
 
@@ -19,7 +23,7 @@ type badgerLog struct {
 // error and continues.
 const unsyncedValues = "Error while curlf sync"
 
-// Errorf implements badger.Logger.
+// Errorf implements badger.Logger. It also records a failed sync of the value log.
 func (l *badgerLog) Errorf(f string, a ...any) {
 	err := fmt.Errorf("badger: "+strings.TrimSpace(f), a...)
 	if strings.HasPrefix(f, unsyncedValues) {
@@ -27,7 +31,9 @@ func (l *badgerLog) Errorf(f string, a ...any) {
 	}
 	level := slog.LevelError
 	if strings.HasPrefix(f, "Unable to read: Key") || strings.HasPrefix(f, "Key: ") {
-		level = slog.LevelDebug // the value was moved in the meantime, or it is damaged, which its reader detects: see [Sealed]
+		// Badger could not read a value. Either it has just moved the value, and [Sealed] reads it again. Or the value is
+		// damaged, and its reader reports that.
+		level = slog.LevelDebug
 	}
 	l.log.Log(context.Background(), level, err.Error())
 }
@@ -36,7 +42,8 @@ func (l *badgerLog) Errorf(f string, a ...any) {
 func (l *badgerLog) Warningf(f string, a ...any) {
 	level := slog.LevelWarn
 	if strings.Contains(f, "might be too small") || strings.HasPrefix(f, "Cache life expectancy") {
-		level = slog.LevelDebug // about the block cache, which is only for the few reads of old records
+		// Badger advises a larger block cache. That cache serves only the few reads of old records, so it is small on purpose.
+		level = slog.LevelDebug
 	}
 	l.log.Log(context.Background(), level, "badger: "+fmt.Sprintf(f, a...))
 }
@@ -44,7 +51,8 @@ func (l *badgerLog) Warningf(f string, a ...any) {
 // Infof implements badger.Logger.
 func (l *badgerLog) Infof(f string, a ...any) { l.log.Debug("badger: " + fmt.Sprintf(f, a...)) }
 
-// Debugf implements badger.Logger.
+// Debugf implements badger.Logger. It can block: Badger reports each table that a compaction has filled, on the goroutine of
+// that compaction. Waiting here is the only way to limit the speed of compactions, which would otherwise slow down appends.
 func (l *badgerLog) Debugf(f string, a ...any) {
 	l.log.Debug("badger: " + fmt.Sprintf(f, a...))
 	if keys, ok := keysOfTable(f, a); ok {

@@ -10,8 +10,9 @@ import (
 	"syscall"
 )
 
-// This file has two checks of Badger's directory before it is opened: for empty logs, and for a truncated MANIFEST. Badger treats
-// such a MANIFEST as complete, and deletes the tables that it does not list. So the node records its size in a separate file.
+// This file has two checks of Badger's directory before it is opened: for empty logs, and for a truncated MANIFEST. The
+// MANIFEST is the file in which Badger lists its tables. Badger treats a truncated one as complete, and deletes the tables that
+// it does not list. So a running node records the size of the MANIFEST in a separate file, for the next start to compare.
 
 // removeEmptyLogs removes logs with 0 bytes. Badger first creates a new log and then sets its size. It also truncates
 // an old log before it removes it. If the process is killed in between, an empty file remains, and Badger does not open
@@ -35,9 +36,12 @@ func removeEmptyLogs(dir string) error {
 	return nil
 }
 
-// manifestRecord has the size of Badger's MANIFEST, and which file it was. The file only grows until another one
-// replaces it. The record is not synced. It is written only when the size has not changed for manifestSteady flushes or
-// ticks. So after a power failure it is never ahead of the file.
+// manifestRecord has the size of Badger's MANIFEST, and its inode. A MANIFEST only grows, until Badger replaces it by another
+// file. So the same inode with a smaller size means damage.
+//
+// After a power failure, the record must not be ahead of the MANIFEST on disk. So a size is recorded only when it has not
+// changed for manifestSteady calls of [DB.NoteManifest]. The record itself is not synced. Its file has 20 bytes: the inode
+// (8), the size (8), and a checksum of both (4).
 type manifestRecord struct {
 	Inode, Size uint64
 }
@@ -110,6 +114,7 @@ func (db *DB) NoteManifest() error {
 		w.last, w.steady = now, 0
 		return nil
 	}
+	// Each size is written once, at the tick at which it has been steady for long enough.
 	if w.steady++; w.steady != manifestSteady {
 		return nil
 	}

@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 )
 
-// A node writes a full memtable to a table and merges it with others. Appends are slower while it does this, because it
-// needs both processors. With small memtables, this takes a fraction of a second each time.
+// A memtable has Badger's newest writes in memory, and a log (a *.mem file) has them on disk. This file chooses its size.
+//
+// A node writes a full memtable to a table and merges it with others. Appends are slower meanwhile, because this work keeps
+// two processors busy. With small memtables, it takes a fraction of a second each time.
 //
 // All nodes of a cluster write the same data. If their memtables had the same size, all nodes would write full
 // memtables to disk in the same second, and a majority would be slow at the same time. So each node has its own size,
@@ -24,10 +26,11 @@ const (
 	largestMemTable = 64 << 20
 )
 
-// memTableSize chooses the size of a directory's memtables. A killed process leaves the logs of its memtables, and
-// these must fit into the new memtables. Then the size stays the same.
+// memTableSize chooses the size of a directory's memtables. Usually the size is random. But a killed process leaves the logs
+// of its memtables, and their content must fit into the new memtables. In that case, it returns the size of the old ones.
 //
-// If large is true, a log may be too large. Then the directory must first be opened with largestMemTable.
+// large is true if the old size cannot be told from a log, so that the log may not fit. Then the directory must first be
+// opened with largestMemTable.
 func memTableSize(dir string) (size int64, large bool, err error) {
 	if dir != "" {
 		paths, err := filepath.Glob(filepath.Join(dir, "*.mem"))
@@ -49,13 +52,14 @@ func memTableSize(dir string) (size int64, large bool, err error) {
 	return size, large, nil
 }
 
-// memTableSizeOfLog returns the size of the memtable to which a log belongs. Badger creates a log with twice that size, and
-// truncates it to its content when it opens it again. Then the size is unknown, unless the content is so small that it
-// fits into all sizes.
+// memTableSizeOfLog returns the size of the memtable to which a log of that many bytes belongs. Badger creates a log with
+// twice the size of its memtable. But when Badger opens a log again, it truncates the log to its content, and then the size
+// of the memtable is not known. For a log that is so small that it fits into every memtable, the result is (0, true).
 func memTableSizeOfLog(log int64) (size int64, known bool) {
 	if log <= leastMemTable/2 { // in memory, short keys need up to twice as much
 		return 0, true
 	}
 	size = log / 2
+	// The log was not truncated if its half is one of the sizes that memTableSize can choose.
 	return size, log%(2*memTableStep) == 0 && size >= leastMemTable && size <= mostMemTable
 }

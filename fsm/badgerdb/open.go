@@ -47,9 +47,11 @@ func Open(o Options) (*DB, error) {
 		return nil, err
 	}
 	opt := settings(o, log, size)
+	// A killed process may have left logs of memtables that do not fit into a memtable of the chosen size. Open the directory
+	// once with the largest size, and close it. That writes the logs to tables, after which any size works.
 	if large {
 		opt = opt.WithMemTableSize(largestMemTable)
-		if !o.ReadOnly { // closing writes them to tables
+		if !o.ReadOnly {
 			db, err := openBadger(opt)
 			if err == nil {
 				err = db.Close()
@@ -70,6 +72,7 @@ func Open(o Options) (*DB, error) {
 			db.MaxBatchSize(), db.MaxBatchCount(), o.TxnBytes, o.TxnKeys)
 	}
 	closing := make(chan struct{})
+	// Compactions are not slowed down while tables pile up on level 0, because Badger blocks writers at three of them.
 	log.throttle.Store(&throttle{urgent: func() bool { return db.Levels()[0].NumTables > 1 }, closing: closing})
 	return &DB{DB: db, log: log, dir: o.Dir, filler: o.Filler, closing: closing, manifest: manifestWatch{dir: o.Dir}}, nil
 }
@@ -113,9 +116,10 @@ func settings(o Options, log badger.Logger, memTable int64) badger.Options {
 	return opt
 }
 
-// openBadger opens Badger. A panic means damage. A memory fault also means damage, because Badger maps its files into
-// memory, and a file may be truncated. Both can be caught only on this goroutine, but Badger opens tables on others.
-// There is one exception: if the disk has no space for a page, this is also a fault, but not damage.
+// openBadger opens Badger, and converts a panic into an error. Badger maps its files into memory, so a truncated file causes a
+// memory fault. A panic or a fault therefore counts as damage. The exception is a full disk, which also causes a fault: so
+// trySpace is asked first. Only the panics and faults of this goroutine can be caught, not those of the goroutines on which
+// Badger opens its tables.
 func openBadger(opt badger.Options) (db *badger.DB, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -151,11 +155,12 @@ func trySpace(dir string) error {
 // openError decides whether an error from opening Badger means that files are damaged. Badger returns only the text of
 // the cause, not the error itself.
 func openError(err error) error {
-	for _, machine := range []error{
+	// These causes lie in the machine (space, descriptors, memory, permissions) or in a killed process, not in damaged files.
+	for _, otherCause := range []error{
 		syscall.ENOSPC, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EAGAIN, syscall.EDQUOT,
 		badger.ErrTruncateNeeded,
 	} {
-		if strings.Contains(err.Error(), machine.Error()) {
+		if strings.Contains(err.Error(), otherCause.Error()) {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ type Prefixes struct {
 	it *badger.Iterator
 	// last is the prefix whose keys the iterator has just passed. It is empty if the iterator is somewhere else.
 	last []byte
-	key  []byte // whose newest version was seen
+	key  []byte // the last key that EachKey has seen
 }
 
 // NewPrefixes returns a lister for the keys that begin with kind. txn must be read-only.
@@ -30,6 +30,7 @@ func (p *Prefixes) EachKey(prefix []byte, f func(*badger.Item) bool) {
 	p.last, p.key = p.last[:0], p.key[:0]
 	for ; p.it.ValidForPrefix(prefix); p.it.Next() {
 		item := p.it.Item()
+		// The iterator returns all versions of a key, the newest first. Only the newest one says whether the key exists.
 		if bytes.Equal(item.Key(), p.key) {
 			continue
 		}
@@ -40,6 +41,8 @@ func (p *Prefixes) EachKey(prefix []byte, f func(*badger.Item) bool) {
 	p.last = append(p.last, prefix...)
 }
 
+// moveTo moves the iterator to the first key that is not below prefix. If prefix lies ahead of the iterator, it first tries a
+// few steps, which are cheaper than a seek. A prefix that extends p.last is not ahead, because its keys were just passed.
 func (p *Prefixes) moveTo(prefix []byte) {
 	ahead := len(p.last) > 0 && bytes.Compare(p.last, prefix) < 0 && !bytes.HasPrefix(prefix, p.last)
 	for steps := 0; ahead && steps < StepsPerSeek; steps++ {

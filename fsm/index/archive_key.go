@@ -5,7 +5,7 @@ import "github.com/runlog/runlog/event"
 // Folder has the catalogs of a cluster's packs in the archive.
 const Folder = "index/"
 
-// VersionFolder has those of this [Version]. The leader deletes all others.
+// VersionFolder has the catalogs of this [Version]. The leader deletes those of all other versions.
 const VersionFolder = Folder + Version + "/"
 
 // Key returns the key of a pack's catalog in the folder of the cluster that wrote the pack.

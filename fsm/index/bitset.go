@@ -32,13 +32,15 @@ func (s Set) intersect(other Set) bool {
 	return left != 0
 }
 
-// A stored list of rows is a [Set] if it has the length of one. Otherwise it is shorter, and has the differences between
-// its rows as uvarints.
+// For each word, a catalog stores the list of the rows that have it, in the shorter of two forms. One form is the differences
+// between the rows as uvarints: the rows 3, 4 and 9 become 3, 1 and 5. The other one is a [Set]. The length tells them apart:
+// a list is a Set if it has exactly the length of one, and has differences if it is shorter.
 
 // encodeList returns the stored form of sorted rows. It can overwrite buf.
 func encodeList(buf []byte, list []uint16, rows int) []byte {
 	buf, last, setBytes := buf[:0], uint16(0), (rows+7)/8
 	for _, row := range list {
+		// As soon as the differences are as long as a Set, the Set is stored instead.
 		if buf, last = binary.AppendUvarint(buf, uint64(row-last)), row; len(buf) >= setBytes {
 			set := Set(buf[:setBytes])
 			clear(set)
@@ -56,6 +58,7 @@ func listed(list []byte, rows int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		if len(list) == (rows+7)/8 {
 			for i, b := range list {
+				// Each round yields the lowest bit that is set, and clears it.
 				for ; b != 0; b &= b - 1 {
 					if row := 8*i + bits.TrailingZeros8(b); row >= rows || !yield(row) {
 						return

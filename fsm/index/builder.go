@@ -12,6 +12,13 @@ import (
 	"github.com/runlog/runlog/projection/words"
 )
 
+// This file builds a catalog, which is one file of the search index. catalog.go has the format. A catalog has a row for each
+// run. It also has sorted entries, each with the list of the rows that contain it. An entry is a word, a pair of Chinese or
+// Japanese characters, or a joint, which is a hash of the bytes around a space (see tokenizer.go).
+//
+// A run is added from its texts ([Builder.Add]), or copied from another catalog ([Builder.Copy]). Until [Builder.Finish] sorts
+// the runs into rows, the lists name a run by its position in Builder.runs.
+
 // Limits for the memory of a builder, in bytes. A run that would exceed one is [Unlisted].
 const (
 	maxText     = 8 << 20  // of one text
@@ -46,7 +53,8 @@ type addedRun struct {
 	detail []byte
 }
 
-// NewBuilder returns a builder without runs. It calls pause between the parts of its work, and ends with its error.
+// NewBuilder returns a builder without runs. The builder calls pause between the parts of its work, so that the caller can
+// throttle it. If pause returns an error, the work ends with that error.
 func NewBuilder(pause func() error) *Builder {
 	return &Builder{pause: pause, lists: make(map[string]*[]uint16), copies: make(map[*Catalog]map[int]uint16)}
 }
@@ -63,7 +71,8 @@ func (b *Builder) addRow(row Row, detail []byte) uint16 {
 	return uint16(len(b.runs) - 1)
 }
 
-// Add adds a run with the texts of its messages. It sets the row's listing. If texts is nil, the run is [Unlisted].
+// Add adds a run with the texts of its messages. It sets the row's listing: the run is [Listed] only if all its texts fit into
+// the limits. Otherwise, or if texts is nil, it is [Unlisted], and every search must read it.
 func (b *Builder) Add(row Row, d Detail, texts iter.Seq[[]byte]) (err error) {
 	row.Listing = Unlisted
 	run := b.addRow(row, encoding.AppendBytes(encoding.AppendBytes(encoding.AppendBytes(nil, d.Thread), d.Counts), d.Summary))
@@ -106,11 +115,13 @@ func (b *Builder) addText(run uint16, limit int64) error {
 	return nil
 }
 
+// listOf returns the list of an entry, and creates it if the entry is new.
 func (b *Builder) listOf(entry []byte) *[]uint16 {
 	list := b.lists[string(entry)]
 	if list == nil {
 		list = new([]uint16)
 		b.lists[string(entry)] = list
+		// The 3 estimates what an entry needs besides its text, such as its line feed and the length of its list.
 		b.size += int64(len(entry)) + 3
 	}
 	return list
@@ -124,7 +135,7 @@ func (b *Builder) addToList(list *[]uint16, run uint16) {
 	}
 }
 
-// step counts one entry.
+// step counts one entry, and calls pause after every pauseEvery entries.
 func (b *Builder) step() error {
 	if b.steps++; b.steps%pauseEvery != 0 {
 		return nil
@@ -132,7 +143,10 @@ func (b *Builder) step() error {
 	return b.pause()
 }
 
-// Copy adds a run of another catalog. Without withWords, a [Listed] run becomes [InPack].
+// Copy adds the run in row i of another catalog. Without withWords, a [Listed] run becomes [InPack].
+//
+// To find the words of one run, all lists of its catalog must be read. So Copy only records the run in b.copies, and
+// copyWords later copies the words of all recorded runs together.
 func (b *Builder) Copy(from *Catalog, i int, withWords bool) error {
 	if err := from.ReadDetails(); err != nil {
 		return err
@@ -156,6 +170,7 @@ func (b *Builder) Copy(from *Catalog, i int, withWords bool) error {
 		b.copies[from], b.heldBytes = make(map[int]uint16), b.heldBytes+from.Size()
 	}
 	b.copies[from][i] = run
+	// Until the words are copied, their size is estimated as that of an average row.
 	b.size += (from.sections[wordSection].size + from.sections[listSection].size) / int64(from.Len())
 	return err
 }
@@ -173,6 +188,7 @@ func (b *Builder) copyWords() error {
 	return nil
 }
 
+// copyFrom copies the words of some rows of a catalog. rows maps each of them to its position in b.runs.
 func (b *Builder) copyFrom(from *Catalog, rows map[int]uint16) error {
 	var source wordList
 	if err := source.readWords(from); err != nil {
@@ -181,10 +197,12 @@ func (b *Builder) copyFrom(from *Catalog, rows map[int]uint16) error {
 	if err := source.readLists(from); err != nil {
 		return err
 	}
+	// runs is rows as a slice, with -1 for the rows that are not copied.
 	runs := slices.Repeat([]int{-1}, from.Len())
 	for row, run := range rows {
 		runs[row] = int(run)
 	}
+	// The words section has one line for each entry, and the lists are in the same order.
 	lists := encoding.Read(source.lists)
 	for line := range bytes.Lines(source.words[1:]) {
 		var list *[]uint16
@@ -247,14 +265,18 @@ func (b *Builder) encodeRows() (rows, details []byte, rowOf []uint16) {
 	return rows, details, rowOf
 }
 
+// encodeWords returns the sections of the words and of the lists. rowOf has the row of each position in b.runs.
 func (b *Builder) encodeWords(rowOf []uint16) (text, section []byte, err error) {
 	sorted := slices.AppendSeq(make([]string, 0, len(b.lists)), maps.Keys(b.lists))
+	// Sorting many entries takes long, so the comparison pauses, too.
 	slices.SortFunc(sorted, func(x, y string) int {
 		if b.steps++; b.steps%(8*pauseEvery) == 0 && err == nil {
 			err = b.pause()
 		}
 		return strings.Compare(x, y)
 	})
+	// The section of the lists begins with the number of marks. A mark says where an entry and its list begin. Only every
+	// markEvery-th entry has one.
 	text, section = []byte{'\n'}, binary.BigEndian.AppendUint32(nil, uint32((len(sorted)+markEvery-1)/markEvery))
 	var lists, buf []byte
 	for i := 0; i < len(sorted) && err == nil; i, err = i+1, b.step() {

@@ -16,7 +16,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// A catalog is one file of the search index. It has a row for each of its runs, and for each word the rows that contain it.
+// A catalog is one file of the search index. It has a row for each of its runs, and for each entry the rows that contain it. An
+// entry is usually a word: see tokenizer.go. This file has the format, and reads the header, the rows and their details.
 //
 // A catalog has a header and four sections. Numbers are big endian.
 //
@@ -70,7 +71,7 @@ const (
 	InPack
 )
 
-// Row has the facts about an ended run that a scan needs first. They never change.
+// Row has the facts about an ended run that a search or a statistic needs first. They never change.
 type Row struct {
 	SID       event.SID
 	Chain     uint64 // the hash of its records
@@ -84,7 +85,10 @@ type Row struct {
 // Detail is the rest of a row. This package does not look into it.
 type Detail struct{ Thread, Counts, Summary []byte }
 
-// append appends the stored form. detail is the encoded detail, and end says where it ends in its section.
+// append appends the stored form. detail is the encoded detail, and end says where it ends in its section. The 50 bytes are:
+//
+//	 0  SID        16  Chain    24  IDHash    32  StartedAt    40  Status
+//	41  Listing<<1 | Withdraws   42  end       46  the checksum of detail
 func (r *Row) append(b, detail []byte, end int) []byte {
 	w := encoding.Writer{B: b}
 	w.Raw(r.SID[:])
@@ -202,6 +206,7 @@ func (s *Catalog) Size() int64 { return s.sections[listSection].offset + s.secti
 
 // Row returns a row.
 func (s *Catalog) Row(i int) Row {
+	// [Row.append] has the layout.
 	b := s.rows[i*rowBytes:][:rowBytes]
 	return Row{
 		SID: event.SID(b), Chain: binary.BigEndian.Uint64(b[16:]), IDHash: binary.BigEndian.Uint64(b[24:]),
@@ -236,7 +241,10 @@ func (s *Catalog) Detail(row int) (Detail, error) {
 	return d, nil
 }
 
+// encodedDetail returns the stored detail of a row. It begins where the detail of the row before ends.
 func (s *Catalog) encodedDetail(row int) ([]byte, error) {
+	// A row ends with two uint32 fields, and at counts back from the row's end. At 8 is the end of the detail in its section,
+	// and at 4 the detail's checksum.
 	field := func(row, at int) uint32 { return binary.BigEndian.Uint32(s.rows[(row+1)*rowBytes-at:]) }
 	from, to := int64(0), int64(field(row, 8))
 	if row > 0 {

@@ -18,11 +18,16 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
+// The search index of a node is a directory of catalogs, which are files that never change. Each run has a stream id, and these
+// ids grow in order of creation. The directory divides all stream ids into ranges, the slots, and each slot has at most one
+// catalog. To change the index, its owner writes new catalogs and replaces slots.
+
 // End is the last stream id of the last slot.
 var End = event.SID(bytes.Repeat([]byte{0xff}, len(event.SID{})))
 
-// Slot is a range of stream ids, with at most one catalog. The catalog need not have all runs of the range, and can have
-// runs that are deleted. Notes is extra data for the owner of the directory, which knows the runs.
+// Slot is a range of stream ids, from After (exclusive) to Last (inclusive), with at most one catalog. The catalog need not have
+// all runs of the range, and can have runs that are deleted. Notes is extra data for the owner of the directory, which knows
+// the runs.
 type Slot[Notes any] struct {
 	After, Last event.SID
 	Notes       Notes
@@ -35,7 +40,8 @@ type Slot[Notes any] struct {
 // Size returns the size of the slot's catalog in bytes, or 0 if it has none.
 func (s *Slot[Notes]) Size() int64 { return s.size }
 
-// Changes returns how often [Directory.Touch] has reached the slot, plus 1.
+// Changes returns how often [Directory.Touch] has reached the slot, plus 1. So it is never 0, which an owner can use for "not
+// checked yet".
 func (s *Slot[Notes]) Changes() uint64 { return s.changes.Load() + 1 }
 
 // Directory has the catalogs of a node as files. Its slots cover all stream ids. It can be called from any goroutine, but
@@ -49,7 +55,7 @@ type Directory[Notes any] struct {
 	next  uint64                         // the number of the next file
 }
 
-// fileName has a number that grows with each file, and the file's range.
+// fileName is the format of a catalog's name: a number that grows with each file, then After and Last of its slot.
 const fileName = "%016x-%x-%x"
 
 // OpenDirectory returns the directory at path. Files that it cannot use count as missing. If path is empty, the directory
@@ -61,7 +67,9 @@ func OpenDirectory[Notes any](path string) *Directory[Notes] {
 		return d
 	}
 	files, _ := os.ReadDir(path)
-	for _, file := range slices.Backward(files) { // after a crash, a file can still be there although a newer one replaces it
+	// After a crash, a file can still be there although a newer one replaces it. So the newest files are inserted first, and
+	// insert ignores a file that overlaps one of them.
+	for _, file := range slices.Backward(files) {
 		var number uint64
 		var after, last []byte
 		_, err := fmt.Sscanf(file.Name(), fileName, &number, &after, &last)
@@ -77,7 +85,8 @@ func OpenDirectory[Notes any](path string) *Directory[Notes] {
 	return d
 }
 
-// insert adds a slot, if its range has no catalog yet.
+// insert adds a slot, if its range lies within one slot without a catalog. It splits that slot into the part before s, s itself
+// and the part after s, and leaves out empty parts.
 func (d *Directory[Notes]) insert(s *Slot[Notes]) {
 	blank := d.At(s.Last)
 	if blank.size > 0 || Compare(s.After, blank.After) < 0 || Compare(s.After, s.Last) >= 0 {
@@ -159,6 +168,7 @@ func (d *Directory[Notes]) Replace(old, slots []*Slot[Notes]) {
 	}
 }
 
+// swap replaces neighbouring slots in the list. It reports false if they are no longer all in the list.
 func (d *Directory[Notes]) swap(old, slots []*Slot[Notes]) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,6 +12,10 @@ import (
 )
 
 // A search looks up its terms in the words of each catalog. The result is the set of runs that can match, the candidates.
+//
+// The words of a catalog are one text of sorted entries between line feeds, such as "\ncat\nconcat\ndog\n". An entry is usually
+// a word (see tokenizer.go). A lookup is a substring search in this text: the pattern "cat" finds "cat" and "concat", but
+// "\ncat" finds only the first. Each entry has a list of the rows (runs) that contain it.
 
 // Query is what a run must have in its words to be a candidate.
 type Query struct {
@@ -38,16 +42,22 @@ func NewQuery(terms [][]byte) *Query {
 	for _, term := range terms {
 		for from, to := range entries(term) {
 			if isWide(term[from]) {
+				// Chinese or Japanese text is stored as pairs of characters. A pair is a whole entry. A single character can
+				// be either half of one.
 				add(term[from:to], to-from > wideBytes, false)
 			} else {
+				// A term can begin and end in the middle of a word. So only the word boundaries inside the term are certain:
+				// "at the do" gives the patterns "at\n", "\nthe\n" and "\ndo".
 				add(term[from:to], from > 0, to < len(term))
 			}
 		}
+		// A joint is an entry for the bytes around a space. It makes the order of a phrase's words count.
 		for j := range joints(term) {
 			add(j.entry(), true, true)
 		}
 	}
-	slices.SortFunc(patterns, func(a, b []byte) int { return cmp.Or(len(b)-len(a), bytes.Compare(a, b)) }) // long ones are rare
+	// The longest patterns come first, because they match the fewest entries.
+	slices.SortFunc(patterns, func(a, b []byte) int { return cmp.Or(len(b)-len(a), bytes.Compare(a, b)) })
 	patterns = slices.CompactFunc(patterns, bytes.Equal)
 	return &Query{patterns[:min(len(patterns), maxPatterns)]}
 }
@@ -58,6 +68,7 @@ var sectionBuffers = sync.Pool{New: func() any { return new(wordList) }}
 // Candidates returns the rows that can have a match. The set says nothing about rows that are not [Listed]. Between the
 // parts of its work it calls pause, and ends with its error.
 func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
+	// all has the rows that match every pattern so far, and one has those that match the current pattern.
 	all, one := FullSet(s.Len()), NewSet(s.Len())
 	list := sectionBuffers.Get().(*wordList)
 	defer sectionBuffers.Put(list)
@@ -68,8 +79,10 @@ func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
 		clear(one)
 		at, end := list.rangeOf(pattern)
 		if at = list.next(pattern, at, end); at < 0 {
+			// No entry has this pattern, so there is no candidate. one is empty.
 			return one, nil
 		}
+		// The lists are read only now, so a catalog without the first pattern saves that read.
 		if i == 0 {
 			if err := list.readLists(s); err != nil {
 				return nil, err
@@ -89,7 +102,7 @@ func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
 type wordList struct {
 	words        []byte
 	section      []byte
-	marks, lists []byte // parts of section
+	marks, lists []byte // parts of section, which is the section of the lists: see catalog.go
 }
 
 func (l *wordList) readWords(s *Catalog) (err error) {
@@ -113,7 +126,8 @@ func (l *wordList) readLists(s *Catalog) (err error) {
 	return nil
 }
 
-// rangeOf returns the part of the words in which a pattern can be. Entries with a known beginning are together.
+// rangeOf returns the part of the words in which a pattern can be. If the pattern must be at the beginning of an entry, a
+// binary search finds that part, because the entries are sorted. Otherwise it is all of the words.
 func (l *wordList) rangeOf(pattern []byte) (from, to int) {
 	if pattern[0] != '\n' {
 		return 0, len(l.words)
@@ -146,7 +160,9 @@ func (l *wordList) next(pattern []byte, from, to int) int {
 // endOf returns the position of the line feed that ends an entry.
 func (l *wordList) endOf(at int) int { return at + bytes.IndexByte(l.words[at:], '\n') }
 
-// rowsAt returns the stored list of the entry that has a position.
+// rowsAt returns the stored list of the entry that contains the position at of the words. Only some entries have a mark, which
+// has two fields: the position of the entry (0), and that of its list (1). So rowsAt goes to the last mark before at, and
+// from there skips one list for each line feed.
 func (l *wordList) rowsAt(at int) []byte {
 	field := func(mark, i int) int { return int(binary.BigEndian.Uint32(l.marks[mark*markBytes+4*i:])) }
 	mark := sort.Search(len(l.marks)/markBytes, func(mark int) bool { return field(mark, 0) > at }) - 1

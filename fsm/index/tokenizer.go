@@ -2,15 +2,19 @@ package index
 
 import "iter"
 
-// How canonical text is divided into the entries of a catalog's list:
+// A catalog of the search index lists, for each entry, the runs that contain it. This file divides a text into entries. The
+// text has the canonical form of package words. There are three kinds of entries:
 //
 //   - A word is a sequence of ASCII letters, digits and other characters outside of ASCII.
-//   - Chinese and Japanese have no spaces. So the characters from U+3000 to U+FFFF are wide: each two neighbours are an
-//     entry, and so is one that stands alone.
-//   - A joint is a hash of the two bytes on each side of a space. Joints tell a phrase from the same words in another order.
+//   - Chinese and Japanese have no spaces. So the characters from U+3000 to U+FFFF are called wide: each two neighbours are
+//     an entry, and so is one that stands alone. The wide characters ABC give the entries AB and BC.
+//   - A joint is a hash of the two bytes on each side of a space, such as "ed" and "ca" in "red car". Joints tell a phrase
+//     from the same words in another order.
 
+// wideBytes is the length of a wide character in UTF-8.
 const wideBytes = 3
 
+// isWide reports whether c is the first byte of a wide character.
 func isWide(c byte) bool { return c >= 0xe3 && c <= 0xef }
 
 func inWord(c byte) bool {
@@ -59,6 +63,7 @@ func joints(text []byte) iter.Seq[joint] {
 				continue
 			}
 			sides := uint32(text[i-2]) | uint32(text[i-1])<<8 | uint32(text[i+1])<<16 | uint32(text[i+2])<<24
+			// Multiplicative hashing: the highest bits of the product are the hash.
 			if !yield(joint(sides * 0x85ebca6b >> (32 - jointBits))) {
 				return
 			}
@@ -66,7 +71,7 @@ func joints(text []byte) iter.Seq[joint] {
 	}
 }
 
-// entry returns the joint as three bytes from 0x10 to 0x2f. No word has such bytes.
+// entry returns the joint as three bytes from 0x10 to 0x2f, each with five of its bits. No word has such bytes.
 func (j joint) entry() []byte {
 	return []byte{0x10 + byte(j>>10), 0x10 + byte(j>>5&31), 0x10 + byte(j&31)}
 }

@@ -11,12 +11,14 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A node keeps its own copy of an archived run for some time. This file removes those copies, after which reads go to the archive.
+// An archived run is in a pack, which is an object in the archive, and the state has a pointer to it. A node still keeps its own
+// copy of the run's events for some time. This file removes those copies, after which reads go to the archive.
 
 // droppedRuns is how many runs one step of dropping checks. A flush can wait for the step.
 const droppedRuns = 256
 
-// copyKinds are the kinds of a run's keys that its pack replaces. The order matters: see [stored.HasCopy].
+// copyKinds are the first bytes of those keys of a run that its pack replaces. The order matters: [stored.HasCopy] looks only
+// for the first segment keys that are removed, so that a partly removed copy counts as gone.
 var copyKinds = [...]byte{stored.KeyUnmerged, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyCheckpoint}
 
 // DropCopies does one step of removing this node's copies of runs in a pack: segments, used ids and checkpoints. It
@@ -39,6 +41,7 @@ func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int
 	if len(d.keys) == 0 {
 		return done, nil
 	}
+	// The reclaimer frees the disk space later. Its mark in Badger makes it do so also after a restart.
 	c.reclaimer.recordRemoval(d.bytes)
 	return done, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
 }
@@ -76,6 +79,7 @@ func (f *copyFinder) add(d *removalBatch, pack event.PackID, s stored.StreamID) 
 	if err != nil {
 		return err
 	}
+	// The run has no pointer any more, or has moved to another pack. Its copy is not this call's concern.
 	if p, err := stored.DecodePointer(s, value); p == nil || p.Pack != pack {
 		return err
 	}
@@ -96,7 +100,8 @@ func (f *copyFinder) add(d *removalBatch, pack event.PackID, s stored.StreamID) 
 	if err != nil {
 		return err
 	}
-	// The checkpoints of the thread that end in this run. Their keys continue with the kind and the run.
+	// The thread's checkpoints that end in this run go, too. After the prefix, the key of such a checkpoint has one byte for
+	// the kind of the projection, and then the stream id of the run.
 	thread := stored.FingerprintOf(head.Thread)
 	prefix := append([]byte{stored.KeyThreadFold}, thread[:]...)
 	f.ofThreads.EachKey(prefix, func(item *badger.Item) bool {

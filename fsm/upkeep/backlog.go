@@ -7,9 +7,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// backlog contains the marks for one kind of maintenance. A mark is a key for each log that still needs this maintenance. Badger
-// reads removed keys one by one until a compaction has removed them from its files. So the search for the next mark
-// continues after the last one, and starts from the beginning only if marks were added in the meantime.
+// backlog is the to-do list for one kind of maintenance. The list is in Badger: it has a key, called a mark, for each log (a run
+// or a stream) that still needs this maintenance.
+//
+// A search from the beginning would be slow, because Badger steps over each removed mark until a compaction has dropped it.
+// So the search for the next mark continues after the last one. It starts from the beginning only if marks were added in the
+// meantime.
 type backlog struct {
 	kind  byte
 	from  []byte // where the search continues
@@ -37,5 +40,5 @@ func (b *backlog) next(db *badgerdb.DB) (s stored.StreamID, ok bool, err error) 
 	}
 }
 
-// done skips the mark that next returned.
+// done skips the mark that next returned. A key with an appended zero byte is the next possible key.
 func (b *backlog) done() { b.from = append(slices.Clone(b.from), 0) }

@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The deletion of a run or stream only overwrites its head, and writes a key that marks it as "doomed". The sweeps in this file
-// remove the other keys later, in small steps.
+// The deletion of a log (a run or a stream) only overwrites its head, and writes a key that marks it as "doomed". The sweeps in
+// this file remove the other keys later, in small steps. Further sweeps remove the last keys of forgotten runs, whose ids are
+// free again, and the old part of the change feed. Each sweep does one step, and reports whether it has removed something.
 
 // keysPerStep is how many keys of deleted logs one step removes.
 const keysPerStep = 1000
@@ -46,8 +47,9 @@ func (d *removalBatch) addOf(s stored.StreamID, kinds ...byte) error {
 	return nil
 }
 
-// addThreadCheckpoints adds the checkpoints and the sum of a deleted run's thread, because they contain the run's text. The run's mark of
-// this kind names the thread. In older stores it does not.
+// addThreadCheckpoints adds the checkpoints and the stored summary of a deleted run's thread, because they contain the run's
+// text. mark is the first byte of the key that marks the run for this sweep. The value of that key is the hash of the thread.
+// Older versions wrote no hash, and then nothing is added.
 func (d *removalBatch) addThreadCheckpoints(mark byte, s stored.StreamID) error {
 	var thread []byte
 	err := d.store.View(func(txn *badger.Txn) (err error) {
@@ -67,6 +69,8 @@ func (d *removalBatch) addThreadCheckpoints(mark byte, s stored.StreamID) error 
 // are none left, it removes the keys of last, which include the mark.
 func (c *Chores) sweep(b *backlog, rest func(*removalBatch, stored.StreamID) error, last func(*badgerdb.DB, stored.StreamID) ([][]byte, error)) (bool, error) {
 	d := removalBatch{store: c.Store.DB}
+	// A step ends when its batch is full, or when the time for maintenance is over. It continues until it has found at least
+	// one key, so that it always makes progress.
 	for !d.full() && (len(d.keys) == 0 || c.until.IsZero() || time.Now().Before(c.until)) {
 		s, ok, err := b.next(d.store)
 		if err != nil {
@@ -106,8 +110,8 @@ func (c *Chores) SweepDoomed() (bool, error) {
 	}, markOf(stored.KeyDoomed))
 }
 
-// SweepForgotten removes the last keys of forgotten runs. The other keys of deleted runs go first, because only the head says
-// that they are left over.
+// SweepForgotten removes the last keys of forgotten runs, such as the head that says that the run is deleted. It first lets
+// SweepDoomed finish, because only that head shows that the other keys of a deleted run are left over.
 func (c *Chores) SweepForgotten() (bool, error) {
 	if did, err := c.SweepDoomed(); did || err != nil {
 		return did, err
@@ -130,7 +134,8 @@ func markOf(kind byte) func(*badgerdb.DB, stored.StreamID) ([][]byte, error) {
 	}
 }
 
-// SweepFolds removes the checkpoints of threads with deleted runs that forks still read.
+// SweepFolds is for deleted runs whose records must stay, because forks still read them. It removes only the checkpoints of
+// their threads.
 func (c *Chores) SweepFolds() (bool, error) {
 	return c.sweep(&c.folds, func(d *removalBatch, s stored.StreamID) error {
 		return d.addThreadCheckpoints(stored.KeyDoomedFolds, s)
@@ -144,11 +149,12 @@ func (c *Chores) SweepStream() (bool, error) {
 	}, lastKeysOfStream)
 }
 
-// lastKeysOfStream returns the keys of a deleted stream that are removed last, in one step: its head, and the mark on
-// its name, unless another stream has this name now.
+// lastKeysOfStream returns the keys of a deleted stream that are removed last, in one step: its mark, its head, its expiry, its
+// count of forks, and the tombstone of its name, unless another stream has this name now.
 func lastKeysOfStream(d *badgerdb.DB, sid stored.StreamID) (keys [][]byte, err error) {
 	keys = append(keys, stored.LogKey(stored.KeyDoomedStream, sid), stored.LogKey(stored.KeyStream, sid), stored.LogKey(stored.KeyExpiring, sid), stored.LogKey(stored.KeySource, sid))
 	err = d.View(func(txn *badger.Txn) error {
+		// The value of the mark is the stream's name.
 		value, err := badgerdb.Get(txn, keys[0])
 		if err != nil {
 			return err
@@ -167,10 +173,11 @@ func lastKeysOfStream(d *badgerdb.DB, sid stored.StreamID) (keys [][]byte, err e
 	return keys, err
 }
 
-// SweepChanges removes segments in which all changes are outdated.
+// SweepChanges trims the change feed. It removes the segments that have only changes before the first one that is kept.
 func (c *Chores) SweepChanges() (bool, error) {
 	st := c.Store
-	first, err := st.FirstChange() // a newer one in memory could be lost in a crash
+	// The first kept change is read from Badger. The value in memory can be higher, but a crash could lose it.
+	first, err := st.FirstChange()
 	if first == c.swept || err != nil {
 		return false, err
 	}

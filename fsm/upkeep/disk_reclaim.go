@@ -33,7 +33,8 @@ type reclaimer struct {
 	collected time.Time // when the value log was last checked
 }
 
-// pendingMark exists while much was removed and its space is not free yet. So this is known after a restart.
+// pendingMark is the key of the mark. It exists while much was removed and its space is not free yet. So a node that restarts
+// still knows that it must compact.
 var pendingMark = []byte{stored.KeyFiller}
 
 const (
@@ -74,7 +75,8 @@ func (r *reclaimer) mark() error {
 	return r.store.Put(pendingMark, nil)
 }
 
-// resume continues the work that was left when the node stopped. Its size is not known.
+// resume continues the work that was left when the node stopped. The mark does not say how much was removed, so resume
+// records an amount that is enough to start a compaction.
 func (r *reclaimer) resume() error {
 	if r.resumed {
 		return nil
@@ -96,6 +98,7 @@ func (r *reclaimer) work() error {
 	if err := r.resume(); err != nil {
 		return err
 	}
+	// A store in memory has no disk space to free, and only one background work can run in Badger at a time.
 	if st.Dir() == "" || !st.Compacted(0) {
 		return nil
 	}
@@ -103,12 +106,14 @@ func (r *reclaimer) work() error {
 		r.collect()
 		return nil
 	}
+	// Too little was removed, or removals are still going on and have not yet done so for reclaimRest.
 	if r.removed < reclaimBytes || time.Since(r.last) < reclaimQuiet && time.Since(r.first) < reclaimRest {
 		return nil
 	}
 	if st.HeldLong() {
 		return nil // a scrub or a backup can still read what was removed, so Badger keeps it
 	}
+	// The pause between two starts is not over, or the removed data is too small a part of the store.
 	if time.Now().Before(r.earliest) || r.removed < st.Bytes()/reclaimShare {
 		return nil
 	}

@@ -12,11 +12,12 @@ import (
 // indexedHeads is how many heads one step of building an index reads.
 const indexedHeads = 1000
 
-// IndexEnded builds the index if it is not complete: for a state from before the index existed, and after a restore.
-// Runs that end in the meantime are added by their flush. The index has a mark that says up to which run it is
-// complete.
+// IndexEnded does one step of building the index of ended runs, in which retention looks for runs to purge. That is necessary
+// for a state from before the index existed, and after a restore. Runs that end in the meantime are added by their flush.
+// The index has a mark that says up to which run it is complete. IndexEnded reports whether it had work.
 //
-// An export does not say which runs its node had still to merge. So IndexEnded also finds those for [Chores.MergeEnded].
+// A restored state also lacks the list of the ended runs whose small segments are still to be merged, because that list is
+// local to a node. So IndexEnded also finds those runs for [Chores.MergeEnded].
 func (c *Chores) IndexEnded() (bool, error) {
 	st := c.Store
 	if c.Ended.Whole.Load() || c.Flushed() == 0 {
@@ -59,6 +60,8 @@ func (c *Chores) IndexEnded() (bool, error) {
 		if err != nil {
 			return err
 		}
+		// The mark has a flag and a key. The index is complete if the heads ended before this step's limit. Otherwise the next
+		// step begins at the key, which is directly after the last head that was read.
 		mark := stored.Encoder{}
 		mark.Flag(seen < indexedHeads)
 		mark.Raw(append(from, 0))

@@ -25,7 +25,8 @@ func (c *Chores) StartErase(ctx context.Context, ended func(error)) bool {
 	return true
 }
 
-// removeDeletedContent removes what the sweep has not reached yet, and what it does not remove.
+// removeDeletedContent removes all keys with content of deleted runs and streams, in batches. The regular sweeps
+// (deleted_logs.go) have not reached some of these keys yet, and never remove others.
 func removeDeletedContent(ctx context.Context, st *stored.Store) error {
 	var keys [][]byte
 	err := st.ViewWhole(func(txn *badger.Txn) error {

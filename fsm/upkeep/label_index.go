@@ -2,7 +2,8 @@ package upkeep
 
 import "github.com/runlog/runlog/event"
 
-// IndexLabels continues to build the index of labels, if it is not complete.
+// IndexLabels does one step of building the index of labels, by which lists filter on metadata and agents. It does nothing if
+// the index is complete, if nothing was flushed yet, or if the cluster's level is below [event.LevelRetries].
 func (c *Chores) IndexLabels() (did bool, err error) {
 	if c.labelled || c.Flushed() == 0 || c.Level() < event.LevelRetries {
 		return false, nil

@@ -10,11 +10,15 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// A segment is a value in Badger with consecutive records of a run. Each flush writes new segments, so a run that streams for a
+// long time has many small ones. After the run has ended, this file rewrites them as a few large, compressed ones. A flush marks
+// such a run with a key of the kind stored.KeyUnmerged, which is removed when the run is done.
+
 const (
 	// smallSegment is the mean stored size of a run's segments up to which they are merged. Larger segments are in the value
 	// log and compress well. A copy of them, such as that of a picture, would cost more space than it saves.
 	smallSegment = 2 << 10
-	// mergedAtOnce is the stored size of the runs after which a step takes no further one.
+	// mergedAtOnce limits a step: when its runs have this many stored bytes, it takes no further run.
 	mergedAtOnce = 512 << 10
 )
 
@@ -47,8 +51,9 @@ func (c *Chores) MergeEnded() (bool, error) {
 	return true, err
 }
 
-// mergeFrom adds runs to a step until the step is full, or has worked for as long as maintenance may under load. That time begins
-// here. Otherwise slow searches of other tasks would leave only one run for each synced transaction.
+// mergeFrom adds runs to a step, beginning with s, until the step is full or has used the time that maintenance gets under load.
+// That time counts from here, not from the beginning of the tick. Otherwise, after slow searches of other tasks, each synced
+// transaction would merge only one run.
 func (c *Chores) mergeFrom(s stored.StreamID, step *mergeStep) error {
 	for began := time.Now(); ; {
 		if done, err := step.add(s); !done || err != nil {
@@ -60,7 +65,9 @@ func (c *Chores) mergeFrom(s stored.StreamID, step *mergeStep) error {
 			return nil
 		}
 		next, ok, err := c.unmerged.next(c.Store.DB)
-		if !ok || bytes.Compare(next[:], s[:]) <= 0 { // a search that begins again would find the runs of this step
+		// If the search for marks has wrapped around, it finds the runs of this step again, because their marks are removed
+		// only when the step commits.
+		if !ok || bytes.Compare(next[:], s[:]) <= 0 {
 			return err
 		}
 		s = next
@@ -84,6 +91,7 @@ func (m *mergeStep) add(s stored.StreamID) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	// If the merged segments are complete already, an earlier step has written them, and only old segments are left to remove.
 	if kind != stored.KeyMerged {
 		if !worthMerging(old) {
 			return true, nil
@@ -98,6 +106,7 @@ func (m *mergeStep) add(s stored.StreamID) (done bool, err error) {
 		m.merged++
 	}
 	m.old.keys, m.old.bytes = append(m.old.keys, old.keys...), m.old.bytes+old.bytes
+	// A full batch may not have all old segments of the run.
 	return !old.full(), nil
 }
 

@@ -8,7 +8,8 @@ func (c *Chores) IndexThreads() (bool, error) {
 	return c.Store.IndexThreads(indexedHeads)
 }
 
-// indexRootThreads continues to build the index of root threads, if it is not complete.
+// indexRootThreads continues to build the index of root threads, if it is not complete. A root thread is one whose newest run
+// is not the child of another run.
 func (c *Chores) indexRootThreads() (bool, error) {
 	if c.Flushed() == 0 {
 		return false, nil

@@ -47,6 +47,8 @@ type Chores struct {
 	idleAt   uint64       // flushed index at which a search found nothing to do
 	until    time.Time    // when a sweep stops starting new logs; zero: no limit
 
+	// The to-do lists: deleted runs, deleted runs that forks still read, deleted streams, ended runs with unmerged segments,
+	// and forgotten runs.
 	doomed, folds, streams, unmerged, forgotten backlog
 
 	merging   stored.Merging
@@ -71,11 +73,13 @@ func (c *Chores) Owed() (int64, error) {
 // NoteLoad records that changes wait for a later flush.
 func (c *Chores) NoteLoad() { c.loaded = true }
 
-// NoteFlushed records the marks that a flush wrote. o is nil if there was nothing to flush.
+// NoteFlushed gets the overlay that a flush has written, or nil if there was nothing to flush. For each deleted, forgotten or
+// ended log, a flush writes a mark into a backlog. NoteFlushed tells those backlogs that they must search again.
 func (c *Chores) NoteFlushed(o *stored.Overlay) {
 	if c.loaded = o != nil; !c.loaded {
 		return
 	}
+	// Doomed are the newly deleted runs. Swept are deleted runs that no fork reads any more.
 	gone := len(o.Doomed) > 0 || len(o.Swept) > 0
 	c.doomed.added = c.doomed.added || gone
 	c.folds.added = c.folds.added || gone
@@ -89,8 +93,8 @@ func (c *Chores) NoteFlushed(o *stored.Overlay) {
 	}
 }
 
-// Maintenance gets half of the time on an idle node, and a tenth under load. No task may wait for an idle node, because one chat
-// is enough to keep a node busy.
+// Maintenance gets half of the time on an idle node, and a tenth under load. It must also progress under load, because a single
+// chat is enough to keep a node from ever being idle.
 const (
 	idleShare   = 2
 	loadedShare = 10
@@ -103,6 +107,7 @@ func (c *Chores) Work() (worked bool) {
 	if c.loaded {
 		share = c.Every / loadedShare
 	}
+	// Only a flush brings new work. So the tasks are skipped if they found nothing to do at this flushed index.
 	if flushed := c.Flushed(); c.idleAt != flushed {
 		worked = true
 		c.until = time.Now().Add(share)

@@ -27,15 +27,19 @@ func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.Thre
 ) (event.Review, error) {
 	for tries := 0; ; tries++ {
 		review, err := rd.reviewOnce(ctx, thread, run, started, admit)
+		// The run exists and has resumed its interrupts, so this request is a retry of the one that created it. The review
+		// must not reject it now, because Apply gives a retry the outcome of the first request.
 		if errors.Is(err, event.ErrInterruptNotPending) && hasResumed(rd.state, run) {
-			return review, nil // a repeated request gets its first outcome
+			return review, nil
 		}
+		// If a run was deleted or a flush ended during the read, the review begins again.
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
 			return review, rd.state.StopIfDamaged(err)
 		}
 	}
 }
 
+// hasResumed reports whether a run exists and has started with decisions on interrupts.
 func hasResumed(s *state.State, id event.RunID) bool {
 	r, err := s.ReadRun(id)
 	if err != nil {
@@ -62,7 +66,8 @@ func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.Th
 		return err
 	}
 	defer closeAll(all)
-	// The messages of a queued run can still become a part of the resuming run's history. So only skipped runs are left out.
+	// Unheard runs are queued or were skipped, so no agent has seen their messages. The messages of a queued run can still
+	// become a part of the resuming run's history. So only the skipped runs, which have ended, are left out.
 	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.Ended() })
 	for at, interrupted := range runs {
 		if interrupts := approved[interrupted.Run.SID]; interrupts != nil {
@@ -78,7 +83,8 @@ func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.Th
 type approvals map[stored.StreamID][]string
 
 // overtakenApprovals returns the approvals of those interrupts whose run is no longer the newest of the thread. It rejects
-// a decision that names another run than the one that raised its interrupt.
+// a decision that names another run than the one that raised its interrupt. It also returns the thread's current version,
+// by which Apply checks that the review is not outdated.
 func overtakenApprovals(ctx context.Context, s *state.State, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, approvals, error) {
 	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {
@@ -89,6 +95,7 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	if err != nil {
 		return 0, nil, err
 	}
+	// Find the newest run of the thread, not counting the resuming run itself.
 	var newest stored.StreamID
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		newest = r.SID
@@ -99,10 +106,14 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	}
 	decisions, approved := event.DecisionsOf(started.Raw), make(approvals)
 	for _, resume := range started.Header.Dialogue.Answers {
+		// Of a stored interrupt, Asked is the id of the run that has raised it, and AskedBy is the stream id of that run.
 		switch i := interrupts[stored.FingerprintOf(resume.InterruptID)]; {
+		// The thread has no such interrupt. Apply deals with that.
 		case i == nil:
+		// The decision names one run, but the interrupt with this id now belongs to another one.
 		case !decisions[i.ID].Fits(i.Asked):
 			return t.Review(), nil, &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.Asked}
+		// The decision can let the tool run, and other runs have come after the interrupt. They may have replaced the call.
 		case decisions[i.ID].Permits && i.Status == event.InterruptPending && i.AskedBy != newest:
 			approved[i.AskedBy] = append(approved[i.AskedBy], i.ID)
 		}
@@ -114,6 +125,8 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 // these interrupts. A run that had an approval for the call may have changed it, because approvers can edit arguments.
 func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*state.RunRead, interrupts []string) error {
 	interrupted := history[len(history)-1]
+	// The terminal event of the interrupted run says which tool call each interrupt is about. Interrupts without a call need
+	// no review.
 	var calls map[string]string
 	err := interrupted.Each(ctx, interrupted.Run.Terminal, func(r event.Record) bool {
 		calls = event.AskedCalls(r.Raw)
@@ -123,6 +136,7 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 	if err != nil || len(interrupts) == 0 {
 		return err
 	}
+	// Compute the transcript as the approver saw it. Then add the later runs one by one, and watch each call.
 	runs := slices.Concat(history, later)
 	if err := reserveFold(ctx, projection.KindTranscript, runs[len(runs)-1].Run.Tail, runs...); err != nil {
 		return err

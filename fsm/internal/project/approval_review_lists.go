@@ -32,6 +32,7 @@ func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.Th
 		if err == nil && len(approved) > 0 {
 			err = rd.reviewListsOnce(ctx, thread, run, approved, events)
 		}
+		// If a run was deleted or a flush ended during the read, the review begins again.
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
 			return review, rd.state.StopIfDamaged(err)
 		}
@@ -47,6 +48,7 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 		return err
 	}
 	defer closeAll(all)
+	// Keep the history up to and including the run. If the run is not there, IndexFunc returns -1, and nothing is kept.
 	runs := runsInHistory(all, run)
 	runs = runs[:1+slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })]
 	if len(runs) == 0 {
@@ -54,7 +56,9 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 	}
 	for interrupted, interrupts := range approved { // in any order
 		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == interrupted })
-		if at < 0 { // a later run has raised an interrupt with the same id
+		// The interrupted run is not in this history if a later run has raised an interrupt with the same id. Then the call
+		// is watched from the end of the history.
+		if at < 0 {
 			at = len(runs) - 1
 		}
 		if err := rd.checkListedCalls(ctx, runs, at, interrupts, events); err != nil {
@@ -64,7 +68,8 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 	return nil
 }
 
-// approvalsBehind returns the calls that the open runs after an open run have approved.
+// approvalsBehind returns the calls that the open runs after an open run have approved. It also returns the thread's current
+// version, by which Apply checks that the review is not outdated.
 func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (event.Review, approvedCalls, error) {
 	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {
@@ -81,6 +86,7 @@ func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (ev
 	}
 	approved := make(approvedCalls)
 	for _, i := range interrupts {
+		// The interrupt is about a tool call, and the run with its approval is one of those behind.
 		if i.Call != "" && slices.ContainsFunc(behind, func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }) {
 			approved[i.AskedBy] = append(approved[i.AskedBy], i)
 		}
@@ -108,14 +114,17 @@ func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.
 			return err
 		}
 	}
+	// Replaced reports the changes since its last call. Only the new events are under review, because the review of the
+	// approval has accepted the changes so far. So this call only resets each watch.
 	for _, watch := range watches {
-		watch.Replaced() // the review of the approval has accepted the changes so far
+		watch.Replaced()
 	}
 	for n := range events {
 		if !event.ListsCalls(&events[n]) {
 			continue
 		}
 		raw := events[n].Raw
+		// A writer can send an event inside a numbered record. The transcript needs the bare event.
 		if _, bare, ok := event.Unwrap(raw); ok {
 			raw = bare
 		}

@@ -12,7 +12,10 @@ import (
 )
 
 // A thread branches when a user edits a message or regenerates a reply. This file finds the branch of a run, which is
-// the runs that lead to it, and computes the projections of that branch.
+// the runs that lead to it, and computes the projections of that branch. The last run of a branch is its head.
+//
+// A run follows the parent that it names. A run without a parent follows the run before it, and a run that is its own parent
+// begins a branch. A run is Unheard if it is queued or was skipped: no agent has seen its messages, so it is in no history.
 
 // FoldBranch computes a projection of the branch that ends at a run; see [event.ScopeBranch]. Of that run it takes the
 // events before offset at, or all if at is nil. The branch stops at a parent that is deleted, unknown or in another
@@ -55,7 +58,8 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	return out, isCacheable(all, runs), err
 }
 
-// queuedBefore returns [projection.ThreadFold.Queued]. runs are those of one thread, in order of creation.
+// queuedBefore returns [projection.ThreadFold.Queued]: the number (from 1) of the oldest run that is still queued before head,
+// or 0 if there is none. runs are those of one thread, in order of creation.
 func queuedBefore(runs []*state.RunRead, head event.RunID) uint64 {
 	for _, s := range inTurnOrder(runs) {
 		if s.Run.ID == head {
@@ -110,9 +114,12 @@ func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*sta
 	return chain, missing
 }
 
-// inTurnOrder returns the runs of a thread with each retry directly after the run that it continues. So a message that was queued
-// behind the failed run follows the retry. Only passed runs (idle runs that a forced retry has bypassed) stand between the two,
-// so that no later run follows them. It does not change its argument.
+// inTurnOrder returns the runs of a thread in the order of the conversation. That is the order of creation, except that each
+// retry comes directly after the failed run that it continues. For example, A fails while B is queued, and then R retries A.
+// The order is A, R, B, so that B follows the retry.
+//
+// A forced retry can have passed (bypassed) later runs that did nothing. Such a run P stands before the retry, as in A, P, R,
+// so that no later run follows P. inTurnOrder does not change its argument.
 func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	ordered := make([]*state.RunRead, 0, len(runs))
 	for _, s := range runs {
@@ -120,6 +127,7 @@ func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 		if s.Run.RetryOf() != "" {
 			at = indexOfRetry(ordered, s.Run)
 		}
+		// Move the passed runs from behind the retry's position to before it, and keep their order.
 		for i := at; i < len(ordered); i++ {
 			if later := ordered[i]; later.Run.Dispatch.Passed() {
 				copy(ordered[at+1:], ordered[at:i])
@@ -140,6 +148,8 @@ func indexOfRetry(older []*state.RunRead, retry *stored.Run) int {
 			return i + 1
 		}
 	}
+	// The failed run is deleted. Go back from the newest run, and move before each run that was still open when the retry
+	// began, unless it is a retry itself. Other messages that no host has claimed are stepped over. Any other run ends the search.
 	at := len(older)
 	for i, s := range slices.Backward(older) {
 		wasOpen := !s.Run.Ended() || s.Run.EndedAt > retry.StartedAt
@@ -156,11 +166,13 @@ func indexOfRetry(older []*state.RunRead, retry *stored.Run) int {
 // [inTurnOrder].
 func predecessor(runs []*state.RunRead, i int) event.RunID {
 	switch r := runs[i].Run; {
+	// The run is its own parent, so it begins the branch.
 	case r.Parent == r.ID:
 		return ""
 	case r.Parent != "":
 		return r.Parent
 	}
+	// Without a parent, the run follows the nearest earlier run that is in the history.
 	for _, before := range slices.Backward(runs[:i]) {
 		if !before.Run.Dispatch.Unheard() { // the parent of a queued or skipped run has no effect on later runs
 			return before.Run.ID
@@ -181,8 +193,10 @@ func threadRuns(runs []*state.RunRead) (out []projection.ThreadRun) {
 func byCreation(a, b *state.RunRead) int { return slices.Compare(a.Run.SID[:], b.Run.SID[:]) }
 
 // NewestBranch returns the transcript of the branch that ends at a cursor of a thread. It is nil if that branch has all
-// runs up to there, or if its beginning is missing. The caller owns the fold.
+// runs up to there, so that it does not differ from the thread's transcript. It is also nil if the beginning of the branch is
+// missing. The caller owns the fold.
 func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
+	// The ordinal of a cursor also contains an era. Place leaves only the position in the thread.
 	end.Ordinal = end.Ordinal.Place()
 	for tries := 0; ; tries++ {
 		fold, err := rd.newestBranchOnce(ctx, thread, end)
@@ -205,6 +219,7 @@ func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.T
 	last := before[len(before)-1].Run
 	runs, missing := chainTo(all, last.ID, true)
 	runs = slices.DeleteFunc(runsInHistory(runs, ""), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
+	// Either a parent is missing, or the branch is the whole history in its order of creation.
 	if missing != "" || len(runs) == len(before) && slices.IsSortedFunc(runs, byCreation) {
 		return nil, nil
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The transcript of a thread's newest branch is cached, so that each turn of a chat processes only the new events.
+// The transcript of a thread's newest branch is cached, so that each turn of a chat processes only the new events. A branch is
+// the runs that lead to one run, its head. The cached transcript ends at a cursor, and can only move forward.
 
 // maxLaterRuns is how many runs after the head of a cached branch are read to continue it. A full queue has fewer.
 const maxLaterRuns = 128
@@ -36,22 +37,27 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if err := rd.state.Lookup(func() error { cache = rd.cache.transcripts; return nil }); err != nil {
 		return branch, nil, err
 	}
+	// The cached transcript is valid only while this count of the thread's deleted runs stays the same.
 	deleted, err := rd.deletedRuns(run.Thread)
 	if err != nil {
 		return branch, nil, rd.state.StopIfDamaged(err)
 	}
 	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
 	t := cache.acquire(key)
+	// The cached transcript is already beyond the wanted end, and is too large to be computed again for each read. Such a
+	// branch has a second entry in the cache, for the readers that are behind.
 	if t != nil && t.fold != nil && t.fold.Size() > largeTranscriptBytes && read.CompareCursors(t.at, end) > 0 {
 		cache.release(key, t)
 		key.behind = true
 		t = cache.acquire(key)
 	}
+	// Another reader holds the entry, and waits for the archive or for memory. Compute the branch without the cache.
 	if t == nil {
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
 		return branch, func() {}, err
 	}
 	release = func() { cache.release(key, t) }
+	// First try to continue the cached transcript. It must be valid, and must not be beyond the wanted end.
 	if t.deleted == deleted && t.fold != nil && read.CompareCursors(t.at, end) <= 0 {
 		ctx := memory.OnWait(ctx, t.lock.stall)
 		if err := t.reserve(ctx); err != nil {
@@ -64,6 +70,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 			return projection.ThreadFold{Folds: []projection.Fold{t.fold}, Runs: t.branch.runs, Missing: t.branch.missing}, release, nil
 		}
 	}
+	// Otherwise compute the whole branch, without the entry's lock, and then put it into the cache.
 	release()
 	branch, cacheable, err := rd.foldBranch(ctx, id, projection.KindTranscript, &at)
 	if err != nil || !cacheable {
@@ -72,7 +79,8 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if t = cache.acquire(key); t == nil {
 		return branch, func() {}, nil
 	}
-	// If a run was deleted meanwhile, the next reader finds another count of deleted runs, and computes the branch again.
+	// A valid transcript that ends later stays in the cache. If a run was deleted meanwhile, the next reader finds another
+	// count of deleted runs, and computes the branch again.
 	if t.deleted != deleted || t.fold == nil || read.CompareCursors(t.at, end) <= 0 {
 		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
 		t.branch = cachedBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
@@ -86,6 +94,8 @@ func isCacheable(all, chain []*state.RunRead) bool {
 	head := chain[len(chain)-1]
 	at := slices.Index(all, head)
 	turns := inTurnOrder(runsInHistory(all[:at+1], ""))
+	// The three conditions: the head is the last turn of the history up to it, all runs before it have ended, and no run of
+	// the chain was created after the head.
 	return len(turns) > 0 && turns[len(turns)-1] == head &&
 		!slices.ContainsFunc(all[:at], func(s *state.RunRead) bool { return !s.Run.Ended() }) &&
 		!slices.ContainsFunc(chain, func(s *state.RunRead) bool { return s.Run.Ordinal > head.Run.Ordinal })
@@ -94,16 +104,21 @@ func isCacheable(all, chain []*state.RunRead) bool {
 // continueBranch processes the events between a cached branch and an offset of a run. It reports false, and changes
 // nothing, if the branch of that run may not begin with the cached one, or is not cacheable.
 func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscript, run *stored.Run, at event.Offset) (bool, error) {
+	// later begins with the head of the cached branch, unless that run was deleted.
 	later, complete, err := rd.readFrom(run.Thread, t.at.Ordinal)
 	defer closeAll(later)
 	if err != nil || !complete || len(later) == 0 || later[0].Run.SID != t.branch.head {
 		return false, err
 	}
+	// missing is the parent at which the cached branch stopped, because it was not found. A new run with that id would
+	// continue the branch at its beginning, and a retry can belong into its middle. The cached transcript can add neither.
 	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.branch.missing }) {
-		return false, nil // such a run can be anywhere in the branch
+		return false, nil
 	}
+	// If the missing parent is itself on the branch, the parents form a circle. Where a circle is cut depends on the head, so
+	// the new branch can begin at another run.
 	if t.branch.missing != "" && slices.ContainsFunc(t.branch.runs, func(r projection.ThreadRun) bool { return r.RunID == t.branch.missing }) {
-		return false, nil // the parents form a circle, which each head cuts at another run
+		return false, nil
 	}
 	chain, _ := chainTo(later, run.ID, true)
 	chain = runsInHistory(chain, run.ID)
@@ -111,6 +126,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	if !beginsAtCachedHead || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {
 		return false, nil
 	}
+	// If one of these reads must wait for the archive, all of them give up their views of Badger.
 	state.PauseTogether(later...)
 	for i, s := range chain {
 		to := s.Run.Tail
@@ -125,6 +141,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 			return false, err
 		}
 	}
+	// The chain begins with the old head, so it replaces the last of the cached runs.
 	t.branch.head, t.branch.runs = run.SID, append(t.branch.runs[:len(t.branch.runs)-1], threadRuns(chain)...)
 	t.branch.runs[len(t.branch.runs)-1].Tail = at
 	return true, nil
@@ -135,6 +152,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 func (rd *ProjectionReader) readFrom(thread event.ThreadID, from event.Ordinal) (runs []*state.RunRead, complete bool, err error) {
 	for n := from; n <= from+maxLaterRuns; n++ {
 		s, left, err := rd.state.ReadPosition(thread, n)
+		// left is the tombstone of a deleted run. Without a run and without a tombstone, the thread ends here.
 		if err != nil || s == nil && left == nil {
 			return runs, true, err
 		}

@@ -62,6 +62,7 @@ func (c *transcriptCache) poolFor(size int) *transcriptPool {
 
 // largePoolLimit returns the limit of all large transcripts.
 func largePoolLimit() int {
+	// A negative argument only reads the limit. It is MaxInt64 if none is set.
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		return int(min(limit/largeShare, math.MaxInt))
 	}
@@ -133,7 +134,7 @@ type threadTranscript struct {
 	fold    projection.Fold    // nil: nobody has computed it yet
 	at      event.ThreadCursor // all events before it are in the fold
 	begun   bool               // the run at the cursor has begun in the fold
-	deleted uint64             // see deletedRuns
+	deleted uint64             // the thread's count of deleted runs for which the fold is valid: see deletedRuns
 	branch  cachedBranch       // only for the transcript of a branch
 
 	size int // in its pool; protected by transcriptCache.mu
@@ -143,7 +144,7 @@ type threadTranscript struct {
 type cachedBranch struct {
 	head    stored.StreamID
 	runs    []projection.ThreadRun
-	missing event.RunID
+	missing event.RunID // the parent at which the branch stops because it was not found, or empty
 }
 
 func newTranscriptCache(largeBytes int) *transcriptCache {

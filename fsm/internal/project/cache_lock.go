@@ -21,6 +21,7 @@ func (t *cacheLock) acquire() bool {
 	for t.held && !t.stalled {
 		t.changed.Wait()
 	}
+	// If the holder is stalled, held is true already, and the lock stays with that holder.
 	t.held = true
 	return !t.stalled
 }

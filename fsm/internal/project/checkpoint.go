@@ -24,38 +24,43 @@ type checkpoints struct {
 // offer asks the flusher to write the fold's state. If the flusher is busy, no checkpoint is written, and the next reader
 // that comes this far tries again. A run that is only in the archive gets no checkpoints, because nothing would drop them.
 func (c *checkpoints) offer(s *state.RunRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
+	// The read has a pointer into the archive only if this node has no copy of the run.
 	if s.Pointer != nil {
 		return
 	}
-	state, err := fold.MarshalBinary()
+	encoded, err := fold.MarshalBinary()
 	if err != nil {
 		c.log.Warn("cannot write a checkpoint", "run", s.Run.ID, "offset", at, "error", err)
 		return
 	}
 	sid, st := s.Run.SID, s.Store
 	c.tasks.Offer(st, func() error {
+		// The task runs later. If the run was deleted or its local copy was dropped meanwhile, its checkpoints may have been
+		// removed already, and nothing would remove this one.
 		if gone, err := st.AnyDeleted([]stored.StreamID{sid}); gone || err != nil {
-			return err // the run's checkpoints may already have been removed
+			return err
 		}
 		if dropped, err := st.Dropped(sid); dropped || err != nil {
 			return err
 		}
 		c.written.Inc()
-		return st.WriteCheckpoint(stored.CheckpointPrefix(sid, kind), at, state)
+		return st.WriteCheckpoint(stored.CheckpointPrefix(sid, kind), at, encoded)
 	})
 }
 
 // nearest returns a fold from the last checkpoint at or before offset to, or an empty fold at offset 0.
 func (c *checkpoints) nearest(s *state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, event.Offset) {
+	// A checkpoint can be unusable, because it is damaged or has another version. Then the next round looks for an older one:
+	// limit becomes the offset of the unusable checkpoint, minus 1.
 	for limit := to; ; limit-- {
-		state, at, err := s.Store.ReadCheckpoint(stored.CheckpointPrefix(s.Run.SID, kind), limit)
+		encoded, at, err := s.Store.ReadCheckpoint(stored.CheckpointPrefix(s.Run.SID, kind), limit)
 		if err != nil {
 			c.logUnusable(s.Run.ID, at, err)
-		} else if state == nil {
+		} else if encoded == nil {
 			return newFold(s.Run, kind), 0
 		} else {
 			fold := newFold(s.Run, kind)
-			if err = fold.UnmarshalBinary(state); err == nil {
+			if err = fold.UnmarshalBinary(encoded); err == nil {
 				return fold, at
 			}
 			c.logUnusable(s.Run.ID, at, err)

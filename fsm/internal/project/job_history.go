@@ -13,11 +13,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A thread can hold several independent jobs. This file finds the runs that belong to one of them.
+// A thread can hold several independent jobs. A run that resumes an interrupt must then follow the last run of its own job, not
+// the last run of the thread. This file finds that run.
 //
-// A run with newBranch is a root: it follows no other run. A job is a root with all runs that follow it. A chat has a root
-// only where an edit or a regeneration has replaced its first message. If the first run of a thread is a root, it has
-// replaced nothing. So its program uses roots for independent jobs.
+// A run that was created with newBranch is a root: it follows no other run, and is stored as its own parent. A job is a root
+// with all runs that follow it. A chat has a root only where an edit or a regeneration has replaced its first message. If the
+// first run of a thread is a root, it has replaced nothing. So its program uses roots for independent jobs.
 
 // EndOfJob returns the newest run of the job to which the interrupted run belongs. It returns "" unless the thread has
 // several jobs. It also does so if a later run can have replaced the interrupted run.
@@ -42,13 +43,17 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 	roots := slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return !isRoot(s.Run) })
 	rootOf := rootsOf(runs)
 	job := slices.IndexFunc(roots, func(s *state.RunRead) bool { return s.Run.ID == rootOf[interrupted] })
+	// The interrupted run belongs to no job, or the thread has only one.
 	if job < 0 || len(roots) == 1 {
 		return "", nil
 	}
 	end := newestOfJob(runs, rootOf, rootOf[interrupted])
-	if end == nil || end.Dispatch.Unheard() && end.Parent == "" { // which run it follows is decided only when it leaves the queue
+	// Unheard means here that the run is still queued. If it names no parent, it is decided only when it leaves the queue which
+	// run it follows. So it may not belong to this job.
+	if end == nil || end.Dispatch.Unheard() && end.Parent == "" {
 		return "", nil
 	}
+	// The job can have branches of its own. Its newest run must be on the same branch as the interrupted run.
 	branch, _ := chainTo(runs, end.ID, true)
 	if !slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.ID == interrupted }) {
 		return "", nil
@@ -68,7 +73,8 @@ func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) 
 			return true
 		}
 		found = isRoot(r)
-		return !found && r.Parent != "" // its parent is purged
+		// A run that names a parent is not the beginning. Its parent is purged, so the search continues with the next run.
+		return !found && r.Parent != ""
 	})
 	return found, err
 }
@@ -97,8 +103,8 @@ func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root
 	return nil
 }
 
-// mayBeReplaced reports whether a later root can have replaced a job. It can if it lacks [event.IndependentKey], or if it
-// has the same user message as the job's root.
+// mayBeReplaced reports whether a later root can have replaced a job, as an edit or a regeneration does. It can if it does not
+// declare itself independent ([event.IndependentKey]), or if it has the same user message as the job's root.
 func mayBeReplaced(ctx context.Context, root *state.RunRead, later []*state.RunRead) (bool, error) {
 	if len(later) == 0 {
 		return false, nil
@@ -134,6 +140,7 @@ func readStart(ctx context.Context, s *state.RunRead) (start rootStart, err erro
 		return start, err
 	}
 	start.isIndependent = gjson.GetBytes(record.Raw, "metadata."+gjson.Escape(event.IndependentKey)).Type == gjson.True
+	// The path selects the ids of all user messages of the input. The last one wins.
 	for _, id := range gjson.GetBytes(record.Raw, `input.messages.#(role=="user")#.id`).Array() {
 		start.messageID = id.String()
 	}

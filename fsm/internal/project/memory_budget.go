@@ -14,7 +14,8 @@ import (
 
 // reserveFold waits for the memory to fold runs, the last one up to offset to. A fold can be as large as its records.
 func reserveFold(ctx context.Context, kind projection.Kind, to event.Offset, runs ...*state.RunRead) error {
-	if kind == projection.KindState || kind == kindRun { // their sizes have limits
+	// The state and the status of a run have limited sizes, however many records there are.
+	if kind == projection.KindState || kind == kindRun {
 		return nil
 	}
 	last := len(runs) - 1
@@ -30,8 +31,8 @@ func bytesOf(s *state.RunRead, records event.Offset) int64 {
 	return min(int64(s.Bytes), int64(records)*event.MaxResultBytes)
 }
 
-// reserve waits for the memory of a read that begins with the run first. Only that run is checked for being archived,
-// because older runs go to the archive earlier.
+// reserve waits for the memory of a read that begins with the run first. The budget also needs to know whether the read goes to
+// the archive. Only the first run is checked for that, because older runs go to the archive earlier.
 func reserve(ctx context.Context, bytes int64, first *state.RunRead) error {
 	if bytes <= memory.SmallBytes {
 		return nil

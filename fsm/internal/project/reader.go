@@ -47,6 +47,7 @@ func (rd *ProjectionReader) Fold(ctx context.Context, id event.RunID, kind proje
 		}
 		return branch.Folds[0], branch.Runs[len(branch.Runs)-1].Tail, nil
 	}
+	// If a run was deleted or a flush ended during the read, the read begins again.
 	for tries := 0; ; tries++ {
 		fold, offset, err := rd.foldOnce(ctx, id, kind, at, scope)
 		if err == nil || !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
@@ -72,6 +73,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 		fold, err := rd.foldRun(ctx, s, kind, to)
 		return fold, to, err
 	}
+	// The scope is the thread: its earlier runs come first, without those that are queued or were skipped.
 	before, err := rd.threadBefore(ctx, s)
 	if err != nil {
 		return nil, 0, err
@@ -103,7 +105,9 @@ func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind 
 		}
 		fold.Apply(r)
 		sinceCheckpoint += len(r.Raw)
-		if sinceCheckpoint >= max(rd.checkpoints.every, 2*fold.Size()) { // a copy of tool results is no faster to read than their events
+		// A checkpoint is worth writing only if it is much smaller than the records that it saves. A fold that mostly copies
+		// its events, such as large tool results, is no faster to read than those events.
+		if sinceCheckpoint >= max(rd.checkpoints.every, 2*fold.Size()) {
 			rd.checkpoints.offer(s, kind, r.Offset+1, fold)
 			sinceCheckpoint = 0
 		}

@@ -11,6 +11,16 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
+// A retry is a new run that continues a failed one: it keeps the results of finished steps, and runs the failed work again.
+// Package earlier decides this from the events. This file opens the runs for it, checks what only the state knows, and refuses
+// retries that cannot work. It uses these words:
+//
+//   - The chain is a failed run with the failed runs that it has retried, the oldest first.
+//   - A call is how a step creates a child run. The id of the child's thread follows from the key of the step.
+//   - A cleanup is a deferred child that starts because its caller did not succeed. It can undo what the steps have done.
+//   - The thread has moved on if another turn has begun after the failed run.
+//   - A forced retry overrides some refusals. It can also pass (bypass) later runs that have done nothing.
+
 // RetryReader reads what failed runs have left for their retries. It can be called from any goroutine.
 type RetryReader struct {
 	state       *state.State
@@ -22,9 +32,10 @@ func NewRetryReader(projections *ProjectionReader) RetryReader {
 	return RetryReader{projections.state, projections}
 }
 
-// PlanRetry returns the beginning of the run id, which continues a failed one as note says. If there can be none, the error is an
-// *[event.NotRetryable]. Apply checks the thread again.
+// PlanRetry returns what the RUN_STARTED of the run id needs, which retries the run failed as note says. If there can be no
+// retry, the error is an *[event.NotRetryable]. Apply checks the thread again.
 func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (plan event.RetryPlan, err error) {
+	// causes are the steps in which the run has failed, and calls has the call that each of them may have made.
 	var causes []string
 	var calls []event.CallID
 	var thread event.ThreadID
@@ -32,6 +43,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	var children []failedCall
 	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
 		last := log.reads[chain[len(chain)-1]].Run
+		// First check what has happened in the thread since the failure, and whether a host has begun a cleanup.
 		var cleaned bool
 		if err = rd.state.Lookup(func() (err error) {
 			after, err = state.FindAfterFailure(rd.state, last, rd.state.Roster.Load().Level, func(event.RunID) bool { return note.MayPass })
@@ -51,10 +63,12 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 				return err
 			}
 		}
-		note.Forced = note.Forced || after.Retry != nil // Apply returns that run
+		// If the failed run has a retry already, Apply returns that run. So the refusals that force overrides do not apply.
+		note.Forced = note.Forced || after.Retry != nil
 		if note.From != "" {
 			plan, err = rd.planFromStep(log, chain, id, note, cleaned)
-			if after.Retry != nil && errors.Is(err, event.ErrNotRetryable) { // so that retry is from another step
+			// No retry from this step is possible, so the existing retry is from another step, and counts as a later turn.
+			if after.Retry != nil && errors.Is(err, event.ErrNotRetryable) {
 				return &event.NotRetryable{Reason: event.RetryMovedOn}
 			}
 			return err
@@ -71,6 +85,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 		}
 		return err
 	})
+	// Then check the children. A retry is useless if a failed step would only get the same failure from its child again.
 	plans := &childPlans{reader: rd, note: note, byChild: map[event.RunID]childPlan{}}
 	for i := 0; i < len(calls) && err == nil; i++ {
 		err = rd.checkChild(ctx, calls[i].Thread(thread), causes[i], plans)
@@ -78,6 +93,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	if err != nil {
 		return plan, err
 	}
+	// Add the steps that stay failed because of failed children, so that the plan reports them.
 	kept, err := plans.remainingFailures(ctx, children, plan.Doubts)
 	plan.Passed, plan.Doubts.Failed = after.Passed, append(plan.Doubts.Failed, kept...)
 	return plan, err
@@ -94,17 +110,21 @@ func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id ev
 		return plan, err
 	}
 	for i, call := range calls {
+		// cut.Steps would run again. If one of them has created a child, its unchanged key would find that old child instead of
+		// creating a new one.
 		if made, err := rd.wasMade(call, log.reads[chain[0]].Run.Thread); err != nil {
 			return plan, err
-		} else if made { // the step's old key would find that child again
+		} else if made {
 			return plan, &event.NotRetryable{Reason: event.RetryCannotUndo, Step: cut.Steps[i]}
 		}
 	}
 	again := event.FirstSteps(cut.Steps)
 	switch {
 	case note.Forced:
+	// A cleanup may have undone what the kept steps have done.
 	case cleaned:
 		return plan, &event.NotRetryable{Reason: event.RetryCleanedUp, Again: again}
+	// One of the steps after the cut may run again only with force.
 	case cut.LaterStep != "":
 		return plan, &event.NotRetryable{Reason: event.RetryLaterStep, Step: cut.LaterStep, Again: again}
 	}
@@ -122,7 +142,9 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 		return nil, err
 	}
 	for _, name := range steps {
-		// Try the key of this run first. If the model has only reused the id of a tool call, the step continues no earlier one.
+		// The key of a step contains the id of the run that began the step. That is usually first. But a run that resumes an
+		// interrupt can continue the step of an earlier run, with that run's key. The key of first is tried before that one,
+		// because the name of a step can also be the same only because the model has reused the id of a tool call.
 		call := event.CallOf(event.StepKey(first.ID, name))
 		if made, err := rd.wasMade(call, log.reads[first].Run.Thread); err != nil {
 			return nil, err
@@ -156,11 +178,13 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 	isFinal := false  // the call has an end that no retry changes
 	cleaning := false // a host can get a cleanup of the child before the retry continues that child
 	err := rd.state.Lookup(func() error {
-		if _, err := rd.state.FindRun(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) { // the step is no call
+		// The first run of a child's thread has the thread's id. If there is no such run, the step has called no child.
+		if _, err := rd.state.FindRun(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) {
 			return nil
 		} else if err != nil && !errors.Is(err, event.ErrRunDeleted) {
 			return err
 		}
+		// r is the run that decides the call: the child, or a run that resumes or retries it. It is nil if it is deleted.
 		r, ended, err := state.FindCall(rd.state, thread)
 		child = event.RunID(thread)
 		if r != nil && err == nil {
@@ -178,13 +202,16 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 		return err
 	})
 	switch {
+	// The step has no child, or its child is no obstacle.
 	case child == "" || err != nil:
 		return rd.state.StopIfDamaged(err)
+	// The child was deleted, or has ended in a way that cannot be retried.
 	case isFinal:
 		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
 	case cleaning:
 		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: child}
 	}
+	// The child has failed, so the retry will retry it, too. That must be possible.
 	_, err = plans.of(ctx, child)
 	refusal, refused := errors.AsType[*event.NotRetryable](err)
 	switch {
@@ -193,6 +220,7 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 	case !refusal.Reason.Forceable():
 		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
 	}
+	// Force would override the child's refusal. So the refusal keeps its reason, and names the innermost child that causes it.
 	refusal.ChildRunID = cmp.Or(refusal.ChildRunID, child)
 	return refusal
 }
@@ -210,7 +238,8 @@ func (rd *RetryReader) RetriedSteps(ctx context.Context, retry event.RunID) (ste
 	return steps, runs, err
 }
 
-// OutrunCalls returns the calls whose children a retry does not continue. [earlier.Outrun] decides which these are.
+// OutrunCalls returns the calls whose children a retry does not continue, because their steps have lost a race and the agent
+// has continued without them. [earlier.Outrun] decides which these are.
 func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls []event.CallID, err error) {
 	err = rd.withRetry(ctx, retry, func(log *earlierLog, chain []*earlier.Run, retry *earlier.Run) error {
 		steps, err := earlier.Outrun(log, chain, retry)
@@ -242,6 +271,8 @@ func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*
 	var chain []*earlier.Run
 	for id != "" {
 		s, err := rd.state.ReadRun(id)
+		// A deleted run leaves a gap in the chain. So does an older run that is unknown, because its id is forgotten. Only the
+		// run that the caller has named is reported as not found.
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) && len(chain) > 0 {
 			return &event.NotRetryable{Reason: event.RetryIncomplete}
 		}

@@ -51,6 +51,7 @@ func (p *childPlans) of(ctx context.Context, child event.RunID) (failedSteps []s
 	cached, ok := p.byChild[child]
 	if !ok {
 		note := p.note
+		// Only the run that the user retries may bypass later runs of its thread. Its children may not.
 		note.MayPass = false
 		plan, err := p.reader.PlanRetry(ctx, child, child, note)
 		cached = childPlan{plan.Doubts.Failed, err}
@@ -63,6 +64,7 @@ func (p *childPlans) of(ctx context.Context, child event.RunID) (failedSteps []s
 // continue, and the steps that stay failed inside the other children, as "call/step".
 func (p *childPlans) remainingFailures(ctx context.Context, calls []failedCall, doubts event.RetryDoubts) (failedSteps []string, err error) {
 	for _, call := range calls {
+		// doubts.Open are steps without an outcome. The retry does not continue their children, so the failure stays.
 		if slices.Contains(doubts.Open, call.step) {
 			failedSteps = append(failedSteps, call.step)
 			continue

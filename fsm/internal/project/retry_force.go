@@ -11,9 +11,10 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
-// A failed run can usually be retried only until its thread goes on. A forced retry may pass (bypass) later runs that have
-// done nothing. Apply cannot check this, because it reads no events of ended runs. So the node that proposes the retry checks
-// the later runs, and names them in the command. They have ended, so the result stays true.
+// A failed run can usually be retried only until its thread continues with a later run. A forced retry may pass (bypass) later
+// runs that have done nothing. Apply cannot check this, because it reads no events of ended runs. So the node that proposes the
+// retry checks the later runs, and names them in the command. They have ended, so the result stays true. The chain is the failed
+// run with the failed runs that it has retried, the oldest first.
 
 // checkPassing refuses a retry of the chain that cannot pass the later runs.
 func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
@@ -21,11 +22,13 @@ func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later
 		switch idle, err := rd.isIdle(log, id); {
 		case err != nil && !errors.Is(err, event.ErrRunDeleted):
 			return err
+		// A later run has done something. Or it is deleted, so that nobody knows what it has done.
 		case err != nil, !idle:
 			return &event.NotRetryable{Reason: event.RetryMovedOn}
 		}
 	}
-	// Retention has stopped keeping the children when the thread went on.
+	// Retention keeps the children of a failed run for its retry only until the thread continues. So a child that this retry
+	// needs may be gone by now.
 	step, err := rd.stepWithoutChild(log, chain, note)
 	if step != "" && err == nil {
 		return &event.NotRetryable{Reason: event.RetryMovedOn, Step: step}
@@ -46,7 +49,8 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	if idle, err = earlier.IsIdle(log, r); !idle || err != nil {
 		return false, err
 	}
-	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(other *stored.Run) bool { // its head shows no deferred child
+	// The head of a run does not show whether the run has a deferred child. So look for any run that it has called.
+	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(other *stored.Run) bool {
 		idle = other.Caller() != id
 		return idle
 	})
@@ -55,13 +59,17 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 
 // stepWithoutChild returns a step whose child the retry needs, and which is deleted or can be forgotten. It is empty if there is none.
 func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
+	// The records do not say which steps have a child, so both lists are candidates. unfinished has the steps without an
+	// outcome. steps has those that returned null, as each step does that creates a deferred child.
 	unfinished, steps, err := earlier.StepsThatNeedChildren(log, chain, note)
 	if err != nil {
 		return "", err
 	}
 	first := log.reads[chain[0]].Run
 	hasCalled := func(r *earlier.Run) bool { return log.reads[r].Run.Dispatch.OrZero().NewestChild != 0 }
-	if first.Answers > 0 || slices.ContainsFunc(chain, hasCalled) { // a resumed run can continue the call of an earlier one
+	// An unfinished step can have a child only if a run of the chain has called one. The exception is a run that has resumed an
+	// interrupt (Answers > 0), because it can continue the call of an earlier run.
+	if first.Answers > 0 || slices.ContainsFunc(chain, hasCalled) {
 		steps = append(unfinished, steps...)
 	}
 	calls, err := rd.callsOf(log, chain[0], steps)
@@ -79,6 +87,7 @@ func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, n
 
 // isChildGone is stepWithoutChild for one possible child. The caller must hold the state's lock.
 func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
+	// Each retry defers the children of its failed run again, under a new id. Follow these copies to the newest one.
 	for _, retry := range chain[1:] {
 		copied := event.DeferredCopy(retry.ID, event.RunID(child)).Thread(event.CallerThread(child))
 		if _, err := s.FindName(event.RunID(copied)); err == nil {
@@ -87,6 +96,7 @@ func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bo
 			return false, err
 		}
 	}
+	// The id is unknown. Either the step had no child, or the child was deleted so long ago that its id is forgotten.
 	if _, err := s.FindName(event.RunID(child)); errors.Is(err, event.ErrRunNotFound) {
 		return state.MayHaveForgotten(s, chain[0].StartedAt), nil
 	}

@@ -13,7 +13,8 @@ import (
 
 // The status of a run at an earlier offset, which is computed from its events like a projection.
 
-// kindRun is the fold for [ProjectionReader.RunAt]. Its checkpoints are local. The number must stay stable.
+// kindRun is the kind of the fold for [ProjectionReader.RunAt]. Only this package knows it. The number must stay the same,
+// because it is in the keys of stored checkpoints.
 const kindRun projection.Kind = 100
 
 // newFold returns an empty fold of one run.
@@ -60,7 +61,7 @@ type runFoldState struct {
 
 const runFoldVersion = 1
 
-// Apply processes one record. The walk is lenient, because the events were already accepted.
+// Apply processes one record. It walks through the grammar without the strict rules, because the events were already accepted.
 func (f *runFold) Apply(rec event.Record) {
 	st := &f.state
 	st.Tail, st.Epoch, st.Updated = rec.Offset+1, rec.Epoch, rec.Time
@@ -69,6 +70,7 @@ func (f *runFold) Apply(rec event.Record) {
 		return // cannot happen: it was parsed when it was accepted
 	}
 	w := event.NewWalk(st.Progress, event.Rules{})
+	// Take returns the reason why it rejects an event, or "" if it accepts the event.
 	if w.Take(&e.Header) == "" {
 		st.Progress = w.Progress
 	}
@@ -77,6 +79,7 @@ func (f *runFold) Apply(rec event.Record) {
 	}
 }
 
+// view returns a copy of the current run, with the fields that depend on events set back to the fold's offset.
 func (f *runFold) view() *event.Run {
 	now := *f.run
 	st := &f.state

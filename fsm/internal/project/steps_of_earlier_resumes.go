@@ -70,13 +70,20 @@ func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) 
 	if err != nil {
 		return 0, false, err
 	}
+	// Stream ids grow in order of creation. oldestOpen becomes the oldest run with an interrupt that can have been open when
+	// the current run started. oldestResumed becomes the oldest run with an interrupt that the current run resumes. Of an
+	// interrupt, AskedBy is the run that has raised it, and Answered the run that has resumed it.
 	older := func(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
-	oldestOpen, oldestResumed := current.SID, current.SID // the oldest interrupted runs
-	for _, i := range interrupts {                        // in any order
+	oldestOpen, oldestResumed := current.SID, current.SID
+	for _, i := range interrupts { // in any order
 		switch {
+		// The current run or a later one has raised this interrupt. It may have replaced an older interrupt with the same id,
+		// of which nothing is stored any more. So every run can matter, which the zero id says.
 		case !older(i.AskedBy, current.SID):
-			oldestOpen, oldestResumed = stored.StreamID{}, stored.StreamID{} // it may have replaced any interrupt
-		case i.Status != event.InterruptPending && older(i.Answered, current.SID) && !i.Stays: // its tool can be unfinished
+			oldestOpen, oldestResumed = stored.StreamID{}, stored.StreamID{}
+		// The interrupt was closed before the current run, so it does not matter. The exception is Stays: the run with the
+		// decision did not succeed, so its tool can be unfinished.
+		case i.Status != event.InterruptPending && older(i.Answered, current.SID) && !i.Stays:
 			continue
 		case i.Answered == current.SID && older(i.AskedBy, oldestResumed):
 			oldestResumed = i.AskedBy
@@ -88,11 +95,15 @@ func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) 
 	if oldestOpen == current.SID {
 		return 0, false, nil
 	}
+	// Go back from the newest run. The search ends only at a completed run before oldestOpen, because until there an open
+	// interrupt can be the repetition of an older one.
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		if older(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
-			return false // until here, an open interrupt can repeat an older one
+			return false
 		}
 		first = r.Ordinal
+		// Another run can have left steps in two cases. It has resumed interrupts and did not succeed. Or it came after an
+		// interrupt that the current run resumes.
 		needed = needed || r.SID != current.SID && (state.ReopensInterrupts(r) || current.Answers > 0 && older(oldestResumed, r.SID))
 		return true
 	})
@@ -107,7 +118,8 @@ type earlierLog struct {
 	reads  map[*earlier.Run]*state.RunRead
 }
 
-// newEarlierLog also describes the runs, which must be all runs of one thread in order of creation.
+// newEarlierLog returns the log for all, which must be all runs of one thread in order of creation. It also returns these runs
+// as package earlier needs them, each with the run that it follows on its branch.
 func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead) (*earlierLog, []*earlier.Run) {
 	log := &earlierLog{ctx, rd, all, make(map[*earlier.Run]*state.RunRead, len(all))}
 	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))

@@ -58,16 +58,18 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 
 // headError returns the error for a head that is not in the thread: deleted or unknown.
 func (rd *ProjectionReader) headError(head event.RunID) error {
-	if s, found := rd.state.ReadRun(head); found == nil {
+	if s, lookupErr := rd.state.ReadRun(head); lookupErr == nil {
 		s.Close()
-	} else if errors.Is(found, event.ErrRunDeleted) {
-		return found
+	} else if errors.Is(lookupErr, event.ErrRunDeleted) {
+		return lookupErr
 	}
 	return event.ErrRunNotFound
 }
 
 // readThread opens all runs of a thread at one moment, in order of creation. The caller closes them.
 func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) ([]*state.RunRead, error) {
+	// The runs are listed without the state's lock. Then, under the lock, the list is corrected with the changes that are only
+	// in memory (the overlays), and the runs are opened. That gives one moment only if no flush has ended in between.
 	flushed := rd.state.FlushedIndex()
 	listed := make(map[stored.StreamID]*stored.Run)
 	err := read.EachRun(ctx, rd.state, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
@@ -85,8 +87,9 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 		return nil, state.ErrClosed
 	}
 	if rd.state.Flushed != flushed {
-		return nil, state.ErrThreadChanged // changes in between may be only in Badger
+		return nil, state.ErrThreadChanged // a change since the listing may have left the overlays, so the caller tries again
 	}
+	// The oldest overlay comes first, so that newer changes win. A nil run was deleted.
 	overlays := rd.state.Overlays()
 	for i := len(overlays) - 1; i >= 0; i-- {
 		for s, r := range overlays[i].Runs {

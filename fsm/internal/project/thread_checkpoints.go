@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// This file computes a projection over several runs of a thread. A checkpoint is the stored state of such a computation (a fold)
+// at an offset, from which later reads continue.
+//
 // The projections of a thread have their own checkpoints, because the meaning of a run's events depends on the runs
 // before it. The key contains a hash over these runs, the lineage. So the checkpoints of a whole thread and of a chain
 // of parents are never confused. The keys belong to the thread, so that deleting one of its runs removes all of them.
@@ -45,6 +48,7 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead,
 	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
 	f.addPrefixes(kind)
 	i, from := f.nearest(kind, to)
+	// Archived runs are fetched in batches. prefetched is the first run that the batches so far do not cover.
 	for prefetched := i; i < len(runs); i++ {
 		if i == prefetched {
 			n, err := read.PrefetchRuns(ctx, runs[i:], from)
@@ -75,6 +79,7 @@ func (f *threadFolder) addPrefixes(kind projection.Kind) {
 	head := append(append([]byte{stored.KeyThreadFold}, thread[:]...), byte(kind))
 	lineage := sha256.New()
 	for _, s := range f.runs {
+		// The 24 bytes are the run's stream id (16), and the beginning of the hash of the runs before it (8).
 		p := append(append(make([]byte, 0, len(head)+24), head...), s.Run.SID[:]...)
 		f.prefixes = append(f.prefixes, append(p, lineage.Sum(nil)[:8]...))
 		if !s.Run.Ended() {
@@ -92,13 +97,13 @@ func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, 
 		if i == len(f.runs)-1 {
 			limit = to
 		}
-		state, at, err := s.Store.ReadCheckpoint(f.prefixes[i], limit)
-		if err == nil && state == nil {
+		encoded, at, err := s.Store.ReadCheckpoint(f.prefixes[i], limit)
+		if err == nil && encoded == nil {
 			continue
 		}
 		f.fold = projection.New(kind)
 		if err == nil {
-			err = f.fold.UnmarshalBinary(state)
+			err = f.fold.UnmarshalBinary(encoded)
 		}
 		if err == nil {
 			return i, at
@@ -112,6 +117,7 @@ func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, 
 // run processes the records [from, to) of run i.
 func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) error {
 	f.sinceCheckpoint += runFoldCost
+	// A checkpoint in this run costs the flusher a lookup for each run before it.
 	lookups := i * lookupCost
 	if from < to {
 		err := f.runs[i].Each(ctx, from, func(r event.Record) bool {
@@ -129,6 +135,7 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 			return err
 		}
 	}
+	// The end of one of the last two runs gets a checkpoint whatever the lookups cost, because the next read continues there.
 	if f.sinceCheckpoint >= lookups || i >= len(f.prefixes)-2 {
 		f.checkpoint(i, to)
 	}
@@ -137,11 +144,13 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 
 // checkpoint writes a checkpoint at that offset of run i, if it is worth it.
 func (f *threadFolder) checkpoint(i int, at event.Offset) {
+	// No checkpoint is written after an open run (there is no prefix), at the beginning of a run, in a run that only the
+	// archive has (it has a Pointer), or if too little was processed since the last checkpoint.
 	if i >= len(f.prefixes) || at == 0 || f.runs[i].Pointer != nil || f.sinceCheckpoint < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
 		return
 	}
 	f.sinceCheckpoint = 0
-	state, err := f.fold.MarshalBinary()
+	encoded, err := f.fold.MarshalBinary()
 	if err != nil {
 		f.checkpoints.log.Warn("cannot write a thread checkpoint", "run", f.runs[i].Run.ID, "offset", at, "error", err)
 		return
@@ -152,13 +161,15 @@ func (f *threadFolder) checkpoint(i int, at event.Offset) {
 		lineage = append(lineage, s.Run.SID)
 	}
 	f.checkpoints.tasks.Offer(st, func() error {
+		// The task runs later. If a run was deleted or its local copy was dropped meanwhile, the checkpoints may have been
+		// removed already, and nothing would remove this one.
 		if gone, err := st.AnyDeleted(lineage); gone || err != nil {
-			return err // the thread's checkpoints may already have been removed
+			return err
 		}
 		if dropped, err := st.Dropped(lineage[i]); dropped || err != nil {
 			return err
 		}
 		f.checkpoints.written.Inc()
-		return st.WriteCheckpoint(prefix, at, state)
+		return st.WriteCheckpoint(prefix, at, encoded)
 	})
 }

@@ -11,7 +11,11 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The transcript of a thread up to a cursor. It is cached, so that the next read processes only the new events.
+// The transcript of a thread up to a cursor, which is the position of a run in the thread (its ordinal) and an offset in that
+// run. The transcript is cached, so that the next read processes only the new events.
+//
+// Readers take turns with the lock of a cached transcript. Before the holder waits for the archive or for memory, it stalls the
+// lock: the other readers then stop waiting, and compute a transcript of their own.
 
 // ThreadTranscript returns the transcript of a thread's events before a cursor, which must come from a view of the
 // thread. The caller must not change the transcript. It calls release when it has read the transcript, because other
@@ -19,6 +23,7 @@ import (
 //
 // If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
 func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
+	// The ordinal of a cursor also contains an era. Place leaves only the position in the thread.
 	before.Ordinal = before.Ordinal.Place()
 	var cache *transcriptCache
 	var archived bool
@@ -31,6 +36,7 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	}
 	key := transcriptKey{thread: id}
 	t := cache.acquire(key)
+	// The holder has stalled the lock.
 	if t == nil {
 		return computeUncached()
 	}
@@ -39,14 +45,17 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 		cache.release(key, t)
 		return nil, nil, err
 	}
+	// The cached transcript is valid if no run was deleted since it was computed. Then it is continued. Otherwise it is replaced.
 	deleted, err := rd.deletedRuns(id)
 	if err == nil && t.fold != nil && t.deleted == deleted {
-		if read.CompareCursors(before, t.at) < 0 { // a newer view was read in between
+		// Another reader has already moved the transcript beyond this cursor, and a transcript cannot go back.
+		if read.CompareCursors(before, t.at) < 0 {
 			cache.release(key, t)
 			return computeUncached()
 		}
 		err = rd.advance(lockedCtx, id, t, before)
 	} else if err == nil {
+		// The cluster has archived runs, so reading the whole thread may have to wait for the archive.
 		if archived {
 			t.lock.stall()
 		}
@@ -60,8 +69,8 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	return t.fold, func() { cache.release(key, t) }, nil
 }
 
-// deletedRuns returns the thread's stored.ThreadHead.Losses. While this number is the same, the thread's ended runs
-// are the same, too.
+// deletedRuns returns a number that changes when a run of the thread is deleted. While this number is the same, the thread's
+// ended runs are the same, too.
 func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error) {
 	err = rd.state.Lookup(func() error {
 		t, err := rd.state.FindThread(id)
@@ -78,8 +87,10 @@ func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.Thread
 		return err
 	}
 	t.at, t.deleted = before, deleted
+	// If a run was deleted during the read, it is not known whether the fold has that run. So the fold serves only this reader:
+	// it gets a count that no thread has.
 	if now, err := rd.deletedRuns(id); err != nil || now != deleted {
-		t.deleted = 1<<64 - 1 // it is not known whether the fold has the deleted run, so it serves only this reader
+		t.deleted = 1<<64 - 1
 	}
 	return nil
 }
@@ -117,6 +128,7 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 		to = before.Offset
 	}
 	switch {
+	// The cursor is inside a run that was deleted.
 	case !begun && before.Offset > 0:
 		return nil, false, event.ErrRunNotFound
 	case to > last.Tail:
@@ -125,6 +137,7 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 	if runs = runsInHistory(runs, ""); len(runs) == 0 {
 		return projection.New(projection.KindTranscript), begun, nil
 	}
+	// The last run is queued or was skipped, so runsInHistory has left it out. The transcript ends with the whole run before it.
 	if last.Dispatch.Unheard() {
 		to = runs[len(runs)-1].Run.Tail
 	}
@@ -141,6 +154,7 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 		if err != nil {
 			return err
 		}
+		// A deleted run is stepped over, unless the transcript or the cursor is inside it.
 		if s == nil && (t.begun || last && before.Offset > 0) {
 			return event.ErrRunNotFound // deleted a moment ago
 		}
@@ -177,7 +191,9 @@ func (t *threadTranscript) extend(ctx context.Context, s *state.RunRead, to even
 	if to > s.Run.Tail {
 		return &event.OffsetOutOfRange{Offset: to, Tail: s.Run.Tail}
 	}
-	if s.Run.Dispatch.Unheard() { // it was skipped, because no cursor comes after a queued run
+	// An Unheard run is queued or was skipped, and is in no transcript. This one was skipped, because no cursor comes after a
+	// queued run.
+	if s.Run.Dispatch.Unheard() {
 		t.at.Offset = to
 		return nil
 	}

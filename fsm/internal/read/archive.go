@@ -10,8 +10,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// ArchiveReader gives the code that writes the archive what it must know. Each result includes at least the entries
-// that were applied before the call. It can be called from any goroutine.
+// ArchiveReader gives the code that writes the archive what it must know: which ended runs wait for the archive, and which runs
+// are in which pack. A pack is an object in the archive with many ended runs, and a block is a range of it that is read with one
+// request. The state has a pointer for each archived run, which names its pack and its blocks.
+//
+// Each result includes at least the entries that were applied before the call. It can be called from any goroutine.
 type ArchiveReader struct {
 	state *state.State
 	flush func(context.Context) error
@@ -39,7 +42,8 @@ type ArchiveRun struct {
 	Ordinal event.Ordinal
 	EndedAt event.Time
 	Bytes   uint64 // of its records, not compressed
-	// MetadataHash is the SHA-256 of the metadata. With it, two values are equal only if the run's rows in the tables are.
+	// MetadataHash is the SHA-256 of the metadata. It makes two ArchiveRun values differ after a change of the metadata, which
+	// also changes the run's rows in the archive's tables.
 	MetadataHash [32]byte
 }
 
@@ -55,6 +59,7 @@ func (rd *ArchiveReader) Archive() *ArchiveState {
 	s := rd.state
 	s.Mu.RLock()
 	defer s.Mu.RUnlock()
+	// The waiting runs are all runs, minus the open ones, minus the archived ones.
 	return &ArchiveState{*s.Archive, s.Active.Meta.Runs - uint64(len(s.OpenRuns.BySID)) - s.Archive.Runs}
 }
 
@@ -75,6 +80,8 @@ func (rd *ArchiveReader) WaitingRuns(ctx context.Context, limit int) (runs []Arc
 	if a := rd.Archive(); !a.Used || a.WaitingRuns == 0 || limit <= 0 {
 		return nil, nil
 	}
+	// The waiting runs come from a local index, which is built on demand. While that index is not whole, each round lets the
+	// flusher build another part of it. The flush is done only once, before the first round.
 	for err, whole := rd.flush(ctx), false; !whole; {
 		var st *stored.Store
 		if err == nil {

@@ -11,7 +11,12 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// A read of a thread can need many runs that are only in the archive. This file fetches their blocks in parallel.
+// A read of a thread can need many runs that are only in the archive. This file fetches their blocks in parallel. A block is a
+// range of an object in the archive that is read with one request. There are three users: [PrefetchRuns] for a list of open
+// reads, [ThreadPrefetch] for a reader that goes from run to run, and [wantedEvents] for single events of many runs.
+//
+// A read holds a view (a transaction) of Badger. It must not keep the view while it waits for the archive, so it pauses first,
+// which gives the view up.
 
 // One prefetch reads at most this many blocks, and about this many bytes.
 const (
@@ -41,6 +46,7 @@ func (p *prefetch) add(s *state.RunRead, at event.Offset) error {
 
 // fetch pauses s and reads the blocks. Damage is left to the read that needs the block.
 func (p *prefetch) fetch(ctx context.Context, s *state.RunRead) error {
+	// With a single block, nothing can be done in parallel.
 	if len(p.blocks) < 2 {
 		return nil
 	}
@@ -54,6 +60,7 @@ func (p *prefetch) fetch(ctx context.Context, s *state.RunRead) error {
 // PrefetchRuns prefetches for the first runs of a list. The first run is read from an offset, the others from their
 // beginning. It returns for how many runs no other prefetch is needed.
 func PrefetchRuns(ctx context.Context, runs []*state.RunRead, from event.Offset) (n int, err error) {
+	// A read has no State if the cluster has never used an archive.
 	if runs[0].State == nil {
 		return len(runs), nil
 	}
@@ -90,6 +97,7 @@ func (t *ThreadPrefetch) Before(ctx context.Context, s *state.RunRead, from even
 		if err != nil {
 			return err
 		}
+		// left is the tombstone of a deleted run. Without a run and without a tombstone, the thread ends here.
 		if later == nil && left == nil {
 			break
 		}

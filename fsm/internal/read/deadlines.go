@@ -46,7 +46,8 @@ func (d *Deadlines) HasOverdueTimeout() bool {
 	return len(s.OpenRuns.Timeouts.Due(s.ClocksNow().Now, 1)) > 0
 }
 
-// overdueTimeouts reads the head of each run, because the verdict about an unreadable one would stop every node.
+// overdueTimeouts returns the commands for at most limit runs whose timeout is over. It reads the head of each run first. If
+// a head is unreadable, no command is proposed, because applying that command would stop every node.
 func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable []error) {
 	s := d.state
 	s.Mu.RLock()
@@ -67,7 +68,8 @@ func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable 
 	return due, unreadable
 }
 
-// OverdueWakes returns the commands that end wakes whose consumer did not renew its lease in time.
+// OverdueWakes returns the commands that end overdue wakes. A wake tells the consumer of a subscription that there are new
+// messages, and the consumer holds it with a lease. The wake is overdue if that lease was not renewed in time.
 func (d *Deadlines) OverdueWakes() (due []event.LapseWake) {
 	d.state.Mu.RLock()
 	defer d.state.Mu.RUnlock()
@@ -80,8 +82,11 @@ func (d *Deadlines) OverdueWakes() (due []event.LapseWake) {
 	return due
 }
 
-// overdueStreams checks the streams of both clocks. Only leaders call it. A new leader can find very many streams that
-// were used after their first deadline. So it does not hold the lock while it checks them.
+// overdueStreams returns the commands for streams whose time is over. Only leaders call it. The streams wait in two heaps: one
+// for TTLs, which count the cluster's uptime, and one for end times, which count the log's time (byTime).
+//
+// Each use of a stream moves its TTL, but not its position in the heap. So a new leader can find very many streams at the top
+// that are not over yet. Therefore it takes them in batches, and does not hold the lock while it checks them.
 func (d *Deadlines) overdueStreams(limit int) (due []event.Command) {
 	for _, byTime := range []bool{false, true} {
 		for left := limit; left > 0; {
@@ -132,9 +137,11 @@ func (d *Deadlines) checkExpiries(batch expiryBatch) (due []event.Command) {
 			switch {
 			case err != nil || st.SID != x.SID || st.Gone:
 				return err // deleted in the meantime; damage is found when the stream is read
+			// The stream is checked again soon, in case the command is lost.
 			case st.Overdue(c):
 				due = append(due, event.ExpireStream{Name: st.Name, Generation: st.Generation()})
 				x.At = batch.now + stored.RetryMs
+			// The stream is not over yet, so it goes back with its current deadline.
 			default:
 				x.At = batch.now + max(1, st.Due(c))
 			}

@@ -13,8 +13,11 @@ import (
 const forgetRestMs = 1000
 
 // forgetSearch is the leader's search for tombstones that can be removed. A tombstone is what remains of a deleted run: its
-// id, and its position in its thread. A pass of the search goes through all run ids and all threads, in steps. The search
-// then rests until the first remaining tombstone is due. So it needs no index, and also finds what earlier versions have left.
+// id, and its position in its thread. After the configured time, the leader proposes a verdict (a command that Apply checks
+// again) to forget it.
+//
+// A pass of the search goes through all run ids and all threads, in steps. The search then rests until the first remaining
+// tombstone is due. So it needs no index, and also finds what earlier versions have left.
 type forgetSearch struct {
 	state *state.State
 
@@ -40,7 +43,9 @@ func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []
 	var errs [3]error
 	begins := s.names == nil && s.threads == nil
 	if begins {
-		unseen := mt.Now // the pass can miss the tombstones from this time on
+		// The pass reads only Badger, so it can miss newer tombstones: those from now on or, if some entries are not flushed,
+		// those since the last flush. The next pass must begin when the first of them can be due.
+		unseen := mt.Now
 		if !flushed {
 			unseen, errs[0] = step.tombstones.Time()
 		}
@@ -59,16 +64,20 @@ func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []
 	return step.due, unreadable
 }
 
-// open returns the state to search, with the present time. The view is nil if there is nothing to do.
+// open returns the state to search, with the present time in mt.Now. flushed says that Badger has all applied entries. The view
+// is nil if there is nothing to do.
 func (s *forgetSearch) open() (mt stored.Meta, flushed bool, view *stored.View) {
 	s.state.Mu.RLock()
 	defer s.state.Mu.RUnlock()
+	// The machine is closed, or the cluster forgets nothing.
 	if mt = s.state.Active.Meta; s.state.Store == nil || mt.ForgetsAt(0) == stored.Never {
 		return mt, false, nil
 	}
+	// After a restore or a change of the setting, a new pass begins at once.
 	if after := *mt.Retention.ForgetAfterMs; s.store != s.state.Store || s.afterMs != after {
 		s.store, s.afterMs, s.names, s.threads, s.wake = s.state.Store, after, nil, nil, 0
 	}
+	// No pass is in progress, and the next one is not due.
 	if mt.Now = s.state.ClocksNow().Now; s.names == nil && s.threads == nil && mt.Now < s.wake {
 		return mt, false, nil
 	}
@@ -104,6 +113,7 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 			p.wake = min(p.wake, at)
 			return true, nil
 		}
+		// The tombstone is due, but something may still need the id. Then a pass checks it again after searchAgain at the latest.
 		checked++
 		free, err := p.isFree(id)
 		if p.wake = min(p.wake, p.meta.Now+event.Time(searchAgain.Milliseconds())); free {
@@ -113,8 +123,9 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 	})
 }
 
-// isFree reports whether nothing needs an id. Apply repeats only [state.Forgettable], because the other reasons come from runs
-// and calls that existed before the deletion.
+// isFree reports whether nothing needs the id of a deleted run any more. Apply repeats only one of these checks,
+// [state.Forgettable]. The other reasons to keep an id come from runs and calls that existed before the deletion, so they
+// cannot arise between this check and Apply.
 func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 	if p.tombstones.HasDescendant(id) {
 		return false, nil
@@ -142,12 +153,15 @@ func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 		if head.Deleted() == 0 {
 			return true, nil
 		}
+		// due is the number of positions at the thread's beginning that can be forgotten now, and at is when that number can
+		// grow. One verdict covers perVerdict positions, so a thread can need several.
 		due, at, err := p.meta.DuePlaces(head, left*perVerdict, func(n event.Ordinal) (stored.Placed, error) {
 			return p.tombstones.Place(stored.Place{Thread: thread, Ordinal: n})
 		})
 		for p.wake = min(p.wake, at); due > 0 && err == nil; due, left = due-perVerdict, left-1 {
 			p.propose(event.ForgetPlaces{Thread: thread})
 		}
-		return at > p.meta.Now, err // otherwise the next step continues with this thread
+		// If more positions are due than this step may cover, it stops here, and the next step continues with this thread.
+		return at > p.meta.Now, err
 	})
 }

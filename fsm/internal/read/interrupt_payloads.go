@@ -16,14 +16,18 @@ import (
 // The state has only the id and the status of an interrupt. Its JSON and the payload of its decision are in events.
 // This file reads them from there, and caches them.
 
-// viewInterrupt fills v with an interrupt and its decision, which it reads from their events.
+// viewInterrupt fills v with an interrupt and its decision, which it reads from their events. If an event is only in the
+// archive, its values reach v later: see [ThreadSnapshot.want].
+//
+// In i, Asked and AskedBy are the id and the stream id of the interrupted run, and AskedAt is the offset of the event with the
+// interrupt. Answerer, Answered and AnswerAt are the same for the run that has resumed it.
 func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
 	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
 	if err := readInterruptText(ctx, t, i, v); err != nil || i.Status == event.InterruptPending {
 		return err
 	}
 	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
-		return nil // the cluster has cancelled it
+		return nil // no run has a decision, because the cluster itself has cancelled the interrupt
 	}
 	return readDecision(ctx, t, i, v)
 }
@@ -35,6 +39,7 @@ func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interru
 			v.Status = event.InterruptExpired
 		}
 	}
+	// Losses changes when a run of the thread is deleted. So the cache does not serve the text of a deleted run.
 	key := state.InterruptTextKey{Run: i.AskedBy, Offset: i.AskedAt, ID: i.ID, Losses: t.head.Losses()}
 	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
 		show(cached.Raw)
@@ -53,8 +58,9 @@ func readDecision(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v
 		return memory.Keep(ctx, len(cached.Raw))
 	}
 	switch resuming, err := t.runByID(i.Answerer); {
+	// The decision was deleted with its run. In the third case, the run's id was forgotten, and a new run has it now.
 	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && resuming.SID != i.Answered:
-		return nil // the decision was deleted with its run, whose id can be forgotten
+		return nil
 	case err == nil:
 		v.AnsweredBy = resuming.Author()
 	default:

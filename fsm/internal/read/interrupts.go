@@ -17,9 +17,13 @@ import (
 )
 
 // The lists of interrupts: across threads, in the view of one thread, and as a count for each run.
+//
+// The fields of a stored interrupt have older names. Asked is the id of the run that has raised it, and AskedBy the stream id of
+// that run. Answered is the stream id of the run that has resumed it. Stream ids grow in order of creation.
 
-// Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. cursors has
-// the cursor after each interrupt. If q.Cursor is not one of these, the error is [event.ErrBadCursor].
+// Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. The page
+// has one interrupt more than the limit if more follow. cursors has the cursor after each interrupt. If q.Cursor is not one
+// of these, the error is [event.ErrBadCursor].
 func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) (page []event.ListedInterrupt, cursors []string, err error) {
 	after, err := parseInterruptCursor(q.Cursor)
 	if err != nil {
@@ -27,6 +31,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 	}
 	status := cmp.Or(q.Status, event.InterruptPending)
 	now := rd.state.Clock().TimeOfDay()
+	// An expired interrupt is stored as pending. Only the time tells the two apart.
 	onlyPending := status == event.InterruptPending || status == event.InterruptExpired
 	candidates, err := storedInterrupts(rd.state, q.ThreadID, onlyPending, func(i *stored.Interrupt) bool {
 		return state.StatusAt(i, now) == status && (after == nil || state.CompareInterrupts(after, i) < 0)
@@ -34,6 +39,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
 	var interrupted *stored.Run // of the last candidate; nil if it was deleted a moment ago
 	for n, i := range candidates {
+		// The candidates are sorted by their runs, so each run is read only once.
 		if err == nil && (n == 0 || candidates[n-1].AskedBy != i.AskedBy) {
 			interrupted, err = headUnlessDeleted(rd.state, i.Asked)
 		}
@@ -44,7 +50,8 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 			continue
 		}
 		var v *event.ListedInterrupt
-		// Only the event says when an interrupt from before LevelRetries expires.
+		// An interrupt from before LevelRetries is stored without its expiry, which only its event has. So the status is checked
+		// again after that event was read.
 		if v, err = listedInterrupt(ctx, rd.state, interrupted, i); v != nil && v.Status == status {
 			page, cursors = append(page, *v), append(cursors, fmt.Sprintf("%s.%d", i.AskedBy, i.Index))
 		}
@@ -93,6 +100,8 @@ func storedInterrupts(s *state.State, thread event.ThreadID, onlyPending bool, w
 	if thread != "" {
 		return threadInterrupts(s, thread, wanted)
 	}
+	// The overlays have the changes that are not in Badger yet. They replace what the scan of Badger finds. A nil interrupt
+	// was removed.
 	changed := make(map[stored.InterruptKey]*stored.Interrupt)
 	var view *stored.View
 	scan := stored.ScanAllInterrupts
@@ -126,6 +135,7 @@ func storedInterrupts(s *state.State, thread event.ThreadID, onlyPending bool, w
 // pendingScan returns a [stored.ScanAllInterrupts] for the pending interrupts of the latest view. The caller must hold the
 // state's lock, and must call the result afterwards.
 func pendingScan(cache *state.PendingInterrupts) func(*badger.Txn, func(stored.InterruptKey, *stored.Interrupt)) error {
+	// pending is nil if the cache is not filled. Then Badger is scanned, and fill says whether this caller must fill the cache.
 	pending, fill := cache.All()
 	return func(txn *badger.Txn, each func(stored.InterruptKey, *stored.Interrupt)) (err error) {
 		if pending == nil {
@@ -190,21 +200,26 @@ func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fing
 	return nil
 }
 
-// isResumed reports whether one of the open runs has resolved an interrupt. A retry counts if the decision of its failed
-// run has stayed in force, because the retry can repeat it.
+// isResumed reports whether one of the open runs has resolved an interrupt. An open retry counts, too, if the interrupt Stays.
+// That means that the run with the decision did not succeed, but the decision is still in force. So the retry can repeat it.
 func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
 	return i.Status == event.InterruptResolved &&
 		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
 }
 
-// namedAt returns [event.ThreadView.NamedAt] for interrupts in the order of their runs. A transcript ends in the first open run,
-// and keeps only the last call for the id of an interrupt.
+// namedAt returns [event.ThreadView.NamedAt]. The tool call of an interrupt is usually found in the thread's current transcript.
+// If runs have overlapped, it may not be there. For each such interrupt, the result names a run up to which the transcript does
+// have the call. list must be in the order of the interrupted runs.
 func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.RunID {
 	at := make(map[string]event.RunID)
 	for _, i := range list {
 		switch {
+		// A newer run (FormerAsker) has used the same interrupt id, and a transcript keeps only the last call for an id. So the
+		// transcript must end with this interrupt's own run.
 		case i.Call != "" && slices.Compare(i.AskedBy[:], i.FormerAsker[:]) < 0:
 			at[i.ID] = i.Asked
+		// The interrupted run comes after an open run, and the current transcript ends in the first open run. The transcript up
+		// to the last interrupted run has the call.
 		case len(open) > 0 && slices.Compare(open[0].SID[:], i.AskedBy[:]) < 0:
 			at[i.ID] = list[len(list)-1].Asked
 		}
@@ -225,6 +240,7 @@ func countPending(all map[stored.Fingerprint]*stored.Interrupt, now event.Time) 
 	return counts
 }
 
+// show sets PendingInterrupts of a run that has ended with interrupts.
 func (c pendingCounts) show(v *event.Run) {
 	if v.Status == event.StatusWaiting {
 		v.PendingInterrupts = new(c[v.RunID])

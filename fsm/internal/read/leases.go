@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// LeaseReader returns the holders of leases and locks, as in this node's state. The lessor and HTTP requests use it. It
-// can be called from any goroutine.
+// LeaseReader returns the holders of leases and locks, as in this node's state. HTTP requests use it, and so does the lessor,
+// which is the leader's loop that expires leases and assigns runs. It can be called from any goroutine.
 type LeaseReader struct {
 	state   *state.State
 	watches *state.Watches
@@ -43,6 +43,7 @@ func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
 			return views, unreadable
 		case err != nil:
 			unreadable = append(unreadable, fmt.Errorf("run %s: %w", o.ID, err))
+		// The lessor must watch this run, because it may have to expire, assign or end it.
 		case v.Judged():
 			views = append(views, v)
 		}
@@ -118,6 +119,7 @@ func (rd *LeaseReader) holderRuns(holder event.HolderID, find func(*stored.OpenR
 		if err != nil {
 			return runs, rd.state.StopIfDamaged(fmt.Errorf("run %s: %w", o.ID, err))
 		}
+		// The lease can have changed since the list was made. Placed is true for a lease that is held or expired, but not released.
 		if v.Holder == holder && v.State.Placed() {
 			runs = append(runs, v)
 		}

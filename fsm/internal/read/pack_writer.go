@@ -18,7 +18,11 @@ import (
 )
 
 // PackWriter writes the content of a pack, which is an object in the archive with many ended runs. It also makes the
-// command that adds the pack to the state. Only one goroutine can use it.
+// command that adds the pack to the state. That command gives each run a pointer, which names its pack and its blocks (ranges of
+// the pack). While it reads a run, the writer can also compute its projections and add it to a catalog of the search index.
+//
+// A deleted run can be in a pack, too, if forks (streams that begin with its records) still read it. Only one goroutine can use
+// a PackWriter.
 type PackWriter struct {
 	state *state.State
 	level event.Level
@@ -82,7 +86,9 @@ func (p *PackWriter) Add(ctx context.Context, sid event.SID) error {
 	if err == nil {
 		p.pack.Runs, p.pack.LastEnd = append(p.pack.Runs, packed), max(p.pack.LastEnd, ended)
 	} else if p.pack.Size > packed.Offset {
-		p.err = err // the pack would have content that no deletion finds
+		// A part of the run is in the pack, but no pointer leads there. A deletion of the run would never find these bytes, so
+		// the pack must not be used.
+		p.err = err
 	}
 	return p.state.StopIfDamaged(err)
 }
@@ -123,7 +129,8 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 	if err != nil {
 		return 0, err
 	}
-	// With the summary in the pointer, lists never read from the archive.
+	// The pointer gets the run's summary, so that lists never read from the archive. A run that moves from another pack keeps
+	// the summary that it has.
 	if packed.Chain = s.Chain; archived != nil {
 		packed.Summary = archived.Summary
 	} else {
@@ -133,7 +140,8 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		}
 		packed.Summary = tally.Encode()
 	}
-	if s.Run.ID == "" { // only forks keep it
+	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.
+	if s.Run.ID == "" {
 		return 0, nil
 	}
 	if p.catalog != nil {
@@ -159,9 +167,11 @@ func (p *PackWriter) writeBlocks(ctx context.Context, s *state.RunRead, packed *
 		packed.Blocks = append(packed.Blocks, event.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
 		return errors.Join(p.err, ctx.Err())
 	}
+	// This node has the run's events, so the blocks are made from them.
 	if s.Pointer == nil {
 		return s.Store.WriteBlocks(s.Txn, s.SID, s.Tail, s.Chain, each, put)
 	}
+	// Only the run's old pack has the events. Its blocks are copied unchanged. Pause gives up the view of Badger for that time.
 	s.Pause()
 	for at := event.Offset(0); at < s.Tail && err == nil; {
 		block, _, end := s.Pointer.BlockAt(at)
@@ -187,13 +197,16 @@ func (p *PackWriter) open(sid stored.StreamID) (s *state.RunRead, archived *stor
 		switch {
 		case err != nil:
 			return err
+		// The run is deleted, and has no pointer that a fork could need.
 		case r == nil && archived == nil:
 			return event.ErrRunDeleted
+		// The run is deleted, but forks still read its records.
 		case r == nil:
 			r = &stored.Run{Head: stored.Head{LogHead: stored.LogHead{SID: sid, Tail: archived.Tail(), Chain: archived.Chain}}}
 		case !r.Ended():
 			return &event.RunActive{}
 		}
+		// The read gets the pointer only if this node has no copy, because it then reads from the archive.
 		var pointer *stored.Pointer
 		if archived != nil {
 			pointer, err = stored.PointerWithoutCopy(v.Txn, sid)

@@ -19,9 +19,15 @@ import (
 	"github.com/runlog/runlog/fsm/upkeep"
 )
 
-// The leader's search for ended runs whose retention time is over. It scans the index of ended runs, which has two
-// parts. One has the runs under the cluster's retention, sorted by their end. The other has the runs with their own
-// retention time.
+// The leader's search for ended runs whose retention time is over. For each such run it returns a verdict, which is a command to
+// purge the run that Apply checks again. It scans the index of ended runs, which has two parts:
+//
+//   - EndedByEnd has the runs under the cluster's retention, sorted by their end. Such a run is due when it is too old
+//     (MaxAgeMs), or when too many newer runs have ended (MaxRuns).
+//   - EndedByTerm has the runs with their own retention time (their term), sorted by the time at which it is over.
+//
+// A run that is due can still have to stay, for example while its interrupt is pending. The search skips such runs, and
+// continues behind them the next time. Only from time to time does it start from the beginning.
 
 const (
 	// searchAgain is the time after which skipped runs are checked again, because their interrupts may have been
@@ -49,13 +55,14 @@ type retentionSearch struct {
 	worked    time.Duration   // the time that the searches have taken since then
 	skipped   bool            // these searches have skipped a run that must stay
 	from      [2][]byte       // for each part of the index, the first entry to check
-	passed    uint64          // the number of entries before that in the first part whose runs stay
+	passed    uint64          // the number of runs in the part EndedByEnd that stay, and come before its first entry to check
 
 	flushed uint64 // the last log entry that the previous search could see
-	since   []byte // the first key by term that later flushes can add
+	since   []byte // the lowest key that flushes after that entry can add to the part EndedByTerm
 }
 
-// begin starts the search from the beginning if its data is outdated.
+// begin starts the search from the beginning if its position is outdated: after a restore, after a change of the cluster's
+// retention or of a run's own retention time (moved), and when it is time to check the skipped runs again.
 func (s *retentionSearch) begin(st *stored.Store, retention event.Retention) {
 	moved := s.ended.Moved.Swap(false)
 	same := s.store == st && reflect.DeepEqual(s.retention.MaxAgeMs, retention.MaxAgeMs) && reflect.DeepEqual(s.retention.MaxRuns, retention.MaxRuns)
@@ -102,6 +109,7 @@ func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadabl
 	if err != nil {
 		p.unreadable = append(p.unreadable, s.state.StopIfDamaged(err))
 	}
+	// The flusher removes the outdated entries, so that no search reads them again.
 	if len(p.stale) > 0 {
 		s.state.Tasks.Offer(st, func() error { return st.Remove(p.stale) })
 	}
@@ -130,7 +138,7 @@ type purgeScan struct {
 	limit     int
 	now       event.Time
 	retention event.Retention
-	retained  uint64
+	retained  uint64 // the number of ended runs under the cluster's retention
 
 	seen       int
 	due        []event.Command
@@ -177,6 +185,7 @@ func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 		if first {
 			s.from[part], first = key, false // removed entries before it are not read again
 		}
+		// newer is how many retained runs have ended after this one, which MaxRuns limits.
 		newer := p.retained - min(p.retained, older+1)
 		if len(p.due) == p.limit || p.seen == maxChecked || !p.mayBeDue(part, stored.EndedTime(key), newer) {
 			return false, nil
@@ -190,6 +199,8 @@ func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 		if outcome == entryStays || outcome == entryDue {
 			older++
 		}
+		// The next search begins behind this entry only if no entry so far was due. A due entry must be seen again, because its
+		// verdict can be lost. A key with an appended zero byte is the next possible key.
 		if leading = leading && outcome != entryDue; leading {
 			s.from[part] = append(slices.Clone(key), 0)
 			if part == stored.EndedByEnd {
@@ -237,6 +248,7 @@ func (p *purgeScan) checkEntry(key []byte, id event.RunID, newer uint64) (entryO
 		return entryGone, nil
 	case err != nil:
 		return entryStays, err
+	// The run's retention time has changed, or a new run has its id. So the entry is outdated.
 	case !bytes.Equal(stored.EndedKey(&r), key):
 		p.stale = append(p.stale, slices.Clone(key))
 		return entryGone, nil

@@ -68,7 +68,7 @@ func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Off
 	return page, rd.state.StopIfDamaged(err)
 }
 
-// AddTerminal adds the values from the terminal event. If the run did not finish, its step records can have the usage.
+// AddTerminal adds the values from the terminal event to the view of an ended run: its error, outcome, usage and result.
 func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 	if !v.Ended {
 		return nil
@@ -77,6 +77,7 @@ func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 	if err != nil {
 		return err
 	}
+	// A run that failed or was stopped often has no usage in its terminal event. Then the usage is summed up from its records.
 	if fillTerminal(v, rec.Raw); len(v.Usage) > len("[]") || v.Status == event.StatusCompleted || v.Status == event.StatusWaiting {
 		return nil
 	}
@@ -121,6 +122,7 @@ type recordIterator func(ctx context.Context, from event.Offset, f func(event.Re
 // caller must not hold the lock.
 func viewOf(s *state.State, r *stored.Run) *event.Run {
 	v, agents := r.View(), s.Agents.Load()
+	// The lock is taken only for a run that may be waiting for a concurrency slot: one of its own limit, or one of its agent.
 	if state.ShowPause(s, v); stored.MayBeLimited(v) || stored.MayLackAPlace(v, agents) {
 		s.Mu.RLock()
 		defer s.Mu.RUnlock()
@@ -130,7 +132,9 @@ func viewOf(s *state.State, r *stored.Run) *event.Run {
 	return v
 }
 
-// showEndWaits sets [event.Run.EndWaits] and [event.Run.CancelWaits]. The caller must not hold the lock.
+// showEndWaits tells the host of an open run whether the end of that run lets other work begin. Then the host should let its own
+// work stop before it ends the run. [event.Run.EndWaits] has the statuses that start a deferred child. [event.Run.CancelWaits]
+// is the same warning for a requested cancel. The caller must not hold the lock.
 func showEndWaits(s *state.State, v *event.Run) {
 	if v.Ended {
 		return
@@ -138,5 +142,7 @@ func showEndWaits(s *state.State, v *event.Run) {
 	s.Mu.RLock()
 	defer s.Mu.RUnlock()
 	v.EndWaits = s.OpenRuns.DeferredOn(v.RunID)
+	// Other work can wait for this run as a deferred child, for a slot of its limit, as the next run of its schedule, or for a
+	// slot of its agent.
 	v.CancelWaits = v.CancelRequested && (v.EndWaits != 0 || v.Limit != nil || v.ScheduledAt != 0 || s.Agents.Load().Of(v.Agent).Concurrency > 0)
 }

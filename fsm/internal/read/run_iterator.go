@@ -25,6 +25,7 @@ func (r ListedRun) Read(s *state.State) (*state.RunRead, error) {
 	if r.lister == nil {
 		return readBySID(s, r.SID)
 	}
+	// lister.changed has the runs with changes that are not in Badger yet. Such a run is opened from the current state.
 	if _, changed := r.lister.changed[r.SID]; !changed {
 		return &state.RunRead{Run: r.Run, LogRead: state.LogRead{LogHead: r.LogHead, View: r.lister.Hold(), ArchiveAccess: r.archive}}, nil
 	}
@@ -47,6 +48,7 @@ func ListRuns(ctx context.Context, s *state.State, q event.RunQuery, after store
 		if err = s.Locked(func() error { archive = s.ArchiveAccess(); return nil }); err == nil {
 			err = l.each(ctx, func(r *stored.Run) bool {
 				_, named := among[r.ID]
+				// A run that does not match is skipped, and the iteration continues.
 				return !matches(r, &q) || among != nil && !named || yield(ListedRun{r, l, archive}, nil)
 			})
 		}
@@ -69,8 +71,10 @@ func UnlessDeleted(s *state.State, id event.RunID) (*state.RunRead, error) {
 func readBySID(s *state.State, sid stored.StreamID) (read *state.RunRead, err error) {
 	err = s.Locked(func() error {
 		switch r, inMemory := s.MemoryRun(sid); {
+		// Only Badger has the head. It is read below, without the lock.
 		case !inMemory:
 			read = &state.RunRead{LogRead: state.LogRead{View: s.View(), ArchiveAccess: s.ArchiveAccess()}}
+		// The run has changes in memory, and is opened with a copy of its head. If r is nil instead, the run was deleted.
 		case r != nil:
 			read = s.OpenRun(new(*r))
 		}

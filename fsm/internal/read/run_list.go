@@ -17,8 +17,13 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// The list of runs with filters. It merges the runs that have changed in memory with the index in Badger that fits the
-// query best.
+// The list of runs with filters. Runs are listed by their stream ids, which grow in order of creation. A list merges two sources:
+//
+//   - The runs that have changed since the last flush. They are copied from memory (the overlays).
+//   - The runs in Badger. They come from the index that fits the query best, such as that of a thread or of a status. If the
+//     candidates are few and known, such as the open runs, a list of their stream ids replaces the index.
+//
+// Both sources only give candidates. The function matches decides whether a run is listed.
 
 // Runs lists runs in order of creation, the newest first if q does not say otherwise. A page shows one moment. If a run
 // is created between two pages, it may be missing, but no run is listed twice.
@@ -66,6 +71,7 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 			return true
 		}
 		v := viewOf(rd.state, r)
+		// What a run waits for is known only in its view, so matches has only checked that it waits.
 		if q.Wait != "" && v.Wait.For != q.Wait {
 			return true
 		}
@@ -84,6 +90,8 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 	return runs, next, rd.state.StopIfDamaged(err)
 }
 
+// matches reports whether a run passes the filters of a query. Each line of the case is a reason to reject it. No run matches
+// ExpiresWithinMs here, because only the leader knows when leases expire.
 func matches(r *stored.Run, q *event.RunQuery) bool {
 	switch {
 	case q.Status != "" && r.Status != q.Status,
@@ -123,15 +131,16 @@ type lister struct {
 	query       *event.RunQuery
 	lookup      prefixLookup
 	changed     map[stored.StreamID]*stored.Run // changed since the last flush: copies; nil if deleted or no match
-	changedSIDs []stored.StreamID               // keys of over, in the order of the iteration
+	changedSIDs []stored.StreamID               // the keys of changed, in the order of the iteration
 	index       []byte                          // the prefix of Badger's index; each key ends with the stream id
 	labels      [][]byte                        // further indexes, which must have the run, too
 	end         *event.Time                     // the time of creation at which the iteration ends
-	sids        []stored.StreamID               // or all runs, in order of creation
+	sids        []stored.StreamID               // the candidates in Badger, in the order of the iteration; only if listed is set
 	listed      bool                            // use sids instead of the index
 	*stored.View
 }
 
+// newLister chooses the source of the candidates, and takes the snapshot. The caller closes the lister.
 func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) (*lister, error) {
 	l := &lister{after: after, ascending: q.Ascending, query: q, lookup: lookupOf(q), changed: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
 	var few fewRuns
@@ -166,19 +175,24 @@ func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among m
 	return l, nil
 }
 
-// narrow uses the labels and the period of a query to skip runs.
+// narrow uses the labels (metadata and agent) and the period of a query to skip runs.
 func (l *lister) narrow(s *state.State, q *event.RunQuery) error {
+	// The indexes of labels can be used only when they are whole, which means completely built.
 	if indexes := stored.RunIndexes(q.Metadata, q.Agent); len(indexes) > 0 && !l.listed {
 		whole, err := stored.HasLabels(l.Txn)
 		switch {
 		case err != nil:
 			return err
+		// So far the list would read all heads. The index of the first label replaces that.
 		case whole && l.index[0] == stored.KeyHead:
 			l.index, l.labels = indexes[0], indexes[1:]
+		// The list has a narrower index already. The labels are intersected with it.
 		case whole:
 			l.labels = indexes
 		}
 	}
+	// The iteration begins at one end of the period, and stops at the other. A binary search finds a run shortly before the
+	// beginning, and the cursor moves there.
 	begin := q.Until
 	if l.end = q.Since; l.ascending {
 		begin, l.end = q.Since, q.Until
@@ -199,6 +213,7 @@ func (l *lister) narrow(s *state.State, q *event.RunQuery) error {
 
 // isBeyondPeriod reports whether the period of the query has ended before a run.
 func (l *lister) isBeyondPeriod(r *stored.Run) bool {
+	// An ascending list ends at the first run at or after end. A descending list ends at the first run before end.
 	return l.end != nil && (r.StartedAt >= *l.end) == l.ascending
 }
 
@@ -213,12 +228,14 @@ func (l *lister) listChildren(s *state.State, caller event.RunID) error {
 		}
 		return err
 	})
+	// A deleted caller leaves the list as it is. A caller that is not found has no children, so the list of ids is empty.
 	switch l.listed = !errors.Is(err, event.ErrRunDeleted); {
 	case !l.listed, errors.Is(err, event.ErrRunNotFound):
 		return nil
 	case err != nil:
 		return err
 	}
+	// The id of a child's thread begins with that of the caller's thread and a slash. The scan also finds grandchildren.
 	err = badgerdb.Scan(l.Txn, append([]byte{stored.KeyName}, thread+"/"...), func(key, _ []byte) error {
 		child := event.ThreadID(key[1:]) // the first run of a child's thread has the thread's id
 		if event.CallerThread(child) != thread {
@@ -259,13 +276,15 @@ func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) er
 		overlays := s.Overlays()
 		for i := len(overlays) - 1; i >= 0; i-- {
 			for sid, r := range overlays[i].Runs {
+				// A run that is deleted or does not match stays nil. That hides its older head in Badger.
 				if l.changed[sid] = nil; r != nil && matches(r, q) {
 					copied := *r
 					l.changed[sid] = &copied
 				}
 			}
 		}
-		if few.view != nil && few.view == s.Latest { // no flush has ended since
+		// The runs with the prefix were looked up before this lock was taken. They are complete only if no flush has ended since.
+		if few.view != nil && few.view == s.Latest {
 			l.sids, l.listed = few.sids, true
 			if openOnly(q) {
 				l.sids = slices.DeleteFunc(l.sids, func(sid stored.StreamID) bool { return s.OpenRuns.BySID[sid] == nil })
@@ -319,7 +338,7 @@ func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.Ru
 	}
 }
 
-// order sorts the runs in memory, and removes those that the cursor has passed.
+// order puts the changed runs and the listed stream ids into the order of the iteration.
 func (l *lister) order() {
 	for s := range l.changed {
 		l.changedSIDs = append(l.changedSIDs, s)
@@ -350,7 +369,9 @@ func (l *lister) before(a, b stored.StreamID) bool {
 // each calls f with the runs after the cursor until f returns false. This can include runs in memory that the index
 // would not list, so f must check each run.
 func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
-	memory := func(until *stored.StreamID) bool {
+	// visitChanged calls f with the changed runs up to and including until, or with all the rest if until is nil. It returns false
+	// if f has stopped the iteration.
+	visitChanged := func(until *stored.StreamID) bool {
 		for len(l.changedSIDs) > 0 && (until == nil || !l.before(*until, l.changedSIDs[0])) {
 			s := l.changedSIDs[0]
 			l.changedSIDs = l.changedSIDs[1:]
@@ -365,14 +386,17 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 	if l.index[0] == stored.KeyHead {
 		skips = maxSkippedHeads
 	}
-	visit := func(s stored.StreamID, head *badger.Item) bool { // head is nil if the index has no heads
+	// visit handles one candidate from Badger, after the changed runs that come before it. head is nil if the index has no
+	// heads. visit returns false if the iteration is over, and also if too many runs were skipped.
+	visit := func(s stored.StreamID, head *badger.Item) bool {
 		if !isAfterCursor(s, l.after, l.ascending) {
 			return true
 		}
-		if more = memory(&s); !more {
+		if more = visitChanged(&s); !more {
 			return false
 		}
 		l.after = s
+		// Memory has a newer state of this run, which was handled just now.
 		if _, known := l.changed[s]; known {
 			return true
 		}
@@ -400,6 +424,9 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 		}
 		return err == nil && more && (l.listed || skips > 0)
 	}
+	// Walk the index. If it has too many runs without the wanted prefix, try to look the wanted runs up by their ids, which may
+	// cost about as much as the walk did. If they are too many for that, continue the walk with four times the allowance. See
+	// run_list_prefix.go.
 	for allowed := skips; !l.listed && err == nil; allowed *= 4 {
 		skips = allowed
 		if l.walk(visit); err != nil || !more || skips > 0 {
@@ -409,13 +436,14 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 			slices.Reverse(l.sids)
 		}
 	}
+	// If the candidates are listed, from the beginning or by that lookup, visit those after the cursor.
 	for _, s := range l.sids {
 		if !visit(s, nil) {
 			break
 		}
 	}
 	if err == nil && more {
-		memory(nil)
+		visitChanged(nil)
 	}
 	return err
 }
@@ -423,6 +451,7 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 // walk calls visit with the runs of the chosen indexes, beginning at the cursor, until visit returns false.
 func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
 	from := l.after
+	// The zero cursor means the beginning. For a descending list, that is the highest possible id.
 	if from == (stored.StreamID{}) && !l.ascending {
 		from = stored.StreamID(bytes.Repeat([]byte{0xff}, len(from)))
 	}

@@ -31,7 +31,9 @@ type prefixLookup struct {
 	runs, threads bool
 }
 
-// lookupOf returns the narrowest lookup that finds all runs of a query. It never leaves the caller's grant.
+// lookupOf returns the narrowest lookup that finds all runs of a query. GrantedPrefix is what the caller may read: a prefix of
+// the run id or of the thread id. A prefix from the query's filters replaces it only if it extends it. So the lookup never
+// leaves the caller's grant.
 func lookupOf(q *event.RunQuery) prefixLookup {
 	best := prefixLookup{prefix: q.GrantedPrefix, runs: true, threads: true}
 	for _, p := range []prefixLookup{{prefix: q.ThreadPrefix, threads: true}, {prefix: q.Prefix, runs: true}} {

@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/internal/timetable"
 )
 
-// ScheduleReader returns the schedules in this node's state, and computes their times. It can be called from any goroutine.
+// ScheduleReader returns the schedules in this node's state, and computes their times. For the leader, it also finds the
+// schedules that are due, and makes the commands that create their runs. It can be called from any goroutine.
 type ScheduleReader struct{ state *state.State }
 
 // NewScheduleReader returns a reader of the schedules in s.
@@ -73,6 +74,7 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 		ExpiresAt: state.ScheduleExpiry(rd.state.AccessKeys, s), Skipped: s.Skipped,
 	}
 	rd.state.Mu.RLock()
+	// A scheduled run has a thread of its own, with the run's id. So this also finds an open retry of the last run.
 	v.Blocked = len(rd.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
 	rd.state.Mu.RUnlock()
 	table, next, err := timesOf(s)
@@ -112,6 +114,7 @@ func (rd ScheduleReader) checkNextTimes(limit int) {
 	unchecked := rd.state.Schedules.TakeUnchecked(limit)
 	rd.state.Mu.Unlock()
 	for _, s := range unchecked {
+		// Next is 0 while no leader has computed the first time of the schedule.
 		if s.Next == 0 || s.Paused {
 			continue
 		}
@@ -142,17 +145,20 @@ func (rd ScheduleReader) findDue(limit int) (found []*stored.Schedule, now event
 	return found, now
 }
 
-// fireCommand returns the command that brings a schedule up to now. All times that have come get one run, for the latest of them.
+// fireCommand returns the command that brings a schedule up to now. If several times have come, for example during an outage,
+// they get only one run, for the latest of them.
 func fireCommand(s *stored.Schedule, now time.Time) (*event.FireSchedule, error) {
 	table, next, err := timesOf(s)
 	if err != nil {
 		return nil, err
 	}
 	c := &event.FireSchedule{ID: s.ID, Version: s.Version, Next: timeOf(next)}
+	// No time has come yet, so the command only stores the next time.
 	if next.After(now) {
 		return c, nil
 	}
 	run, err := s.Run(s.ID, timeOf(table.Latest(next, now)))
+	// In a secure cluster, the run is created in the name of the access key that has set the schedule.
 	if s.Owner.Key != "" {
 		run.Sender = &event.Sender{Creator: event.Creator{Key: s.Owner.Key}, Writes: true}
 	}
@@ -162,12 +168,14 @@ func fireCommand(s *stored.Schedule, now time.Time) (*event.FireSchedule, error)
 
 // timesOf returns the times of a schedule, and the first one that was neither used nor skipped.
 func timesOf(s *stored.Schedule) (table timetable.Table, next time.Time, err error) {
+	// The state has the next time. But the rules of the time zone can have changed since, so the nearest valid time counts.
 	if s.Next != 0 {
 		if table, err = timetable.Parse(s.Cron, s.Zone, momentOf(s.Next)); err != nil {
 			return table, next, err
 		}
-		return table, table.Nearest(momentOf(s.Next)), nil // the rules of the zone can have changed
+		return table, table.Nearest(momentOf(s.Next)), nil
 	}
+	// No next time is stored yet, so it is the first one after s.Since.
 	since := momentOf(s.Since)
 	if table, err = timetable.Parse(s.Cron, s.Zone, since.Truncate(time.Second)); err != nil {
 		return table, next, err

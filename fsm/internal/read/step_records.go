@@ -70,22 +70,28 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 	var ahead ThreadPrefetch
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
 		at := page.Next
+		// Each round handles one position of the thread. The ordinal of a cursor also contains an era, which Place removes.
 		s, deleted, readErr := rd.state.ReadPosition(id, at.Ordinal.Place())
 		switch {
 		case readErr != nil:
 			err = readErr
+		// The cursor is inside a run that was deleted since the last page.
 		case deleted != nil && at.Offset > 0:
 			err = event.ErrRunDeleted
+		// The cursor is at the beginning of a deleted run, which is skipped.
 		case deleted != nil:
 			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 			if deleted.Purged { // retention may have purged very many
 				page.Next.Ordinal, err = rd.nextRun(ctx, id, page.Next.Ordinal)
 			}
+		// The thread has no run at this position yet.
 		case s == nil:
 			return page, false, nil
+		// The run is read up to its tail.
 		case at.Offset >= s.Run.Tail:
 			s.Close()
 			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
+		// More events follow, but the budget is used up.
 		case q.done():
 			s.Close()
 			return page, true, nil

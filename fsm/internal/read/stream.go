@@ -45,7 +45,8 @@ func (rd *StreamReader) WatchStream(name event.StreamName) *state.Watch {
 func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
 	for tries := 0; ; tries++ {
 		page, err := rd.messages(ctx, name, from, maxMessages, maxBytes)
-		if !errors.Is(err, state.ErrDeletedMeanwhile) || tries == state.MaxThreadTries { // otherwise the next try finds the stream deleted or replaced
+		// If the stream was deleted during the read, the next try finds it deleted, or finds a new stream with its name.
+		if !errors.Is(err, state.ErrDeletedMeanwhile) || tries == state.MaxThreadTries {
 			return page, err
 		}
 	}

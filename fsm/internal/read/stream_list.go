@@ -14,6 +14,7 @@ import (
 // Streams returns at most limit plain streams, sorted by name. Their names begin with prefix, come after the name after, and are
 // accepted by visible. The list includes deleted streams that forks still read.
 func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(name string) bool) (page []event.Stream, err error) {
+	// Some names belong to streams that are deleted or expired. So further names are fetched until the page is full.
 	for len(page) < limit {
 		names, err := rd.names(ctx, prefix, after, limit-len(page), visible)
 		if len(names) == 0 || err != nil {
@@ -22,6 +23,7 @@ func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.
 		for _, name := range names {
 			err := rd.state.Lookup(func() error {
 				s, err := rd.state.FindStream(name)
+				// A stream that is Gone is deleted, but forks still read it, so it is listed. One whose time is over is not.
 				if now := rd.state.ClocksNow(); err == nil && (s.Gone || !s.Overdue(now)) {
 					page = append(page, s.View(now))
 				}
@@ -57,6 +59,7 @@ func (rd *StreamReader) names(ctx context.Context, prefix string, after event.St
 		return nil, err
 	}
 	defer view.Close()
+	// The names from memory are in no order, and can all come late. So Badger must give up to limit names of its own.
 	first, enough := event.StreamName(prefix), len(names)+limit
 	err = badgerdb.ScanFrom(view.Txn, stored.StreamNameKey(first), stored.StreamNameKey(max(first, after)), func(key, _ []byte) (bool, error) {
 		add(event.StreamName(key[1:]))

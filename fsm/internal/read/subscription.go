@@ -31,7 +31,8 @@ func (rd *SubscriptionReader) Subscription(_ context.Context, id event.Subscript
 	return *s.View(), nil
 }
 
-// WokenWebhooks returns the webhook subscriptions with a current wake. There are none while all agents are paused.
+// WokenWebhooks returns the webhook subscriptions with a current wake, which is a notice of new messages for their consumer.
+// There are none while all agents are paused.
 func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()

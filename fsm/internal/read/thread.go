@@ -71,9 +71,11 @@ func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q eve
 	return v, err
 }
 
-// viewThread returns the thread without the values from events that are only in the archive. It adds those to wanted.
+// viewThread returns the thread without the values from events that are only in the archive. It adds those events to wanted,
+// and the caller reads them after the snapshot is closed. They then fill in their values.
 func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q event.ThreadQuery, wanted *wantedEvents) (v event.ThreadView, err error) {
 	v.ThreadID = id
+	// The cursor of a page is the position of the last run of the page before. The first page has no such limit.
 	before := uint64(1<<64 - 1)
 	if q.Before != "" {
 		if before, err = strconv.ParseUint(q.Before, 10, 64); err != nil {
@@ -91,6 +93,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 	if v.Cursor, err = t.cursor(); err != nil {
 		return v, err
 	}
+	// The active run is the newest open run that is not queued.
 	for _, o := range slices.Backward(t.open) {
 		if !slices.Contains(t.queued, o.SID) {
 			v.ActiveRun, err = t.active(o.SID)
@@ -140,6 +143,8 @@ func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before 
 		if chain != nil {
 			chain[r.SID] = true
 		}
+		// Skip the runs of earlier pages. In the whole thread, these have the higher positions. A chain of parents need not be
+		// sorted by position, so there all runs are skipped until the run of the cursor has passed.
 		if chain == nil && uint64(r.Ordinal) >= before {
 			return true
 		}
@@ -149,6 +154,7 @@ func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before 
 		}
 		if len(p.runs) == limit {
 			p.next = strconv.FormatUint(uint64(p.runs[limit-1].Ordinal), 10)
+			// The page is full. A chain is still followed to its end, because the caller needs all its runs.
 			return chain != nil
 		}
 		p.runs = append(p.runs, r)
@@ -180,7 +186,8 @@ func (t *ThreadSnapshot) viewRuns(ctx context.Context, runs []*stored.Run, pendi
 // cachedTerminal is the largest terminal event that is cached. To read a larger one costs little more than to send it.
 const cachedTerminal = 16 << 10
 
-// wantTerminal adds the values of a run's last event to v. Without the cache, each run of a page would cost a whole segment.
+// wantTerminal adds the values of a run's last event to v, now or when the wanted events are read. Terminal events are cached.
+// Otherwise each run of a page would cost the read of a whole segment, which is a stored group of records.
 func (t *ThreadSnapshot) wantTerminal(ctx context.Context, r *stored.Run, v *event.Run) error {
 	if raw, ok := t.cache.Terminals.Get(r.SID); ok {
 		fillTerminal(v, raw)

@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// After a restore, a new run can get the ordinal of a run that the restore has lost. So the cursors of a thread also
-// contain the era, which changes with each restore. This file makes and checks such cursors.
+// A run's ordinal is its position in its thread. After a restore, a new run can get the ordinal of a run that the restore has
+// lost. So the ordinal in a cursor also contains the number of the era, which changes with each restore. Ordinal.Era returns
+// that number, and Ordinal.Place the bare position. This file makes and checks such cursors.
 
 // ordinalOf returns the ordinal that cursors in a run have: see [event.Era].
 func ordinalOf(s *state.State, r *stored.Run) event.Ordinal {
@@ -28,11 +29,14 @@ func futureOrdinal(s *state.State, position event.Ordinal) event.Ordinal {
 func (rd *ThreadReader) ThreadHas(ctx context.Context, id event.ThreadID, at, end event.ThreadCursor) (bool, error) {
 	eras, era := rd.state.Roster.Load().Eras, at.Ordinal.Era()
 	at.Ordinal, end.Ordinal = at.Ordinal.Place(), end.Ordinal.Place()
+	// The cursor must not be beyond the thread's end, and its era must be one that this cluster has had. Era 0 is the first one.
 	has := CompareCursors(at, end) <= 0 && (era == 0 || slices.ContainsFunc(eras, func(e event.Era) bool { return e.Number == era }))
+	// No restore can have lost anything before a cursor of the current era, or before the thread's beginning.
 	if !has || era == rd.state.Roster.Load().EraAt(math.MaxUint64) || at == (event.ThreadCursor{}) {
 		return has, nil
 	}
-	// The newest run that the reader claims to know must not be from a later era than its cursor.
+	// The cursor is from an earlier era. Find the newest run that its reader claims to know. If that run is from a later era,
+	// the reader knows a lost run with the same position. If the cursor is beyond the run's tail, it knows lost events.
 	err := EachRun(ctx, rd.state, event.RunQuery{ThreadID: id}, func(r *stored.Run) bool {
 		if r.Thread != id || CompareCursors(event.ThreadCursor{Ordinal: r.Ordinal}, at) >= 0 {
 			return true

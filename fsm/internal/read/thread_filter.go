@@ -32,6 +32,8 @@ func (rd *ThreadReader) FilterThreads(ctx context.Context, f event.ThreadFilter,
 		}
 		after = &at
 	}
+	// Threads are listed by their last activity, the latest first. So Until works as a cursor. With the highest hash, it comes
+	// after all threads of that time.
 	if f.Until != nil && (after == nil || after.Time >= *f.Until) {
 		after = &stored.ActiveAt{Time: *f.Until, Thread: stored.Fingerprint(bytes.Repeat([]byte{0xff}, 16))}
 	}
@@ -44,6 +46,8 @@ func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, l
 	if err != nil {
 		return nil, "", err
 	}
+	// The lister knows only some of the filters, and completeThread checks the rest. So growing batches are read until the page
+	// is full.
 	for batch := limit; ; batch = min(4*batch, event.MaxRunLimit) {
 		l := threadLister{prefix: f.Prefix, limit: batch, after: after, among: among, roots: f.NoChildren, byID: among != nil}
 		threads, more, err := l.read(ctx, s)
@@ -61,6 +65,7 @@ func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, l
 			switch {
 			case err != nil:
 				return nil, "", err
+			// One more thread matches than fits. The next page begins after the last thread that was checked before it.
 			case wanted && len(page) == limit:
 				return page, after.String(), nil
 			case wanted:
@@ -86,6 +91,7 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 	if !f.Metadata.Match(t.Metadata) {
 		return false, nil
 	}
+	// The agent of a thread is that of its newest run. Go back over the positions of deleted runs to find that run.
 	for n := head.Next; n > 0 && head.Live > 0 && err == nil; n-- {
 		var newest *state.RunRead
 		if newest, _, err = s.ReadPosition(t.ThreadID, n-1); newest != nil {
@@ -96,14 +102,16 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 					return false, err
 				}
 			}
+			// OnlyFailedChildren leaves out the threads of children that have not failed.
 			return (f.Agent == "" || t.Agent == f.Agent) && !(f.OnlyFailedChildren && isUnfailedChild(newest.Run)), err
 		}
 	}
 	return false, err
 }
 
-// inChildThread reports whether a call has begun the thread of a run. The form of the id is not enough, because a program can
-// choose such an id. Nor is the run's own caller, because a user can write into the thread of a child.
+// inChildThread reports whether the thread of a run was created for a child, by the call of another run. The form of the
+// thread's id does not prove that, because a program can choose such an id. A run without a caller does not disprove it, because
+// a user can add runs to the thread of a child.
 func inChildThread(s *state.State, r *stored.Run) (isChild bool, err error) {
 	if r.Caller() != "" || !event.IsCallThread(r.Thread) {
 		return r.Caller() != "", nil
@@ -140,6 +148,8 @@ func candidateThreads(ctx context.Context, s *state.State, f *event.ThreadFilter
 func labelledThreads(s *state.State, labels event.Labels) (among map[event.ThreadID]bool, err error) {
 	among = make(map[event.ThreadID]bool)
 	var view *stored.View
+	// The index of labels in Badger does not have the changes since the last flush. So each thread whose metadata has changed
+	// since then is a candidate, too.
 	err = s.Lookup(func() error {
 		for _, o := range s.Overlays() {
 			for id, t := range o.Threads {
@@ -155,6 +165,7 @@ func labelledThreads(s *state.State, labels event.Labels) (among map[event.Threa
 		return nil, err
 	}
 	defer view.Close()
+	// The index is still being built.
 	if whole, err := stored.HasLabels(view.Txn); !whole {
 		return nil, err
 	}

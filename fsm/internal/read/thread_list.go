@@ -17,6 +17,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The list of threads, by their latest activity. The position of a thread in the list is a [stored.ActiveAt]: that time, and the
+// hash of its id. A page merges two sources. Badger has an index of all threads by activity. Memory has the newer positions of
+// the threads with open runs, and of those that have changed since the last flush (in the overlays).
+
 // Threads lists the threads that have runs and whose ids begin with prefix. The thread with the latest activity comes
 // first. For a thread with an open run, this is the latest event of that run. For other threads, it is the latest
 // creation or end of a run. next is the cursor of the next page. It is empty on the last page. If a cursor does not
@@ -31,11 +35,14 @@ func (l *threadLister) read(ctx context.Context, s *state.State) (page []event.T
 	for most := l.limit + 1; ; {
 		enough, err := l.gather(ctx, s, most)
 		switch {
+		// A flush has ended during the read, so try again.
 		case errors.Is(err, errFlushed):
+		// Too many threads in the index lack the prefix, so try again with a lookup by ids.
 		case errors.Is(err, errManySkipped):
 			l.byID = true
 		case err != nil:
 			return nil, "", err
+		// Too many of the threads from Badger had outdated positions, so try again with more of them.
 		case !enough:
 			most *= 4
 		default:
@@ -104,7 +111,7 @@ func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (en
 		return false, err
 	}
 	defer view.Close()
-	stored, err := l.stored(ctx, s, view, most)
+	fromBadger, err := l.storedThreads(ctx, s, view, most)
 	if err != nil {
 		return false, err
 	}
@@ -116,7 +123,7 @@ func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (en
 		if threads, err = l.resident(s); err != nil {
 			return err
 		}
-		for _, t := range stored {
+		for _, t := range fromBadger {
 			if !threadMoved(s, t.id) {
 				threads = append(threads, t)
 			}
@@ -127,8 +134,10 @@ func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (en
 		return false, err
 	}
 	threads = inOrder(threads)
-	if len(stored) == most { // there can be more threads after the last one
-		last := stored[most-1].at
+	// Badger can have more threads after the last one that was read. So the merged list is complete only up to that thread.
+	// It must have one thread more than the page, to know that another page follows.
+	if len(fromBadger) == most {
+		last := fromBadger[most-1].at
 		threads = slices.DeleteFunc(threads, func(t listedThread) bool { return t.at.Compare(last) > 0 })
 		if len(threads) <= l.limit {
 			return false, nil
@@ -143,8 +152,9 @@ func inOrder(threads []listedThread) []listedThread {
 	return slices.CompactFunc(threads, func(a, b listedThread) bool { return a.at == b.at })
 }
 
-// stored returns the next threads in Badger, up to most.
-func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.View, most int) (threads []listedThread, err error) {
+// storedThreads returns the next threads in Badger, up to most.
+func (l *threadLister) storedThreads(ctx context.Context, s *state.State, view *stored.View, most int) (threads []listedThread, err error) {
+	// Badger has separate indexes of the root threads, which are not those of children. They are used once they are complete.
 	onlyRoots := false
 	if l.roots {
 		if onlyRoots, err = view.Store.HasRootThreads(view.Txn); err != nil {
@@ -160,6 +170,7 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 			threads, err = l.lookUp(ctx, s, view)
 			return threads[:min(len(threads), most)], err
 		}
+		// Too many ids have the prefix for a lookup. So the index is read after all, however many threads it must skip.
 		skips = math.MaxInt
 	}
 	index, keyOf := byte(stored.KeyActivity), stored.ActivityKey
@@ -171,6 +182,8 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 		from = keyOf(l.after.Time, l.after.Thread)
 	}
 	err = badgerdb.ScanFrom(view.Txn, []byte{index}, from, func(key, id []byte) (bool, error) {
+		// The key has one byte for the index, then the time, then the thread's hash. The time is inverted, so that the latest
+		// activity sorts first.
 		at := stored.ActiveAt{Time: event.Time(^binary.BigEndian.Uint64(key[1:])), Thread: stored.Fingerprint(key[9:])}
 		if l.wants(at, event.ThreadID(id)) {
 			threads = append(threads, listedThread{at: at, id: event.ThreadID(id)})
@@ -201,7 +214,8 @@ func (l *threadLister) findIDs(view *stored.View, onlyRoots bool) (err error) {
 // lookUp returns all threads in Badger that the list wants, in its order.
 func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.View) (threads []listedThread, err error) {
 	heads := make(map[event.ThreadID]stored.ThreadHead, len(l.ids))
-	keep := len(l.ids) <= state.CachedThreads/4 // then the next page finds them in memory
+	// If the heads are few enough, they are taken from the cache and added to it, so that the next page finds them in memory.
+	keep := len(l.ids) <= state.CachedThreads/4
 	if keep {
 		err = s.Lookup(func() error {
 			for _, id := range l.ids {
@@ -227,6 +241,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 				read[id] = head
 			}
 		}
+		// Live counts the thread's runs. A thread whose runs are all deleted is not listed.
 		if at := (stored.ActiveAt{Time: head.Activity, Thread: fp}); found && head.Live > 0 && l.wants(at, id) {
 			threads = append(threads, listedThread{at: at, id: id, runs: head.Live})
 		}
@@ -246,11 +261,14 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 
 // resident returns the first threads whose positions are known in memory. The caller must hold the state's lock.
 func (l *threadLister) resident(s *state.State) (threads []listedThread, err error) {
+	// First the threads with open runs: by their ids if these are fewer, and otherwise in order of activity.
 	if l.hasAllIDs && len(l.ids) < len(s.OpenRuns.ByThread) {
 		threads = l.openByIDs(s)
 	} else if threads, err = l.open(s); err != nil {
 		return nil, err
 	}
+	// Then the threads without open runs that have changed since the last flush. The newest overlay comes first, and only its
+	// version of a thread counts.
 	changed := make(map[event.ThreadID]bool)
 	for _, o := range s.Overlays() {
 		var children map[event.ThreadID]bool
@@ -280,8 +298,9 @@ func (l *threadLister) open(s *state.State) (threads []listedThread, err error) 
 	}
 	for e := first; e != nil; e = e.Next() {
 		t := e.Value.(*stored.OpenThread)
+		// The page is full. Threads with the same time are in no order here, so the loop ends only at an earlier time.
 		if n := len(threads); n > l.limit && t.At.Time < threads[n-1].at.Time {
-			break // threads with the same time are in no order
+			break
 		}
 		if l.wants(t.At, t.ID) {
 			threads = append(threads, openThread(s, t))
@@ -315,7 +334,7 @@ func (l *threadLister) openByIDs(s *state.State) (threads []listedThread) {
 
 func openThread(s *state.State, t *stored.OpenThread) listedThread {
 	listed := listedThread{at: t.At, id: t.ID}
-	if head, hasAllIDs := s.MemoryThread(t.ID); hasAllIDs {
+	if head, inMemory := s.MemoryThread(t.ID); inMemory {
 		listed.runs = head.Live
 	}
 	for _, r := range t.Runs {

@@ -22,7 +22,9 @@ import (
 // The cursor's run is looked up directly. So following a long thread costs no more than following a short one.
 func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page, err := rd.threadRecords(ctx, id, after, maxRecords, maxBytes)
-	headErr := rd.state.Lookup(func() error { // after the read, so that no event is from a later cycle
+	// The cycle tells this thread from a forgotten one with the same id. It is read after the events, so that no event is from
+	// a later cycle. While the cluster is in cycle 0, so is every thread.
+	headErr := rd.state.Lookup(func() error {
 		if rd.state.Active.Meta.Forgetting.Cycle == 0 {
 			return nil
 		}
@@ -35,6 +37,8 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 
 func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page := event.ThreadRecordPage{Next: after}
+	// at is the position that is read next. page.Next is the cursor for the caller, and can stay behind at. The ordinal of a
+	// cursor also contains an era, which Place removes and ordinalOf adds.
 	at := after
 	var ahead ThreadPrefetch
 	for maxRecords > 0 && maxBytes > 0 {
@@ -42,7 +46,9 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 		if err != nil || s == nil && deleted == nil {
 			return page, rd.state.StopIfDamaged(err)
 		}
-		if s == nil { // deleted
+		// The run at this position is deleted. If retention has purged it, deleted.Tail is the number of its events, and a
+		// reader that has not read all of them must learn of the gap.
+		if s == nil {
 			fromStart := after == (event.ThreadCursor{})
 			if at.Offset < deleted.Tail && !fromStart {
 				return rd.endBeforePurged(ctx, id, page, at)
@@ -58,7 +64,9 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 			continue
 		}
 		at.Ordinal = ordinalOf(rd.state, s.Run)
-		if s.Run.Dispatch.Unheard() { // it was skipped, because a queued run comes after an open one
+		// An Unheard run is queued or was skipped, and its events are left out. A queued run comes after an open one, where
+		// the read stops. So this run was skipped, and the cursor only moves to its end.
+		if s.Run.Dispatch.Unheard() {
 			if CompareCursors(page.Next, event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}) < 0 && s.Run.Ended() {
 				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}
 			}
@@ -73,6 +81,7 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 		}
 		tail, ended := s.Run.Tail, s.Run.Ended()
 		s.Close()
+		// The run was deleted during the read. The next round finds it deleted, at the offset that this round has reached.
 		if errors.Is(err, state.ErrDeletedMeanwhile) {
 			if page.Next.Ordinal == at.Ordinal {
 				at = page.Next
@@ -82,6 +91,7 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 		if err != nil {
 			return page, rd.state.StopIfDamaged(err)
 		}
+		// The read stays in this run if the run is open, if the cursor is beyond its tail, or if the page was full before its tail.
 		if reached := page.Next; !ended || at.Offset > tail || reached.Ordinal == at.Ordinal && reached.Offset < tail {
 			return page, nil
 		}

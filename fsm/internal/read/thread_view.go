@@ -12,8 +12,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// ThreadSnapshot is a snapshot of a thread: copies from the overlays, and a view of Badger that was opened under the same
-// lock. The caller closes it.
+// ThreadSnapshot is a thread at one moment, from which its runs and interrupts can be read without the state's lock. It has
+// copies of the thread's changes that are only in memory (in the overlays), and a view of Badger that was opened under the same
+// lock. Each lookup tries the copies first. The caller closes the snapshot.
 type ThreadSnapshot struct {
 	state      *state.State // the current state, which can be newer
 	cache      *state.Cache // of the view's store
@@ -89,6 +90,7 @@ func (t *ThreadSnapshot) applyOverlay(o *stored.Overlay) {
 
 // at returns the run at a position, nil if it was deleted.
 func (t *ThreadSnapshot) at(n event.Ordinal) (*stored.Run, error) {
+	// The positions before First are forgotten.
 	if n < t.head.First {
 		return nil, nil
 	}
@@ -126,12 +128,15 @@ func (t *ThreadSnapshot) cursor() (event.ThreadCursor, error) {
 	if t.head.Next == 0 {
 		return event.ThreadCursor{}, nil
 	}
+	// If the last run is deleted, the cursor is the beginning of the run that comes next.
 	last := t.head.Next - 1
 	r, err := t.at(last)
 	if err != nil || r == nil {
 		return event.ThreadCursor{Ordinal: futureOrdinal(t.state, t.head.Next)}, err
 	}
 	end := event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}
+	// Go back over the skipped runs. (No run is open, so an Unheard run is a skipped one.) If a deleted run comes before them,
+	// the cursor stays at the thread's end.
 	for r.Dispatch.Unheard() && r.Ordinal > 0 {
 		if r, err = t.at(r.Ordinal - 1); err != nil || r == nil {
 			return end, err
@@ -146,7 +151,7 @@ func (t *ThreadSnapshot) Each(ctx context.Context, head event.RunID, f func(*sto
 	if head != "" {
 		return t.chain(ctx, head, f)
 	}
-	// There can be many positions of purged runs before the oldest run.
+	// There can be many positions of purged runs before the oldest run. So the loop ends when it has seen all Live runs.
 	for n, left := t.head.Next, t.head.Live; n > 0 && left > 0; n-- {
 		r, err := t.at(n - 1)
 		if err == nil {
@@ -195,13 +200,16 @@ func (t *ThreadSnapshot) runByID(id event.RunID) (*stored.Run, error) {
 	}
 	r, ok := t.runs[n.SID]
 	if !ok {
-		// The name is from now, the other data is older: a run that was created in between is not there yet.
+		// The id was looked up in the current state, but the snapshot is older. So a missing head can have three reasons.
 		_, err := t.Txn.Get(stored.LogKey(stored.KeyHead, n.SID))
 		if errors.Is(err, badger.ErrKeyNotFound) {
-			if n.Deleted { // a state that came from an export has no heads of deleted runs
+			// The run is deleted, and the state came from an export, which has no heads of deleted runs.
+			if n.Deleted {
 				return nil, n.Gone()
 			}
-			if n.SID.Order() >= stored.NewStreamID(t.flushed+1, 0).Order() { // otherwise the head is lost, which is damage
+			// The run was created after the snapshot: a stream id begins with the index of the entry that has created the run.
+			// In any other case the head is lost, and HeadRun reports the damage.
+			if n.SID.Order() >= stored.NewStreamID(t.flushed+1, 0).Order() {
 				return nil, event.ErrRunNotFound
 			}
 		}
@@ -224,6 +232,7 @@ func (t *ThreadSnapshot) active(s stored.StreamID) (*event.Run, error) {
 	if err != nil || r == nil {
 		return nil, err
 	}
+	// A head from Badger has only the numbers of the open messages and calls. Their content has keys of its own.
 	if len(r.OpenSeqs) > 0 {
 		copied := *r
 		r = &copied
@@ -252,18 +261,21 @@ func (t *ThreadSnapshot) AllInterrupts() (map[stored.Fingerprint]*stored.Interru
 			return nil, err
 		}
 	}
+	// The changes in memory replace what Badger has. A nil interrupt was removed.
 	for id, i := range t.interrupts {
 		if all[id] = i; i == nil {
 			delete(all, id)
 		}
 	}
+	// The thread's head has the count and a hash of its interrupts. If they do not match, the state is damaged.
 	return all, stored.ProveInterrupts(&t.head, all)
 }
 
-// CallsReview returns the stamp for a review of listed calls that is made at this moment. See [event.Review].
+// CallsReview returns the thread's version for a review of events that list tool calls. Apply uses it to check that a review of
+// this snapshot is not outdated. See [event.Review].
 func (t *ThreadSnapshot) CallsReview() event.Review { return t.head.CallsReview() }
 
-// Review returns the stamp for a review of decisions that is made at this moment. See [event.Review].
+// Review is [ThreadSnapshot.CallsReview] for a review of decisions on interrupts.
 func (t *ThreadSnapshot) Review() event.Review { return t.head.Review(len(t.open)) }
 
 // OpenAfter returns the open runs that were created after a run. It returns none if that run is not open.

@@ -33,8 +33,9 @@ func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.Inb
 	return runs, rd.state.StopIfDamaged(err)
 }
 
-// Called returns the run that decides the call with that thread: the child, or the run that resumes it. id is empty
-// if that run is deleted or was never created. The call counts as ended then.
+// Called returns the run that decides a call. A call is how one run creates a child, and thread is the child's thread. The
+// deciding run is the child, or the run that resumes it. id is empty if that run is deleted or was never created. The call counts
+// as ended then.
 func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error) {
 	err = rd.state.Lookup(func() error {
 		r, over, err := state.FindCall(rd.state, thread)
@@ -58,7 +59,9 @@ func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first even
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
 			return nil
 		}
-		if err == nil && began.Answers == 0 && began.SID.Order() <= r.SID.Order() { // a newer run can have a forgotten id
+		// The run that was found is not the first one in two cases. It has resumed an interrupt itself (Answers > 0), so the work
+		// began earlier. Or it is newer than r, so it only has the id of a forgotten run.
+		if err == nil && began.Answers == 0 && began.SID.Order() <= r.SID.Order() {
 			first = began.ID
 		}
 		return err

@@ -39,7 +39,8 @@ func parseSearchCursor(text string) (*searchCursor, error) {
 	return &searchCursor{event.Time(started), run, int(passed)}, nil
 }
 
-// start returns the cursor for the lister of a page.
+// start returns the stream id after which a page begins. A search goes from the newest run to the oldest, so this id is just
+// above that of the page's first run.
 //
 // It looks for the run of from among the caller's own runs of that millisecond, so an invented cursor says nothing about
 // other runs. If the run was deleted, the page begins with the newest run of that millisecond. Then hits can be repeated,
@@ -48,6 +49,7 @@ func (s *search) start(ctx context.Context, from *searchCursor) (stored.StreamID
 	if from == nil {
 		return untilCursor(s.finder.state, s.query.Until)
 	}
+	// The result of untilCursor can be some runs too early. The loop below moves it on to the cursor's millisecond.
 	after, err := untilCursor(s.finder.state, new(from.started+1))
 	if err != nil {
 		return after, err
@@ -58,10 +60,13 @@ func (s *search) start(ctx context.Context, from *searchCursor) (stored.StreamID
 			err = s.pace.step(ctx)
 		}
 		switch {
+		// The cursor's millisecond is over, and its run was not found.
 		case err != nil || r.StartedAt < from.started:
 			return after, err
+		// This run is newer than the cursor, so an earlier page had it.
 		case r.StartedAt > from.started:
 			after = r.SID
+		// This is the cursor's run. The page must include it.
 		case read.IDHash(r.ID) == from.run:
 			return stored.StreamID(nextSID(event.SID(r.SID))), nil
 		}

@@ -19,7 +19,7 @@ func OpenIndex(dir string) *Index { return index.OpenDirectory[slotState](dir) }
 // each ended run.
 type indexSlot = index.Slot[slotState]
 
-// slotState is what this process knows about a slot.
+// slotState is what this process knows about a slot. A row of its catalog is valid if the state still has that run.
 type slotState struct {
 	rowValidity atomic.Pointer[rowValidity]
 	rows        atomic.Int64 // the number of valid rows when the slot was last checked
@@ -28,6 +28,7 @@ type slotState struct {
 	upToDateAt uint64 // the slot's count of changes when it last needed no rebuild
 	runs       int    // how many runs the state had in the slot
 	unread     int    // how many of them could not be read from the archive
+	// When the unread runs are tried again, and the pause before that attempt.
 	retryAt    time.Time
 	retryPause time.Duration
 }

@@ -15,8 +15,12 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Catalogs are never changed. To add or remove runs, the indexer builds new catalogs for a slot, and replaces the old
-// ones.
+// The search index divides all runs into ranges of stream ids, the slots. A slot has at most one catalog, which is a file with a
+// row and the words for each ended run. Catalogs are never changed. To add or remove runs, the indexer builds new catalogs for a
+// slot, and replaces the old ones. The last slot reaches to [index.End], so new runs arrive there. It never has a catalog.
+//
+// A run that only the archive has is copied from the catalog that the archive keeps beside the run's pack. If that fails, the run
+// counts as unread, and is tried again later.
 
 const (
 	// fullCatalogBytes is the size at which a catalog gets no more runs.
@@ -38,7 +42,9 @@ type rebuild struct {
 	stripped   map[stored.StreamID]bool // runs whose words are dropped
 
 	full bool // the last new slot has no catalog, and has runs that were not checked
-	// threads are those whose sums are behind the new rows. With true, the sum can have the outdated summary of a pointer.
+	// threads has the threads of the newly added runs, whose stored summaries (sums) must be continued. The value is true if the
+	// sum must be computed from the beginning: an archived run may have entered it with the summary in its pointer, which an
+	// older version can have computed.
 	threads map[event.ThreadID]bool
 }
 
@@ -50,6 +56,7 @@ func (x *Indexer) newRebuild(p *pace) *rebuild {
 func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error) {
 	notes, changes := &slot.Notes, slot.Changes()
 	r.fill, r.useArchive = true, !time.Now().Before(notes.retryAt)
+	// retry says that it is time for another attempt at the unread runs.
 	retry := notes.unread > 0 && r.useArchive
 	if notes.upToDateAt == changes && !retry {
 		return slot.Last, nil
@@ -60,6 +67,7 @@ func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error
 			return slot.Last, err
 		}
 		notes.runs, notes.unread = rows-p.dead+len(p.unindexed), min(notes.unread, p.unindexedEnded)
+		// The catalog can stay if only the unread runs lack a row, and at most a quarter of its rows belong to deleted runs.
 		if p.unindexedEnded == notes.unread && !retry && p.dead <= rows/4 {
 			notes.upToDateAt = changes
 			return slot.Last, nil
@@ -67,7 +75,7 @@ func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error
 	}
 	done, err := r.replace(ctx, []*indexSlot{slot})
 	if err == nil {
-		notes.upToDateAt = changes // if the slot has stayed
+		notes.upToDateAt = changes // this matters only if replace has kept the slot
 	}
 	return done, err
 }
@@ -97,6 +105,7 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 	blank := len(old) == 1 && old[0].Size() == 0
 	var slots []*indexSlot
 	done := old[0].After
+	// Build catalogs until the range is covered. A slot without a catalog can have a very long backlog, so it gets only one.
 	for done != last && (len(slots) == 0 || !blank) {
 		slot, err := r.build(ctx, done, last)
 		if err != nil {
@@ -106,6 +115,7 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 		r.planRetry(&slot.Notes, &old[0].Notes)
 		slots, done = append(slots, slot), slot.Last
 	}
+	// The slot had no catalog, and no run got a row. So the old slot stays, and only takes over the new counts.
 	if first := slots[0]; blank && done == last && first.Size() == 0 {
 		current, built := &old[0].Notes, &first.Notes
 		current.runs, current.unread, current.retryAt, current.retryPause = built.runs, built.unread, built.retryAt, built.retryPause
@@ -121,16 +131,19 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 // planRetry sets the time for the next attempt at those runs of a new slot that could not be read from the archive.
 func (r *rebuild) planRetry(built, old *slotState) {
 	switch {
+	// All runs could be read.
 	case built.unread == 0:
+	// This attempt has failed, so the pause doubles.
 	case r.useArchive:
 		built.retryPause = min(max(2*old.retryPause, r.firstPause), maxIndexPause)
 		built.retryAt = time.Now().Add(built.retryPause)
+	// This rebuild did not try the archive, so the old plan stays.
 	default:
 		built.retryAt, built.retryPause = old.retryAt, old.retryPause
 	}
 }
 
-// build returns a slot with the first runs of a range. It has the whole range if all runs fit, unless that has no end.
+// build returns a slot with the first runs of the range (after, last], as many as fit into one catalog.
 func (r *rebuild) build(ctx context.Context, after, last event.SID) (*indexSlot, error) {
 	runs, more, err := r.firstRuns(ctx, after, last)
 	if err != nil {
@@ -145,6 +158,8 @@ func (r *rebuild) build(ctx context.Context, after, last event.SID) (*indexSlot,
 			return nil, err
 		}
 	}
+	// The new slot ends at its last run in two cases: more runs follow that did not fit, or the range is the open one at the
+	// end of the index, which must stay free for new runs.
 	if r.full = more || taken < len(runs); r.full || last == index.End && b.Len()+unread > 0 {
 		last = event.SID(runs[taken-1].SID)
 	}
@@ -163,7 +178,8 @@ func (r *rebuild) build(ctx context.Context, after, last event.SID) (*indexSlot,
 	return slot, nil
 }
 
-// firstRuns returns as many heads as a catalog can have rows. They hold no view, because the rest of the work takes long.
+// firstRuns returns the heads of the first runs of a range, as many as a catalog can have rows. They are copies, so that no view
+// of Badger stays open during the rest of the work, which takes long.
 func (r *rebuild) firstRuns(ctx context.Context, after, last event.SID) (runs []*stored.Run, more bool, err error) {
 	for run, err := range runsBetween(ctx, r.finder.state, after, last) {
 		if err == nil {
@@ -186,12 +202,14 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 		return err
 	}
 	run := r.found(read.ListedRun{Run: head})
+	// The old catalog has a valid row for the run.
 	if run.cat != nil {
 		return b.Copy(run.cat.Catalog, run.row, !r.stripped[run.sid])
 	}
 	if !r.fill {
 		return errSkipped
 	}
+	// pointer is set only if the archive has the run, and this node has no copy.
 	pointer, err := pointerWithoutCopy(r.finder.state, run)
 	switch {
 	case err != nil:
@@ -215,7 +233,7 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 // addFromPack copies the row of a run from the catalog of its pack. It does not read the run itself if that catalog is
 // missing. That would be one request for each run, and the leader will soon have written the catalog.
 func (r *rebuild) addFromPack(ctx context.Context, b *index.Builder, run *foundRun) error {
-	r.archive.requests = 0 // only pages have a limit
+	r.archive.requests = 0 // the limit on requests is for the pages of searches, not for the indexer
 	cat, row, err := r.packRow(ctx, run)
 	if err != nil {
 		return err

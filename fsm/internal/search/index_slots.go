@@ -12,9 +12,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How the index and the state fit together. The index is never trusted about which runs exist. A row is valid only if the
-// state has an ended run with its stream id and its hash of records. Apply touches the slot of each run that is created,
-// ends, is patched or is deleted. It never reads the index.
+// How the index and the state fit together. A slot of the index is a range of stream ids, and its catalog is a file with a row for
+// each ended run. The index is never trusted about which runs exist. A row is valid only if the state has an ended run with its
+// stream id and its hash of records.
+//
+// Apply never reads the index. It only counts a change in the slot of each run that is created, ends, is patched or is deleted.
 
 // rowValidityOf compares the catalog of a slot with the state. It reads the heads of the runs only after a change.
 func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index.Catalog, pace *pace) (*rowValidity, error) {
@@ -22,6 +24,7 @@ func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *in
 	if p := slot.Notes.rowValidity.Load(); p != nil && p.changes == changes {
 		return p, nil
 	}
+	// All rows begin as dead. Each run that the state has makes its row live.
 	p := &rowValidity{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
 	for r, err := range runsBetween(ctx, s, slot.After, slot.Last) {
 		if err == nil {
@@ -69,7 +72,8 @@ func findRow(cat *index.Catalog, r *stored.Run) (int, bool) {
 	return row, ok && r.Ended() && cat.Row(row).Chain == r.Chain && cat.Row(row).IDHash == read.IDHash(r.ID)
 }
 
-// nextSID and previousSID return the neighbours of a stream id. The zero id and [index.End] are neighbours.
+// nextSID and previousSID return the neighbours of a stream id, which they treat as a 128-bit number that wraps around. So the
+// zero id and [index.End] are neighbours. Adding all ones subtracts 1.
 func nextSID(sid event.SID) event.SID     { return addToSID(sid, 0, 1) }
 func previousSID(sid event.SID) event.SID { return addToSID(sid, ^uint64(0), ^uint64(0)) }
 

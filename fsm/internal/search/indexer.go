@@ -13,8 +13,10 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Indexer keeps the node's index up to date, in rounds. A round gives rows to ended runs, merges small catalogs, and drops
-// the words of archived runs if the index is too large.
+// Indexer keeps the node's index up to date, in rounds. The index divides all runs into ranges, the slots. A slot has at most one
+// catalog, which is a file with a row and the words for each ended run. A round has three phases: update gives rows to ended
+// runs, merge joins small catalogs, and strip drops the words of archived runs if the index is too large. The indexer also stores
+// the summaries of threads (their sums), and erases deleted runs from the index.
 type Indexer struct {
 	finder   *Finder
 	throttle *throttle
@@ -39,6 +41,7 @@ func (x *Indexer) Start() {
 	x.stop = stop
 	x.running.Go(func() {
 		for pause := x.finder.settings.IndexEvery; ctx.Err() == nil; sleep.For(ctx, pause) {
+			// A damaged catalog is no reason to back off. The index has dropped it, and the next round builds it again.
 			if err := x.finder.state.StopIfDamaged(x.Round(ctx)); err == nil || errors.Is(err, index.ErrDamaged) {
 				pause = x.finder.settings.IndexEvery
 			} else if ctx.Err() == nil {
@@ -81,17 +84,18 @@ func (x *Indexer) exclusively(ctx context.Context, f func() error) error {
 	}
 }
 
-// update checks the slots that have changed. It does not follow the runs that are created meanwhile.
+// update checks the slots that have changed, the oldest first. It does not follow the runs that are created meanwhile.
 func (x *Indexer) update(ctx context.Context, p *pace) error {
 	dir := x.finder.index
 	for after, more := (event.SID{}), true; more && after != index.End; {
 		if x.finder.settings.SpareDisk != nil && x.finder.settings.SpareDisk() < 2*fullCatalogBytes {
-			return nil // the node reports its disk
+			return nil // the index must not fill the disk. The node warns about its disk elsewhere
 		}
 		r := x.newRebuild(p)
 		err := x.exclusively(ctx, func() (err error) {
 			slot := dir.At(nextSID(after))
 			after, err = r.update(ctx, slot)
+			// The round ends with the last slot, unless that slot had more runs than one catalog could take.
 			more = slot.Last != index.End || r.full
 			return err
 		})
@@ -108,13 +112,13 @@ func (x *Indexer) update(ctx context.Context, p *pace) error {
 	return nil
 }
 
-// sumThreads brings the sums of the threads up to date whose runs have got rows.
+// sumThreads updates the stored summaries of the threads whose runs were added by a rebuild.
 func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
 	if len(r.threads) == 0 {
 		return nil
 	}
-	for thread, again := range r.threads {
-		if _, err := r.sumThread(ctx, thread, again); err != nil {
+	for thread, fromStart := range r.threads {
+		if _, err := r.sumThread(ctx, thread, fromStart); err != nil {
 			return err
 		}
 	}
@@ -132,6 +136,7 @@ func (x *Indexer) merge(ctx context.Context, p *pace) error {
 			}
 			_, err := x.newRebuild(p).replace(ctx, slots[i:i+2])
 			if len(dir.Slots()) < len(slots) {
+				// The merged slot may now be mergeable with the one before it. With the loop's i++, this goes back by one slot.
 				i = max(-1, i-2)
 			}
 			return err
@@ -143,12 +148,15 @@ func (x *Indexer) merge(ctx context.Context, p *pace) error {
 	return nil
 }
 
+// mergeable reports whether two neighbouring slots should be joined. Together they must fit well into one catalog, and neither
+// may have runs that could not be read from the archive.
 func mergeable(older, newer *indexSlot) bool {
 	a, b := &older.Notes, &newer.Notes
 	return a.runs <= 2*b.runs && a.runs+b.runs <= index.MaxRows && a.unread+b.unread == 0 && older.Size()+newer.Size() <= fullCatalogBytes*3/4
 }
 
-// After fruitlessLookups runs that are not archived, strip gives up for stripPauses rounds.
+// If nothing can be stripped, looking for it is wasted work. So strip stops looking after fruitlessLookups runs without a find.
+// If the index is still too large then, strip rests for stripPauses rounds.
 const (
 	fruitlessLookups = 2 * index.MaxRows
 	stripPauses      = 12
@@ -165,6 +173,7 @@ func (x *Indexer) strip(ctx context.Context, p *pace) error {
 		if excess <= 0 {
 			return nil
 		}
+		// Skip a slot that is known to have no words left, and all slots after too many lookups without a find.
 		if known := slot.Notes.rowValidity.Load(); known != nil && known.listed == 0 || lookups >= fruitlessLookups {
 			continue
 		}
@@ -215,7 +224,9 @@ func (x *Indexer) Erase(ctx context.Context) error {
 			if ctx.Err() != nil || errors.Is(err, stored.ErrDamaged) || errors.Is(err, state.ErrClosed) {
 				return errors.Join(ctx.Err(), err)
 			}
-			if err != nil { // the disk can be full. A later round builds the catalog again
+			// The catalog could not be rebuilt, for example because the disk is full. Dropping it erases the runs, too, and a later
+			// round builds it again.
+			if err != nil {
 				dir.Replace([]*indexSlot{slot}, []*indexSlot{{After: slot.After, Last: slot.Last}})
 			}
 		}

@@ -14,13 +14,18 @@ import (
 // Many clients send the whole history with each run. A search must still find each message only once. So it looks for the
 // original of a matching message in the earlier runs of the thread, and these constants limit in how many.
 //
-// A client that repeats history does so in each run, so the original or another copy is nearly always in the run before. A
-// user message is usually new, and then all of these runs are read in vain. The same goes for a system prompt with the time
-// of day. Therefore the search also ends after some runs that have matches in their own history.
+// A match has one of three sources. SourceStream is a message that the run wrote itself, which is always new. SourceTurn is a
+// message of the input from the last user message on, which is usually new. SourceHistory is an older message of the input,
+// which is usually repeated.
+//
+// A client that repeats history does so in each run, so the original or another copy is nearly always in the run before. For a
+// new message, all earlier runs are read in vain. That is the usual case for a user message, so it has a lower limit. It also
+// happens to a system prompt with the time of day, which matches in each run but is never the same. Therefore the search also
+// ends after some runs that have matches in their own history.
 const (
-	runsBeforeHistory = 1000
-	runsBeforeTurn    = 20
-	runsWithHistory   = 20
+	runsBeforeHistory = 1000 // earlier runs that are compared for a match from SourceHistory
+	runsBeforeTurn    = 20   // the same for SourceTurn
+	runsWithHistory   = 20   // earlier runs with matches in their own history, after which the comparison ends
 )
 
 // maxCachedMatches limits the matches of earlier runs that one request caches.
@@ -50,6 +55,8 @@ func (s *search) repeated(ctx context.Context, r *stored.Run, found []messageMat
 			return nil, err
 		}
 		compared++
+		// A match is decided when this run has its original. At the limit for turns, the matches from SourceTurn are decided as
+		// new, also if this run has no matches.
 		if known != noMatches || compared == runsBeforeTurn {
 			originals := known.originals()
 			undecided = slices.DeleteFunc(undecided, func(i int) bool {
@@ -92,13 +99,15 @@ func (s *search) earlierMatches(ctx context.Context, r *foundRun) (*runMatches, 
 	return found, nil
 }
 
-// originals has the matches of a run as sets, so that the comparison of two runs takes linear time.
+// originals has the matches of a run as sets, so that the comparison of two runs takes linear time. withdrawn has the ids of the
+// messages that the run has removed from transcripts.
 type originals struct {
 	withdrawn projection.Withdrawn
 	keys      map[originalKey]bool
 }
 
-// originalKey is the id and the role of a message, its text, or all of them.
+// originalKey identifies a message in one of three ways: by id and role, by the hash of its text, or by all of them. The other
+// fields are zero.
 type originalKey struct {
 	id, role string
 	text     uint64

@@ -25,8 +25,8 @@ func readable(r read.ListedRun, may *event.Readable) bool {
 		})
 }
 
-// untilCursor returns a cursor before which all runs started at until or later, so that a scan need not pass them one
-// by one. It is zero if until is nil.
+// untilCursor returns the cursor at which a scan, which goes from the newest run to the oldest, can begin. All runs before that
+// cursor started at until or later, so the scan need not pass them one by one. It is zero if until is nil.
 func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err error) {
 	if until != nil {
 		index := s.FlushedIndex()
@@ -39,6 +39,7 @@ func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err 
 // except its tool and its times. It has one list for each grant, so the runs of others cost nearly no time.
 func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
 	var lists []read.RunSequence
+	// add adds the list for one grant: a prefix of ids, a thread, or a set of runs.
 	add := func(granted string, thread event.ThreadID, among map[event.RunID]event.Epoch) {
 		lists = append(lists, read.ListRuns(ctx, s, event.RunQuery{
 			GrantedPrefix: granted, Prefix: f.Prefix, ThreadPrefix: f.ThreadPrefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata,
@@ -57,12 +58,14 @@ func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *e
 		}
 	}
 	if len(may.Runs) > 0 {
+		// ListRuns uses only the keys of this map.
 		among := make(map[event.RunID]event.Epoch)
 		for _, id := range may.Runs {
 			among[id] = 0
 		}
 		add("", f.ThreadID, among)
 	}
+	// Merge all lists into one. Without any grant, the result is the empty sequence.
 	all := read.RunSequence(func(func(read.ListedRun, error) bool) {})
 	for i, list := range lists {
 		if i > 0 {
@@ -80,6 +83,8 @@ func mergeRuns(a, b read.RunSequence) read.RunSequence {
 		defer stop()
 		other, otherErr, more := next()
 		for r, err := range a {
+			// Before each run r of a, yield the runs of b that are newer. If b has r too, skip that copy. An error of b is yielded
+			// at once, and ends the sequence.
 			for ; err == nil && more && (otherErr != nil || bytes.Compare(other.SID[:], r.SID[:]) >= 0); other, otherErr, more = next() {
 				if (otherErr != nil || other.SID != r.SID) && (!yield(other, otherErr) || otherErr != nil) {
 					return
@@ -89,13 +94,14 @@ func mergeRuns(a, b read.RunSequence) read.RunSequence {
 				return
 			}
 		}
+		// The rest of b is older than all runs of a.
 		for more && yield(other, otherErr) {
 			other, otherErr, more = next()
 		}
 	}
 }
 
-// paceBytes is how many bytes of records a scan reads between two steps of its pace.
+// paceBytes is how many bytes of records a scan reads between two steps of its pace, at which the throttle can make it rest.
 const paceBytes = 128 << 10
 
 // feed gives the run's records to apply, beginning at an offset. Step records have their content: projections ignore it, and

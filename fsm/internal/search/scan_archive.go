@@ -10,7 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How a scan reads runs that are only in the archive. It prefers the catalog beside each pack, and limits its requests.
+// How a scan (a search, a statistic or the indexer) reads runs that are only in the archive. Such a run is in a pack, which is an
+// object with many runs. Beside each pack, the archive has a catalog of the search index, with a row for each of its runs. One
+// request for that catalog saves a request for each run, so a scan prefers it. A scan also limits its requests.
 
 // IndexSource reads the catalogs of the index that the archive has beside its packs.
 type IndexSource interface {
@@ -37,9 +39,9 @@ type archiveScan struct {
 	requests int
 	down     bool // a request has failed, so the scan makes no more
 
-	packs map[event.PackID]*scannedCatalog // nil: it has none
-	bytes int64                            // of packs
-	last  *scannedCatalog                  // which probably has the next run, too
+	packs map[event.PackID]*scannedCatalog // the catalogs that were read; nil for a pack without one
+	bytes int64                            // the size of these catalogs
+	last  *scannedCatalog                  // the catalog of the last run, which probably has the next run, too
 }
 
 // spent reports whether the page must end.
@@ -54,7 +56,8 @@ func (a *archiveScan) spend(requests int) bool {
 	return true
 }
 
-// classify converts the error of a read.
+// classify converts the error of a read. A run that was deleted meanwhile is no error, and one that the archive does not give is
+// skipped. If the archive is down, the scan makes no further request.
 func (a *archiveScan) classify(err error) error {
 	switch {
 	case errors.Is(err, state.ErrDeletedMeanwhile):
@@ -97,9 +100,11 @@ func rowInPack(cat *scannedCatalog, r *foundRun) (int, bool) {
 	switch {
 	case cat == nil:
 		return 0, false
+	// This node's index has no row for the run, so the scan has reached it through its head.
 	case r.cat == nil:
 		return findRow(cat.Catalog, r.head.Run)
 	}
+	// The scan may not have read the run's head. So the pack's row is compared with this node's row, by the hash of the records.
 	row, ok := cat.Find(event.SID(r.sid))
 	return row, ok && cat.Row(row).Chain == r.cat.Row(r.row).Chain
 }
@@ -130,7 +135,8 @@ func (sc *scan) readPackCatalog(ctx context.Context, id event.PackID) (cat *scan
 	if err := sc.finder.state.Locked(func() error { st = sc.finder.state.Store; return nil }); err != nil {
 		return nil, err
 	}
-	reading, stop := state.UntilClosing(ctx, st) // the scan can hold the store
+	// The scan can hold the store open. So the request must end when the store is about to close.
+	reading, stop := state.UntilClosing(ctx, st)
 	read, err := sc.finder.settings.Indexes.ReadIndex(reading, id)
 	stop()
 	if a.down = err != nil; a.down {

@@ -14,6 +14,12 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// This file has how a scan goes through the runs, reads their counts and their events, and knows when its page is over.
+//
+// The index divides all runs into ranges of stream ids, the slots. A slot has at most one catalog, which is a file with a row for
+// each ended run. A row is much cheaper to read than the run's head in the state. But open runs have no rows, and a row can
+// belong to a run that was deleted.
+
 // scan is the access of one request, or of the indexer, to many runs. It prefers the index. Whatever the index lacks or
 // cannot read, the scan takes from the events. Only one goroutine can use it.
 type scan struct {
@@ -58,7 +64,7 @@ type foundRun struct {
 	idHash    uint64
 	startedAt event.Time
 	status    event.Status
-	imported  bool            // only without a head
+	imported  bool            // set only if the run was reached through its row: see isImported
 	head      read.ListedRun  // its Run is nil until [scan.readHead]
 	cat       *scannedCatalog // nil: the node has no row for the run
 	row       int
@@ -109,6 +115,8 @@ func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilte
 			w.heads(ctx, after, event.SID{})
 			return
 		}
+		// Go through the slots from the newest run to the oldest. last is the highest stream id that is still to be visited. A zero
+		// cursor means the beginning, and previousSID turns it into the highest id of all.
 		for last := previousSID(event.SID(after)); last != (event.SID{}); {
 			slot := sc.finder.index.At(last)
 			if !w.slot(ctx, slot, last) {
@@ -127,7 +135,7 @@ type rowWalk struct {
 	yield  func(*foundRun, error) bool
 }
 
-// heads yields the runs between a cursor and a stream id, without both.
+// heads yields the runs from the state that are older than the cursor after and newer than end, the newest first.
 func (w *rowWalk) heads(ctx context.Context, after stored.StreamID, end event.SID) bool {
 	for r, err := range readableRuns(ctx, w.finder.state, w.may, w.filter, after) {
 		if err == nil {
@@ -150,7 +158,8 @@ func (w *rowWalk) fail(err error) bool {
 	return false
 }
 
-// slot yields the runs of a slot up to a stream id.
+// slot yields the runs of a slot up to the stream id last, the newest first. It merges the valid (live) rows of the catalog with
+// the runs that have no row.
 func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) bool {
 	cat := w.catalogOf(slot)
 	if cat == nil {
@@ -175,6 +184,7 @@ func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) boo
 		}
 		*r = foundRun{
 			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: p.imported.Has(i),
+			// The modulo keeps an unknown status number from causing a panic.
 			status: stored.Statuses[int(row.Status)%len(stored.Statuses)], cat: cat, row: i,
 		}
 		if w.selects(r) && !w.yield(r, nil) {
@@ -213,9 +223,11 @@ func (w *rowWalk) selects(r *foundRun) bool {
 	return w.filter.Status == "" || w.filter.Status == r.status
 }
 
-// tally returns the tally (the counts) of a run without titles, and its thread. They are valid until the next call. The
-// tally (the counts) is nil if the run was deleted. The error is errSkipped if the run cannot be read from the archive.
+// tally returns the counts of a run, such as its tokens and tool calls, and its thread. The tally has no titles. Both results are
+// valid until the next call. The tally is nil if the run was deleted. The error is errSkipped if the run cannot be read from the
+// archive.
 func (sc *scan) tally(ctx context.Context, r *foundRun) (t *projection.Tally, thread []byte, err error) {
+	// Try the row in this node's index, then the row in the catalog of the run's pack in the archive, and only then the events.
 	cat, row := r.cat, r.row
 	if cat == nil {
 		if cat, row, err = sc.packRow(ctx, r); err != nil {
@@ -282,7 +294,8 @@ type pageLimit struct {
 	over     bool
 }
 
-// rowsPerClockRead is how many rows cost as much as one run that is read. To read the clock costs more than a row.
+// rowsPerClockRead is after how many rows the deadline is checked, because reading the clock costs more than a row. After a run
+// whose head was read, it is always checked.
 const rowsPerClockRead = 64
 
 // count records that the request is done with a run.
@@ -292,5 +305,5 @@ func (l *pageLimit) count(r *foundRun) {
 	}
 }
 
-// reached is false before the first run, so that each page makes progress.
+// reached reports whether the page must end. It is false before the first run, so that each page makes progress.
 func (l *pageLimit) reached() bool { return l.over || l.scan.archive.spent() }

@@ -14,8 +14,8 @@ import (
 // A scan rests after each slice of work, so that it uses only its part of the allowed time. It never waits for another
 // scan. Scans may use a quarter of the processors, and at least one. They may use less while the node applies entries.
 type throttle struct {
-	idle, busy float64 // the allowed number of processors
-	applied    func() uint64
+	idle, busy float64       // the allowed number of processors, on an idle node and on one that applies entries
+	applied    func() uint64 // returns the applied index
 	scans      atomic.Int32
 }
 
@@ -69,6 +69,8 @@ func (p *pace) step(ctx context.Context) error {
 		allowed = p.throttle.busy
 	}
 	err := ctx.Err()
+	// rest is the pause for each unit of work. For example, 2 scans with 0.5 allowed processors may each work a quarter of the
+	// time, so each rests 3 times as long as it has worked.
 	if rest := float64(p.throttle.scans.Load())/allowed - 1; rest > 0 {
 		err = sleep.For(ctx, time.Duration(rest*float64(min(worked, maxSlice))))
 	}

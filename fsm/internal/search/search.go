@@ -15,6 +15,10 @@ import (
 	"github.com/runlog/runlog/projection/words"
 )
 
+// A search goes through the runs, the newest first. For each run, the index says whether it can contain the words. Only such a
+// candidate is read. Its messages that contain the words are its matches. A match becomes a hit, unless it only repeats a message
+// of an earlier run (see repeated_messages.go).
+
 // Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
 // run comes first. The page ends after [Settings.ScanTime] or after some requests to the archive, but never within a run for
 // these reasons. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the
@@ -57,13 +61,15 @@ func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time
 		return err
 	}
 	for r, err := range s.runs(ctx, s.may, &q.RunFilter, after) {
-		if err != nil || q.Since != nil && r.startedAt < *q.Since { // log time never goes back
+		// Log time never goes back, so after the first run before Since, all others are before it, too.
+		if err != nil || q.Since != nil && r.startedAt < *q.Since {
 			return err
 		}
 		if q.Until != nil && r.startedAt >= *q.Until {
 			continue
 		}
 		at := searchCursor{started: r.startedAt, run: r.idHash}
+		// The last page has ended within this run. Its cursor says how many matches to pass over.
 		if from != nil && from.run == at.run {
 			at = *from
 		}
@@ -72,10 +78,12 @@ func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time
 			return nil
 		}
 		switch err := s.addHits(ctx, r, at); {
+		// Only the archive has the run, and did not give it.
 		case errors.Is(err, errSkipped):
 			s.page.ArchivedRuns++
 		case err != nil:
 			return err
+		// A run that continues from the last page was counted there.
 		case at.passed == 0:
 			s.page.ScannedRuns++
 		}
@@ -122,10 +130,12 @@ func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) erro
 	return nil
 }
 
-// mayMatch reports whether a run must be read: it is a candidate, or the index does not have its words. With withdrawals, a
-// run that has withdrawn something must be read, too.
+// mayMatch reports whether a run must be read: it is a candidate, or the index does not have its words. If withdrawals is true,
+// a run that has withdrawn a message must be read, too. The search for repeated messages needs that.
 func (s *search) mayMatch(ctx context.Context, r *foundRun, withdrawals bool) (may bool, err error) {
 	cat, i := r.cat, r.row
+	// This node has no row for the run, or has dropped its words. If the run is archived, the catalog beside its pack has them.
+	// Without any catalog, the run must be read.
 	if cat == nil || cat.Row(i).Listing == index.InPack {
 		if cat, i, err = s.packRow(ctx, r); cat == nil {
 			return err == nil, err
@@ -134,6 +144,7 @@ func (s *search) mayMatch(ctx context.Context, r *foundRun, withdrawals bool) (m
 	if row := cat.Row(i); row.Listing != index.Listed || withdrawals && row.Withdraws {
 		return true, nil
 	}
+	// The lookup is done once for all runs of a catalog. If it fails, all of them are candidates.
 	if cat.candidates == nil {
 		cat.candidates, err = cat.Candidates(s.lookup, func() error { return s.pace.step(ctx) })
 		if err != nil {
@@ -163,8 +174,9 @@ type messageMatch struct {
 // noMatches is shared by the many runs without a match.
 var noMatches = new(runMatches)
 
-// matchesOf reads a run.
+// matchesOf reads a run, and returns its matches.
 func (s *search) matchesOf(ctx context.Context, r *foundRun) (*runMatches, error) {
+	// The cached matches lack their texts, so they cannot give snippets. Only a cached result without matches saves the read.
 	if known := s.earlier[r.sid]; known != nil && len(known.messages) == 0 {
 		return known, nil
 	}

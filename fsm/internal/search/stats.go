@@ -14,12 +14,19 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls.
+//
+// A tool call can get its result in a later run of the thread, for example after an approval. A tally Waits if it has a call
+// without a result, and its Late has its results for the calls of earlier runs. Runs are counted from the newest to the oldest,
+// so a late result is usually known before its call. But a filter can leave the later runs out. Then follow reads them.
+
 // Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
 // millisecond. So a request with the result's Since as its Until continues exactly there.
 func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
 	c := statsRequest{scan: f.newScan(f.throttle.begin()), filter: &filter, may: &may, sum: projection.NewStatistics()}
 	defer c.pace.end()
+	// Each of these filters can select a run without selecting the later runs of its thread.
 	if filter.Status != "" || filter.Until != nil || filter.Prefix != "" || filter.Agent != "" || !filter.Metadata.IsZero() {
 		c.followed = make(map[event.ThreadID]event.Ordinal)
 	}
@@ -54,14 +61,17 @@ func (c *statsRequest) run(ctx context.Context, deadline time.Time) (reached *ev
 	limit, oldest := pageLimit{scan: c.scan, deadline: deadline}, event.Time(0)
 	for r, err := range c.runs(ctx, c.may, c.filter, after) {
 		switch {
-		case err != nil || c.filter.Since != nil && r.startedAt < *c.filter.Since: // log time never goes back
+		// Log time never goes back, so after the first run before Since, all others are before it, too.
+		case err != nil || c.filter.Since != nil && r.startedAt < *c.filter.Since:
 			return nil, err
 		case c.filter.Until != nil && r.startedAt >= *c.filter.Until:
 			continue
+		// The request has used its time, and all runs of the last millisecond are counted.
 		case limit.reached() && r.startedAt < oldest:
 			return &oldest, nil
 		}
 		oldest = r.startedAt
+		// The run was reached through its row in the index, and so will the next ones be. Read their tallies with one access.
 		if r.head.Run == nil {
 			_ = r.cat.ReadDetails() // after an error, each row is tried alone
 		}
@@ -80,13 +90,14 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	if tally == nil {
 		return err
 	}
+	// The thread is needed only to match calls with late results. Otherwise its string is not allocated.
 	var thread event.ThreadID
 	if tally.Waits() || len(tally.Late) > 0 {
 		thread = event.ThreadID(threadID)
 	}
 	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
 		if c.followed != nil && tally.Waits() {
-			tally = tally.Clone() // follow reads other tallies
+			tally = tally.Clone() // the tally is valid only until the next one is read, which follow does
 			if err := c.follow(ctx, r); err != nil {
 				return err
 			}
@@ -133,6 +144,7 @@ func (c *statsRequest) follow(ctx context.Context, run *foundRun) error {
 		if err != nil {
 			return err
 		}
+		// The runs after last were already read, when a newer run of this thread was followed.
 		if len(later) == runsAfterCall || followed && next.Ordinal > last {
 			break
 		}
@@ -147,6 +159,7 @@ func (c *statsRequest) follow(ctx context.Context, run *foundRun) error {
 			later = append(later, tally.Clone())
 		}
 	}
+	// The statistics need the late results of the newest run first.
 	for _, tally := range slices.Backward(later) {
 		c.sum.AddLateResults(tally, r.Thread)
 	}

@@ -39,17 +39,20 @@ func (sc *scan) threadSummary(ctx context.Context, id event.ThreadID) (projectio
 	return sc.sumThread(ctx, id, false)
 }
 
-// sumThread is threadSummary. With again, it begins with the thread's first run.
-func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, again bool) (sum projection.ThreadSummary, err error) {
+// sumThread is threadSummary, and also extends the thread's sum by the runs that have ended. If fromStart is true, it ignores the
+// stored sum, and begins with the thread's first run.
+func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, fromStart bool) (sum projection.ThreadSummary, err error) {
 	f := sc.finder
 	head, err := threadHead(f.state, id)
 	if err != nil {
 		return sum, err
 	}
 	ended, err := f.sums.get(id, &head)
-	if again {
+	if fromStart {
+		// An empty sum. It records the thread's count of deleted runs, because a later deletion makes it invalid.
 		ended = stored.ThreadSum{Deleted: head.Losses()}
 	}
+	// head.Live is the number of the thread's runs. If the sum has all of them, nothing is left to add.
 	if sum = ended.Summary; err != nil || ended.Runs == head.Live {
 		return sum, err
 	}
@@ -61,6 +64,7 @@ func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, again bool) (s
 		if err != nil {
 			return sum, err
 		}
+		// The sum takes only the runs before the first open one, because these no longer change.
 		if allEnded = allEnded && r.Ended(); allEnded {
 			ended.Summary, ended.Runs, ended.Last = sum, ended.Runs+1, r.SID
 			f.sums.put(id, ended) // at once, so that the next request continues here if this one is cancelled
@@ -71,6 +75,7 @@ func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, again bool) (s
 
 // withRun adds a run to the summary of its thread.
 func (sc *scan) withRun(ctx context.Context, sum projection.ThreadSummary, r read.ListedRun) (projection.ThreadSummary, error) {
+	// The run is queued or was skipped, so it is not a part of the conversation.
 	if r.Dispatch.Unheard() {
 		return sum, nil
 	}
@@ -86,8 +91,9 @@ func (sc *scan) withRun(ctx context.Context, sum projection.ThreadSummary, r rea
 	return sum.With(run), sc.pace.step(ctx)
 }
 
-// summaryOf returns the summary of a run from its row, its pointer or its events. The row comes first, because an older version
-// can have computed the pointer's. Without titles, the summary may lack them.
+// summaryOf returns the summary of a run. It tries three sources: the run's row in the search index, the pointer that an archived
+// run has in the state, and its events. The row comes first, because an older version can have computed the summary in the
+// pointer. If titles is false, the summary may lack its titles.
 func (sc *scan) summaryOf(ctx context.Context, s *state.RunRead, titles bool) (*projection.RunSummary, error) {
 	if r := sc.found(read.ListedRun{Run: s.Run}); r.cat != nil {
 		if detail, err := r.cat.Detail(r.row); err == nil {

@@ -8,9 +8,11 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The pointer of an archived run includes the run's summary, so that lists never read from the archive.
+// For each archived run, the state has a pointer to its events in the archive. The pointer includes the run's summary, so that
+// lists never read from the archive.
 
-// mayBeArchived reports whether it is worth looking for the run's pointer.
+// mayBeArchived reports whether it is worth looking for the run's pointer. ArchiveAccess.State is nil if the cluster has never
+// used an archive.
 func mayBeArchived(s *state.RunRead) bool { return s.ArchiveAccess.State != nil && s.Run.Ended() }
 
 // archivedSummary returns the summary in a run's pointer, or nil if this node has the run's events.

@@ -37,10 +37,12 @@ func newTallyCache() *tallyCache {
 	return c
 }
 
-// tally returns the tally of a run. It reads only the events that the cache has not seen.
+// tally returns the tally of a run. It reads only the events that the cache has not seen. If titles is false, the tally may
+// lack the titles of the run and its thread.
 func (c *tallyCache) tally(ctx context.Context, s *state.RunRead, p *pace, titles bool) (*projection.Tally, error) {
 	cached := c.take(s.SID, s.Tail)
 	switch {
+	// The caller needs titles, and the cached tally was computed without them. So begin again.
 	case cached.tally != nil && cached.tally.Untitled && titles:
 		cached = talliedRun{}
 	case cached.tally != nil && cached.tail == s.Tail:
@@ -69,6 +71,7 @@ func (c *tallyCache) take(run stored.StreamID, tail event.Offset) talliedRun {
 	defer c.mu.Unlock()
 	cached, _ := c.runs.Get(run)
 	switch {
+	// The cache is ahead of this caller's view of the run, and a tally cannot go back.
 	case cached.tail > tail:
 		return talliedRun{}
 	case cached.tail < tail:
@@ -78,6 +81,7 @@ func (c *tallyCache) take(run stored.StreamID, tail event.Offset) talliedRun {
 }
 
 func (c *tallyCache) put(run stored.StreamID, r talliedRun) {
+	// A very large entry would displace too many others.
 	if r.bytes = r.tally.Size() + r.tallier.Size(); r.bytes > cachedTallyBytes/4 {
 		return
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// threadSums has for each thread the summary of its first runs that have all ended. New sums wait in memory until the
-// indexer stores them together. It can be called from any goroutine.
+// threadSums has for each thread its sum, which is the summary of its first runs that have all ended. The summary of the whole
+// thread continues from there. New sums wait in memory until the indexer stores them together. It can be called from any
+// goroutine.
 type threadSums struct {
 	state *state.State
 
@@ -32,6 +33,7 @@ func (t *threadSums) get(id event.ThreadID, head *stored.ThreadHead) (stored.Thr
 	if !waits {
 		err = t.state.ViewStored(func(v *stored.View) error { sum = stored.GetThreadSum(v.Txn, id, index.Version); return nil })
 	}
+	// A run of the thread was deleted since the sum was computed. Begin with an empty sum for the current count of deletions.
 	if !sum.Fits(head) {
 		sum = stored.ThreadSum{Deleted: head.Losses()}
 	}
@@ -66,6 +68,7 @@ func (t *threadSums) store(ctx context.Context, todo state.Tasks) error {
 		if err := todo.Await(ctx, st, func() error { return t.write(st, maps.Clone(sums)) }); err != nil {
 			return err
 		}
+		// A sum that a reader has changed during the write stays, to be written later.
 		t.mu.Lock()
 		maps.DeleteFunc(t.waiting, func(id event.ThreadID, now stored.ThreadSum) bool {
 			written, ok := sums[id]
@@ -76,6 +79,7 @@ func (t *threadSums) store(ctx context.Context, todo state.Tasks) error {
 	return nil
 }
 
+// some returns at most sumsAtOnce of the waiting sums.
 func (t *threadSums) some() map[event.ThreadID]stored.ThreadSum {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,8 +92,8 @@ func (t *threadSums) some() map[event.ThreadID]stored.ThreadSum {
 	return sums
 }
 
-// write runs in the flusher. It leaves out the sums of threads that have lost a run, because the sweep may have passed them,
-// and their titles would stay.
+// write runs in the flusher. It leaves out the sum of a thread of which a run was deleted meanwhile. The cleanup after that
+// deletion may be over already, and then a title from the deleted run would stay on disk.
 func (t *threadSums) write(st *stored.Store, sums map[event.ThreadID]stored.ThreadSum) error {
 	for id, sum := range sums {
 		head, err := threadHead(t.state, id)
