@@ -37,6 +37,7 @@ func ReadAccess(path string) (*Access, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	} else {
+		// The file has only a credential. It can be a key, too: the client sends keys and tickets in the same way.
 		a.Ticket = text
 	}
 	if _, err := a.credential(); err != nil {
@@ -54,6 +55,7 @@ func (a *Access) credential() (string, error) {
 	case key != "" && ticket != "":
 		return "", errors.New("there are both a key and a ticket")
 	case strings.ContainsFunc(credential, func(r rune) bool { return r <= ' ' || r > '~' }):
+		// The credential goes into an HTTP header. Keys and tickets have only printable ASCII characters, without spaces.
 		return "", errors.New("the key or ticket contains characters that none has")
 	default:
 		return credential, nil

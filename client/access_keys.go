@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file manages credentials. An access key is the long-lived credential of a program. A ticket is a short-lived one
+// that is signed with a key. The "text" of a key is the secret string that a program sends with its requests.
+
 // credentials has the calls about keys and tickets.
 type credentials struct{ *servers }
 
@@ -88,6 +91,8 @@ func (c *credentials) postForSecret(ctx context.Context, path string, body any) 
 	return got.ID, got.Key, err
 }
 
+// post sends body as JSON, and decodes the response into got. repeatable says that the request may be sent again after
+// an attempt whose outcome is unknown.
 func (c *credentials) post(ctx context.Context, path string, body any, repeatable bool, got any) error {
 	b, err := json.Marshal(body)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file appends one batch of events to a run. It also finds out whether a rejected retry had succeeded before.
+
 // Appended is the result of an append that was written, by this request or by an earlier attempt.
 type Appended struct {
 	FirstOffset event.Offset `json:"firstOffset"`
@@ -41,10 +43,12 @@ func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
 		header:     batchHeader(b),
 		body:       batchBody(b.Events),
 		repeatable: b.Producer != nil || b.Expect != nil,
+		// While an append stream is open, the first attempt goes through it. Retries are always requests of their own.
 		firstAttempt: func(ctx context.Context, timeout time.Duration) (*response, *failure) {
 			return c.streams.attempt(ctx, &b, timeout)
 		},
 	}
+	// Count this append as in progress until it returns. The count decides when the client opens an append stream.
 	defer c.streams.enter()()
 	a, err := c.do(ctx, r)
 	if err != nil {
@@ -93,9 +97,9 @@ func batchBody(events []event.Event) []byte {
 	return append(body, ']')
 }
 
-// resolve handles an append with an expected offset that was rejected after an attempt of unknown outcome. That
-// earlier attempt may have succeeded and caused the rejection. resolve reads the events at the expected offsets
-// and compares their bytes and epochs with the batch.
+// resolve detects an append that has succeeded although err is a refusal. For example, the first attempt writes the batch
+// at the expected offset 5, but its response is lost. The retry is refused, because the tail is no longer 5. resolve then
+// reads the events from offset 5. It returns true if they have the bytes and the epoch of the batch.
 func (c *Client) resolve(ctx context.Context, b event.Batch, err error) (Appended, bool) {
 	var refusal event.Refusal
 	if b.Expect == nil || !errors.Is(err, ErrOutcomeUnknown) || !errors.As(err, &refusal) {

@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/event/alignment"
 )
 
+// A host that takes a run over can send all its events again, from the first one. That is a replay. This file compares
+// (aligns) these events with the log, and appends only those that the log lacks.
+
 // Source opens a host's whole stream from its first event. The stream may have any form that package eventfile
 // reads, usually one event per line. It may stay open while the agent is running. Closing it must end a Read in
 // progress.
@@ -77,6 +80,7 @@ func (c *Client) Replay(ctx context.Context, run event.RunID, epoch event.Epoch,
 		return ReplayResult{}, fmt.Errorf("replay run %s: source: %w", run, err)
 	}
 	events := eventfile.ReadAhead(in)
+	// The deferred calls run from last to first. Closing the source ends a Read in progress, so that Wait can return.
 	defer events.Wait()
 	defer in.Close()
 	defer events.Stop()
@@ -114,6 +118,7 @@ const (
 	replayBytes = 512 << 10
 )
 
+// send aligns and appends the events of the source, batch by batch, until the source ends.
 func (r *replay) send(ctx context.Context, in *eventfile.Ahead) (ReplayResult, error) {
 	if err := r.log.refresh(ctx); err != nil {
 		return ReplayResult{}, err
@@ -160,10 +165,13 @@ func (r *replay) abortError() error {
 func (r *replay) replayError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil && !isRefusal(err):
+		// The caller has ended ctx, so report that instead of the error of the aborted request.
 		return fmt.Errorf("%w: %w", r.abortError(), context.Cause(ctx))
 	case errors.Is(err, ErrUnavailable) && r.align.Appended() > 0:
+		// ErrUnavailable promises that nothing was written. That is true for the last request, but not for the replay.
 		return fmt.Errorf("%w: %d events were appended before this: %v", ErrOutcomeUnknown, r.align.Appended(), err) // %v, so that errors.Is does not find ErrUnavailable
 	case errors.Is(err, event.ErrDiverged):
+		// The log can differ only because the cluster has ended the run meanwhile. Ending then returns a RunEnded instead.
 		if failed := r.log.refresh(ctx); failed != nil {
 			return err
 		}
@@ -189,7 +197,7 @@ func (r *replay) alignAndFlush(ctx context.Context, events []eventfile.Entry, la
 	return nil
 }
 
-// flush appends all that is ready.
+// flush appends the events that the aligner has found to be missing in the log.
 func (r *replay) flush(ctx context.Context) error {
 	maxEvents := event.MaxBatchEvents
 	for {
@@ -206,13 +214,16 @@ func (r *replay) flush(ctx context.Context) error {
 			maxEvents = event.MaxBatchEvents
 			continue
 		case errors.Is(err, event.ErrOffsetConflict), isRefusal(err) && errors.Is(err, ErrOutcomeUnknown):
+			// The log has events that the aligner has not seen, or an earlier attempt of this append may have been stored.
 			err = r.realign(ctx, err)
 		case errors.Is(err, event.ErrRunEnded) && !r.ended:
-			r.ended = true // maybe by another replay of the same stream: then the log lacks nothing
+			// Another replay of the same stream may have ended the run, and then the log lacks nothing. Check that once.
+			r.ended = true
 			err = r.realign(ctx, err)
 		case errors.As(err, &invalid) && invalid.Index > 0:
 			maxEvents, err = invalid.Index, nil // append the events before the invalid one first
 		case errors.As(err, &invalid):
+			// The first event of the batch is invalid. Report its index in the whole stream, and not in the batch.
 			err = &event.InvalidEvent{Index: r.align.Through(), Reason: invalid.Reason}
 		}
 		if err != nil {
@@ -221,6 +232,7 @@ func (r *replay) flush(ctx context.Context) error {
 	}
 }
 
+// confirm records that an append has stored the next n missing events.
 func (r *replay) confirm(done Appended, n int) {
 	r.align.Confirm(n)
 	r.log.advanceTail(done.Tail)

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// storedRun reads a run page by page for an alignment. It remembers the tail of the last refresh. So a replay
-// that has caught up sends no request for events that do not exist.
+// storedRun lets a replay read the events that a run already has, to compare them with the replayed ones. It reads them
+// page by page, and caches one page. It also keeps the run's tail, so it sends no request for an offset beyond that.
 type storedRun struct {
 	c     *Client
 	id    event.RunID
@@ -57,7 +57,8 @@ func (l *storedRun) Record(ctx context.Context, at event.Offset) (event.Record, 
 	for _, rec := range l.page {
 		size += len(rec.Raw)
 	}
-	// The limit at most doubles from page to page, because later events can be larger.
+	// Ask next for as many events of this average size as fit into pageBytes. The limit at most doubles from page to
+	// page, because later events can be larger.
 	l.limit = min(len(l.page)*pageBytes/size+1, 2*len(l.page), 5000)
 	return l.page[0], true, nil
 }

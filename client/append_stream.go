@@ -44,7 +44,7 @@ type appendStream struct {
 
 // waiter is an append that waits for its response. The other fields are set before done is closed.
 type waiter struct {
-	from int64 // the position of its line in the stream
+	from int64 // the byte position at which its line begins in the request's body
 	done chan struct{}
 	line []byte // the response
 	err  error  // there will be no response
@@ -57,7 +57,8 @@ func newAppendStream() *appendStream {
 	return st
 }
 
-// send queues a line. It returns nil if the stream takes no more lines now.
+// send queues the line of an append. fields is that line without the opening brace and the id, which send adds. It
+// returns nil if the stream takes no more lines now.
 func (st *appendStream) send(fields []byte) *waiter {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -67,6 +68,7 @@ func (st *appendStream) send(fields []byte) *waiter {
 	w := &waiter{from: st.sentBytes + int64(len(st.out)), done: make(chan struct{})}
 	st.last++
 	if st.lastUsed = time.Now(); len(st.waiting) == 0 {
+		// No response was due until now. So the time before this append must not count as silence of the server.
 		st.lastReceived, st.lastProgress = st.lastUsed, st.lastUsed
 	}
 	st.waiting[st.last] = w
@@ -109,8 +111,8 @@ func (st *appendStream) finish() {
 	st.filled.Broadcast()
 }
 
-// close gives up all appends without a response. A line that was not sent, or that the server has not taken, was certainly
-// not carried out.
+// close fails all appends that have no response yet. Such an append has an unknown outcome (waiter.sent) if a part of
+// its line has left the client. If the server has ended the stream with a problem, it has carried out none of them.
 func (st *appendStream) close(err error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -134,6 +136,7 @@ type closedByServer struct{ error }
 func (st *appendStream) run(s *servers, singleLatency func() time.Duration, ready func()) error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
+	// When ctx ends, close the stream, which ends a Read that waits for lines. Otherwise Do could not return, because
 	// net/http waits for a Read of the body before it reports an error.
 	unbound := context.AfterFunc(ctx, func() { st.close(silentOr(ctx, ctx.Err())) })
 	defer unbound()
@@ -154,6 +157,7 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
+		// A node that is busy, or a 5xx of a proxy, is a passing fault. Any other status means that streams do not work here.
 		if f := classifyResponse(resp); !f.final && (asProxyResponse(f.err) == nil || resp.StatusCode >= http.StatusInternalServerError) {
 			return f.err
 		}
@@ -177,7 +181,9 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 // probeDelay is how much later than a single append an empty line may come back. HAProxy can hold data back for 200 ms.
 const probeDelay = 120 * time.Millisecond
 
-// probe sends empty lines until one comes back in time. The first one has waited for the connection, and does not count.
+// probe checks that no proxy buffers the stream. It sends pings until one comes back at most probeDelay later than a
+// single append would. The response to the first ping, which run has sent, is not timed: it has waited for the
+// connection. A line of length 1 has only the line break, so it is the response to a ping.
 func (st *appendStream) probe(responses *bufio.Reader, singleLatency func() time.Duration) error {
 	if first, err := responses.ReadSlice('\n'); err != nil || len(first) != 1 {
 		return errors.Join(errUnsupported, err)
@@ -224,8 +230,10 @@ func (st *appendStream) watch(finished <-chan struct{}, timeout time.Duration, c
 		case waiting == 0 && idle > streamIdle:
 			st.finish()
 		case waiting > 0 && (silent > timeout || stuck > maxResponseWait):
+			// The server sends nothing at all, or it responds only to pings while the appends get no response.
 			cancel(errSilent)
 		case waiting > 0 && silent > timeout/4:
+			// The appends may only be waiting for an election. A ping shows whether the server is alive.
 			st.ping()
 		}
 	}

@@ -14,6 +14,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// An append stream is one long request that carries many appends, each as one line (append_stream.go). This file decides
+// when a client opens its one stream, and which appends use it. It also converts an append to a line, and the response
+// line to the result that a request of its own would have.
+
 // Rules for the use of a stream of appends (POST /v1/append) instead of single requests.
 const (
 	// minAppendsForStream is how many appends must be in progress at the same time before a client opens a stream.
@@ -48,7 +52,8 @@ func newAppendStreams(s *servers) *appendStreams {
 	return &appendStreams{s: s, suitable: s.http.Timeout == 0, singleTime: math.MaxInt64}
 }
 
-// enter counts an append in progress until leave is called. It opens a stream if there are many.
+// enter counts an append as in progress until leave is called. It opens a stream if many are in progress. While there is
+// no usable stream, it also times the append. A new stream is used only if it is about as fast as that.
 func (l *appendStreams) enter() (leave func()) {
 	n := l.active.Add(1)
 	if !l.suitable || l.usable.Load() != nil {
@@ -114,7 +119,8 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout tim
 	if st == nil || ctx.Err() != nil {
 		return nil, nil
 	}
-	if st.server != l.s.current.Load() { // another server responded after this one had failed
+	// The client has moved to another server, because the stream's server has failed a call. Retire the stream.
+	if st.server != l.s.current.Load() {
 		l.usable.CompareAndSwap(st, nil)
 		st.finish()
 		return nil, nil
@@ -173,6 +179,7 @@ func streamLine(b *event.Batch) ([]byte, bool) {
 	if err != nil {
 		return nil, false
 	}
+	// Drop the braces around the fields. The stream adds the opening brace with the id, and the events follow here.
 	out := append(make([]byte, 0, len(head)+size+len(b.Events)+16), head[1:len(head)-1]...)
 	out = append(out, `,"events":`...)
 	return append(append(out, batchBody(b.Events)...), "}\n"...), true
@@ -199,6 +206,7 @@ func (w *waiter) outcome() (*response, *failure) {
 	return &response{status: http.StatusOK, header: http.Header{tokenHeader: {got.Token}}, body: w.line}, nil
 }
 
+// problemOutcome classifies the problem in a response line as if it were the error response to a single request.
 func problemOutcome(raw json.RawMessage) *failure {
 	var p struct {
 		Status int `json:"status"`

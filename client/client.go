@@ -54,7 +54,7 @@ type Config struct {
 type Client struct {
 	*servers
 
-	// The methods of these types are part of Client's public API. They need only the servers.
+	// The methods of these embedded types are part of Client's public API. Each type groups the calls of one subject.
 	threads
 	finder
 	leases

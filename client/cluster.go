@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// This file has an operator's calls: read the cluster's members, add and remove nodes, transfer the leadership, and
+// download a backup.
+
 // Cluster describes the nodes as one of them sees them.
 type Cluster struct {
 	ClusterID string        `json:"clusterId"`
@@ -113,6 +116,7 @@ const membershipTimeout = 15 * time.Second
 // Backup opens a backup of one node's state. The caller closes it. The backup is complete only if it can be
 // read to its end and its checksum matches. `runlog verify` checks both.
 func (c *operator) Backup(ctx context.Context) (io.ReadCloser, error) {
+	// The caller reads the body as a stream, so this cannot use c.do, which reads it into memory. Each server gets one attempt.
 	var cause error
 	start := c.current.Load()
 	for n := range c.all {

@@ -39,6 +39,7 @@ func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature s
 		if err == nil {
 			err = decode(a, &got)
 		}
+		// A node that is too old for the request is no error here: got.Level stays 0, and the loop tries again.
 		switch {
 		case err != nil && !needsUpgrade(err):
 			return err
@@ -48,6 +49,7 @@ func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature s
 		case !s.pause(waiting, n, 0):
 			return fmt.Errorf("%s: %s cannot be used yet: %w, or a node runs with --hold-level", codeUpgradePending, feature, ErrUpgradePending)
 		}
+		// Ask the next node, because this one can have an old version or an old state.
 		s.current.Store(s.next(s.current.Load(), 1))
 	}
 }

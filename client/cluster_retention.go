@@ -24,6 +24,7 @@ func (c *operator) Retention(ctx context.Context) (event.Retention, error) {
 // the new retention are soon deleted for ever. It is safe to send the same retention again.
 func (c *operator) SetRetention(ctx context.Context, r event.Retention) error {
 	r.Suspended = false // only a response has this field
+	// The outer field hides that of event.Retention, so nil is sent as null instead of being left out.
 	body, err := rawjson.Marshal(struct {
 		event.Retention
 		ForgetAfterMs *int64 `json:"forgetAfterMs"` // without null, the cluster would keep its value

@@ -11,7 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file has the long poll by which a holder learns that somebody has cancelled one of its runs.
+// This file has the long poll by which a holder learns that somebody has cancelled one of its runs. The poll belongs to
+// the holder's renewer (lease_renewal.go), which has the handles of these runs. Each request lists the cancels that the
+// holder knows already, so that the node waits for a new one. renewer.cancelled has these runs.
 
 const (
 	// cancelsAfter is how long a holder has runs before it asks for their cancels. So a short run costs no request.
@@ -27,6 +29,7 @@ const (
 // cancel at once, also while it writes nothing.
 func (r *renewer) watchCancels() {
 	for pause := cancelsAfter; ; {
+		// If a node has recently rejected the poll of any holder of this client, wait for the rest of cancelsRejectedFor.
 		if rejected := r.registry.cancelsRejected.Load(); rejected != nil {
 			pause = max(pause, cancelsRejectedFor-time.Since(*rejected))
 		}
@@ -45,8 +48,8 @@ func (r *renewer) watchCancels() {
 	}
 }
 
-// cancel tells the handles of these runs that somebody has requested their end. It reports whether one of the runs is
-// new.
+// cancel records that somebody has requested the end of these runs, and ends the contexts of their handles. It reports
+// whether one of the cancels was not known before.
 func (r *renewer) cancel(runs []Held) (hasNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -60,8 +63,8 @@ func (r *renewer) cancel(runs []Held) (hasNew bool) {
 	return hasNew
 }
 
-// knownCancels returns the runs that the cluster need not name again. A run without a handle stays among them for a
-// while, because it can still be open.
+// knownCancels returns the runs whose cancel the cluster need not report again. It forgets a run that has had no handle
+// for cancelsWait. It does not forget the run at once, because a run can still be open after its handle was closed.
 func (r *renewer) knownCancels() []event.RunID {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A claim is the request by which a host asks for runs that are ready, and gets their leases. This file sends claims,
+// and makes a [Handle] for a claimed run.
+
 // Claim asks the cluster for runs that are ready.
 type Claim struct {
 	Holder event.HolderID `json:"holder"` // required
@@ -35,10 +38,11 @@ type Claim struct {
 	MaxTakeovers *int `json:"maxTakeovers,omitempty"`
 	// Instance names the process for [Handle.GiveBack], with up to 64 letters, digits, "_" and "-". It can be empty.
 	Instance string `json:"-"`
-	// Leaves says that Instance takes no more runs, now or later. Max must be 0. The cluster then sends the wake for the next
-	// ready run at once, and not only after LeaseMs.
+	// Leaves says that Instance takes no more runs, now or later. Max must be 0. For the next ready run, the cluster then
+	// sends its wake (the webhook that starts a host) at once, and not only after LeaseMs.
 	Leaves bool `json:"-"`
-	// If AboveChars is not 0, the runs come with the short conversation, or without messages if a summary is due; see [SummaryQuery].
+	// If AboveChars is not 0, ClaimedRun.Messages has the newest summary instead of the messages that it covers. If even that
+	// conversation has more characters than AboveChars, the run comes without messages; see [SummaryQuery].
 	AboveChars int `json:"-"`
 	// IdempotencyKey identifies the claim. A claim with the same key gets the runs of the first one, whatever its Max
 	// and Wait are. If it is empty, the client uses a random key, so that its own retries are safe.
@@ -63,7 +67,7 @@ type ClaimedRun struct {
 	// CallerStatus is the status with which that run has ended, if this run is a deferred child.
 	CallerStatus event.Status `json:"callerStatus,omitempty"`
 	// ClockAhead is about how far the time of the log was ahead of this machine's clock at the claim, and never more than
-	// that. It can be negative. Clock says more. It is nil if the node has an older version.
+	// that. It can be negative. Clock has further comparisons of the clocks. It is nil if the node has an older version.
 	ClockAhead time.Duration `json:"-"`
 	Clock      *ClaimClock   `json:"-"`
 	// SkippedMs is how far tests had moved the time of a temporary node; see [Client.AwaitSkips]. Other nodes leave it nil.
@@ -86,7 +90,7 @@ type ClaimedRun struct {
 	WithoutSteps bool `json:"-"`
 
 	lease       event.Lease
-	acquired    time.Time
+	acquired    time.Time // the estimated start of the lease, from which the first renewal is timed
 	requestedAt time.Time // the lease began at this time or later
 }
 
@@ -112,12 +116,15 @@ type ClaimClock struct {
 // Until all nodes support claims, the error is [ErrUpgradePending].
 func (c *Client) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	claim.IdempotencyKey = cmp.Or(claim.IdempotencyKey, rand.Text())
+	// The loop repeats only if the claim would take over expired leases; see the comment above nothingConfirmed.
 	for confirmed := nothingConfirmed; ; claim.Wait = 0 {
 		runs, takeover, err := c.sendClaim(ctx, claim, confirmed)
 		if takeover.Confirmation == "" {
 			return runs, err
 		}
 		confirmed = takeover.Confirmation
+		// Some of the expired leases can belong to handles of this client. Renew those, so that the claim leaves them alone.
+		// The list of expired leases has then changed, so the node must send a new one.
 		for _, held := range c.renewers.among(takeover.Expired) {
 			if _, err := c.Renew(ctx, held.RunID, held.Epoch, 0); err != nil {
 				return nil, nil // the handle's next renewal deals with the cause
@@ -127,8 +134,9 @@ func (c *Client) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	}
 }
 
-// A claim could take over a run whose lease has expired, although this client still has a handle for it. So a node first
-// responds with the expired leases, and the client confirms that it works on none of them.
+// A claim could take over a run whose lease has expired, although this client still has a handle for it, for example
+// after a pause of the process. So a node first responds with the expired leases and a confirmation code, instead of runs.
+// If the client works on none of these runs, it repeats the claim with that code, and then gets them.
 
 // nothingConfirmed makes a node request a confirmation before each takeover.
 const nothingConfirmed = "none"
@@ -139,6 +147,7 @@ type unconfirmed struct {
 	Confirmation string
 }
 
+// sendClaim makes one claim. It returns either the runs, or the expired leases that the client must confirm first.
 func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) ([]ClaimedRun, unconfirmed, error) {
 	r := waitingCall("/v1/claims", claim.Wait, func(waitMs int64) any {
 		return struct {
@@ -163,17 +172,20 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 	a, err := c.do(ctx, r)
 	respondedAt := time.Now()
 	if needsUpgrade(err) {
+		// This node is too old. Let the next call begin at the next node.
 		c.current.Store(c.next(c.current.Load(), 1))
 		err = ErrUpgradePending
 	}
 	var got struct {
 		Runs []struct {
 			ClaimedRun
+			// The step records of the run, and the steps that it continues from earlier runs. nil: the node has not sent them.
 			Records, Earlier []json.RawMessage
 		}
+		// Now is the time of the log. Clock is the time of day that a majority of the nodes has reached.
 		Now, Clock event.Time
 		Leaps      *int64
-		WaitedMs   int64
+		WaitedMs   int64 // the leases began at least this long after the request was sent
 		SkippedMs  *int64
 		StayMs     int64
 		unconfirmed
@@ -193,6 +205,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		hasStepLists := entry.Records != nil && entry.Earlier != nil
 		run.WithoutSteps = hasStepLists && len(entry.Records) == 0 && len(entry.Earlier) == 0
 		run.lease = lease
+		// Estimate when the lease began: with 14 s left of a lease of 15 s, that was 1 s ago.
 		run.acquired = time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs) * time.Millisecond)
 		run.Stay = time.Duration(got.StayMs) * time.Millisecond
 		run.SkippedMs = got.SkippedMs
@@ -201,6 +214,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		}
 		if got.Leaps != nil {
 			run.Clock = &ClaimClock{
+				// The node has read its time between requestedAt and respondedAt. ClockAhead assumes the second, and this the first.
 				MostAhead:    run.ClockAhead + max(respondedAt.Sub(run.requestedAt), 0) + time.Millisecond, // now is rounded down
 				Leaps:        time.Duration(*got.Leaps) * time.Millisecond,
 				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(respondedAt),

@@ -18,6 +18,7 @@ func (h *Handle) GiveBack(ctx context.Context, instance, message string) error {
 	ctx, done, err := h.beginWrite(ctx)
 	if err == nil {
 		defer done()
+		// If an earlier append has an unknown outcome, finish it while this host still holds the run.
 		err = h.settle(ctx)
 	}
 	if err == nil {

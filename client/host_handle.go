@@ -48,11 +48,14 @@ type Handle struct {
 
 	proxyGuard proxyGuard
 
+	// writeToken is a lock for the writes, for which a caller can stop waiting when its context ends.
 	writeToken chan struct{} // contains a token while no write is in progress
 	// Only the goroutine that has taken the token may use the fields below.
-	producer  event.Producer
-	unsettled *event.Batch // a batch that may have been written; it is settled before any other write
-	terminal  *Appended    // set when this handle has written the terminal event
+	producer event.Producer // the id and the next sequence number, by which the cluster recognises a repeated append
+	// unsettled is a batch whose outcome is unknown. Before any other write, the handle settles it: it sends the batch
+	// again until the cluster says whether it is stored.
+	unsettled *event.Batch
+	terminal  *Appended // set when this handle has written the terminal event
 }
 
 // Start creates a run and acquires its lease for n.Holder, which is required. It renews the lease until the run

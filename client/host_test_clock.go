@@ -10,7 +10,7 @@ import (
 
 // Skips is what a temporary node tells a host about the time that tests have skipped.
 type Skips struct {
-	Round     int64 `json:"round"`
+	Round     int64 `json:"round"`     // pass it to the next call of AwaitSkips
 	SkippedMs int64 `json:"skippedMs"` // the sum of all skips
 }
 
@@ -30,9 +30,9 @@ func (h *Handle) withSkips(skippedMs *int64) *Handle {
 // skipsWait is how long a node may hold one request of AwaitSkips.
 const skipsWait = 20 * time.Second
 
-// AwaitSkips is for the library of a host. While the host has runs with [Handle.SkippedMs], it repeats this call with
-// the round of the last response, at first 0. waiting names the runs that only wait. A skip does not move the time while
-// other runs work.
+// AwaitSkips is a long poll for the next skip. It is for the library of a host, which repeats it while it has runs with
+// [Handle.SkippedMs]. round is the Round of the last response, and 0 at first. waiting names the host's runs that only
+// wait. The node needs that list, because it holds a skip back while other runs still work.
 func (c *leases) AwaitSkips(ctx context.Context, round int64, waiting []Held) (got Skips, err error) {
 	a, err := c.do(ctx, waitingCall("/v1/test/clock", skipsWait, func(waitMs int64) any {
 		return struct {

@@ -12,8 +12,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// This file has the calls by which a run waits: for child runs, for its inbox, or for a time. They are for the library of
-// a host. Agents use Sleep, Inbox and Call of package steps. Each call may be repeated, also after [ErrOutcomeUnknown].
+// This file has the calls by which a host creates child runs, reads the inbox of its run, and waits: for children, for a
+// message, or for a time. A waiting run can also give up its concurrency slot. These calls are for the library of a host.
+// Agents use Sleep, Inbox and Call of package steps. Each call may be repeated, also after [ErrOutcomeUnknown].
 
 // NewCall describes a child run.
 type NewCall struct {
@@ -59,14 +60,16 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 		}
 	}
 	var states []event.Call
+	// A proxy can reject this request for good, for example because an input is too large. The guard then uses lookUp to
+	// ask a node which of the children exist; see http_rejections.go.
 	err := h.proxyGuard.send(h.c.servers, guardedWrite{
 		body: func() []byte {
 			body, _ := rawjson.Marshal(calls) // sendCalls reports an error
 			return body
 		},
 		send: func() (err error) { states, err = sendCalls(ctx, h, calls); return err },
-		lookUp: func(rejection error, unknown bool) (err error) {
-			states, err = lookUpCalls(ctx, h, calls, rejection, unknown)
+		lookUp: func(rejection error, outcomeUnknown bool) (err error) {
+			states, err = lookUpCalls(ctx, h, calls, rejection, outcomeUnknown)
 			return err
 		},
 		giveUp: unknownCallOutcome,
@@ -146,6 +149,7 @@ func (h *Handle) ReleaseUntil(ctx context.Context, until event.Time, a Awaited) 
 	ctx, done, err := h.beginWrite(ctx)
 	if err == nil {
 		defer done()
+		// If an earlier append has an unknown outcome, finish it while this host still holds the run.
 		err = h.settle(ctx)
 	}
 	if err == nil {
@@ -195,6 +199,7 @@ func (h *Handle) do(ctx context.Context, r *call, got any) error {
 	a, err := h.c.do(ctx, r)
 	switch {
 	case needsUpgrade(err):
+		// This node, or another one, is too old for the route. Let the next call begin at the next node.
 		h.c.current.Store(h.c.next(h.c.current.Load(), 1))
 		return errors.Join(ErrUpgradePending, err)
 	case err != nil:

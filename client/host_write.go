@@ -119,7 +119,9 @@ func (h *Handle) Replay(ctx context.Context, source Source, progress func(Replay
 	return result, err
 }
 
-// beginWrite waits until no other write is in progress, and sets the deadline for the whole call.
+// beginWrite waits until no other write is in progress. It returns a context with the deadline for the whole call, and
+// the function that ends the write. The deadline grows with the size of the events, and of an unsettled batch, which
+// is sent first.
 func (h *Handle) beginWrite(ctx context.Context, events ...event.Event) (context.Context, func(), error) {
 	until := time.Now().Add(h.c.retry)
 	waiting, stop := context.WithDeadline(ctx, until)
@@ -177,16 +179,20 @@ func earlierWriteError(err error) error {
 
 // write sends a batch and records its outcome.
 func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
+	// first is false if b is the unsettled batch, which has been sent before.
 	first, sent := h.unsettled == nil, time.Now()
 	done, err := h.proxyGuard.append(ctx, h.c, b)
 	switch {
 	case err == nil:
+		// Only an append that the cluster has carried out now counts as a confirmation of the lease.
 		if !done.Duplicate {
 			h.confirm(sent)
 		}
 		h.recordWritten(b, done)
 	case isRefusal(err):
-		h.unsettled, h.producer.Seq = nil, b.Producer.Seq // lookUpAppend may have used up a number
+		// The batch is not stored. If a proxy has rejected it, lookUpAppend may have stored a placeholder under its sequence
+		// number, and has then raised b.Producer.Seq.
+		h.unsettled, h.producer.Seq = nil, b.Producer.Seq
 		h.stopIfLost(err)
 		err = withoutUnknownOutcome(h.run.RunID, err)
 	case errors.Is(err, ErrOutcomeUnknown):
@@ -198,6 +204,7 @@ func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 	return done, err
 }
 
+// recordWritten moves on to the next sequence number after a stored batch. If the batch has ended the run, it stops the handle.
 func (h *Handle) recordWritten(b event.Batch, done Appended) {
 	h.producer.Seq++
 	h.unsettled = nil
@@ -216,8 +223,8 @@ func isRefusal(err error) bool {
 }
 
 // withoutUnknownOutcome removes [ErrOutcomeUnknown] from a refusal when the refusal proves that nothing was written. The
-// cluster looks for a duplicate right after it has checked the run and its epoch. So any later refusal proves
-// that no earlier attempt was carried out.
+// cluster first checks the run and its epoch, then looks for a duplicate, and then checks all else. So after a refusal
+// from the last group, it has found no duplicate, and no earlier attempt was carried out.
 func withoutUnknownOutcome(run event.RunID, err error) error {
 	var refusal event.Refusal
 	if !errors.Is(err, ErrOutcomeUnknown) || !errors.As(err, &refusal) {
@@ -225,6 +232,7 @@ func withoutUnknownOutcome(run event.RunID, err error) error {
 	}
 	switch refusal.Code() {
 	case event.CodeRunNotFound, event.CodeRunDeleted, event.CodeEpochRequired, event.CodeFenced:
+		// These refusals come before the search for a duplicate, so an earlier attempt may still have been stored.
 		return err
 	}
 	return fmt.Errorf("append to run %s: %w", run, refusal)

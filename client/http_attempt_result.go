@@ -26,16 +26,16 @@ type call struct {
 	repeatable bool
 	// finalCode is the code of a problem that ends the call, although its status allows a retry. It can be empty.
 	finalCode string
-	// first makes the first attempt in another way than with a request of its own. It returns neither a response nor a
-	// failure if it sent nothing. nil: there is no such way.
+	// firstAttempt makes the first attempt through an append stream, instead of a request of its own. It returns neither a
+	// response nor a failure if it sent nothing. It is nil for all calls but appends.
 	firstAttempt func(ctx context.Context, timeout time.Duration) (*response, *failure)
 	// timeout limits one attempt of a repeatable call. 0 means Config.AttemptTimeout.
 	timeout time.Duration
 	// waitUntil is how long the server may wait before it responds. The time limits count from then on. It is zero for
 	// most calls.
 	waitUntil time.Time
-	// isLongPoll is true for a waiting call without an effect. It moves to the next server as soon as another call has
-	// had to leave this one.
+	// isLongPoll is true for a waiting call without an effect. Such a call cannot tell a hanging server from one without
+	// news. So it moves to the next server as soon as another call has had to leave this one.
 	isLongPoll bool
 	// sendsClock adds the time of each attempt, so that the node can convert a time in the body to its own clock.
 	sendsClock bool
@@ -99,14 +99,18 @@ func classify(status int, err error) *failure {
 	p, complete := errors.AsType[*Problem](err)
 	switch {
 	case !complete:
+		// The body of the error response was cut off, so nobody knows what has happened to the request.
 		f.ambiguous = true
 		return f
 	case p.Code == "":
+		// Each problem of runlog has a code, so this response is from a proxy.
 		return proxyFailure(p)
 	}
 	switch status {
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
+		// Nothing was written, and another attempt may succeed.
 	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusGatewayTimeout:
+		// The request may have been carried out, unless the node has only failed to read a run from the archive.
 		f.ambiguous = !errors.Is(err, event.ErrArchiveDamaged)
 	default:
 		f.final = true

@@ -16,10 +16,13 @@ import (
 func mostInformative(earlier, last error) error {
 	switch {
 	case isProblem(last):
+		// The newest error response wins.
 		return last
 	case explainsSilence(earlier):
 		return earlier
 	case isProblem(earlier), errors.As(earlier, new(*tls.CertificateVerificationError)), errors.Is(earlier, errSilent):
+		// The earlier server was at least reached. That says more than a last attempt that got no connection, or timed out
+		// (errSilent).
 		if isUnconnected(last) || errors.Is(last, errSilent) {
 			return earlier
 		}
@@ -40,7 +43,8 @@ func isUnconnected(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// withProxy names the proxy of the environment in the error of an attempt, unless a node has responded through it.
+// withProxy adds to the error of an attempt which HTTP proxy the environment has chosen for server at, because that proxy
+// may be the cause. It adds nothing if the program has its own HTTP client, or if the error is the response of a node.
 func (s *servers) withProxy(at uint32, err error) error {
 	if !s.ownTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) {
 		return err

@@ -25,10 +25,10 @@ const (
 type freshness int
 
 const (
-	unreached     freshness = iota
-	notMember               // it is no member, or its files are closed
-	behind                  // it is a member, but has no leader or lacks entries
-	hiddenByProxy           // a proxy does not pass the request on
+	unreached     freshness = iota // it has not responded, or only with a 5xx that has no checks
+	notMember                      // it is no member, or its files are closed
+	behind                         // it is a member, but has no leader or lacks entries
+	hiddenByProxy                  // something else has responded, such as a proxy that hides /readyz. The node may be fine
 	upToDate
 )
 
@@ -36,7 +36,7 @@ const (
 type candidate struct {
 	at        uint32
 	freshness freshness
-	reason    string // why it is outside or behind
+	reason    string // why it is no member, or is behind
 }
 
 // PreferCurrentNode makes the next calls begin at a node that is in contact with the leader and has caught up. Otherwise a
@@ -53,7 +53,7 @@ func (c *operator) PreferCurrentNode(ctx context.Context) error {
 	return nil
 }
 
-// bestCandidate asks the other servers only if the current one is slow or not up to date.
+// bestCandidate returns the freshest server. It asks the other servers only if the current one is slow or not up to date.
 func (c *operator) bestCandidate(ctx context.Context) candidate {
 	var requests sync.WaitGroup
 	defer requests.Wait()
@@ -70,7 +70,9 @@ func (c *operator) bestCandidate(ctx context.Context) candidate {
 	})
 	check(0)
 	best, slow := candidate{at: start}, time.After(headStart)
+	// enough is nil, and so never fires, until there is a usable response.
 	var enough <-chan time.Time
+	// checkOthers runs once, after the first round: when headStart is over, or the current server is not up to date.
 	for left := len(c.all); left > 0; checkOthers() {
 		select {
 		case <-slow:
@@ -116,6 +118,7 @@ func (c *operator) checkReadiness(ctx context.Context, at uint32) candidate {
 	return candidate{at: at}
 }
 
+// candidateOf ranks a server by the checks of its /readyz.
 func candidateOf(at uint32, checks []readinessCheck) candidate {
 	rank := notMember
 	var reasons []string

@@ -23,6 +23,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file sends every call of the client. It builds the request, limits the time of each attempt, and retries at the
+// next server. A parameter named "at" is the index of a server in servers.all.
+
 // servers sends requests to the cluster's nodes. Everything in this package that sends a request uses it. It is
 // safe for concurrent use.
 type servers struct {
@@ -34,11 +37,11 @@ type servers struct {
 	idle      time.Duration     // Config.IdleTimeout
 	current   atomic.Uint32     // index of the server that responded last
 	reached   atomic.Bool       // runlog has responded at least once
-	successes streak            // of successful responses, from any node
+	successes streak            // for how long nodes have kept responding with success; see http_rejections.go
 	longPolls inflight.Requests // the open long polls
 	retryable inflight.Requests // all attempts that may be repeated; AvoidSilentNodes aborts them
-	ownWrites ownWrites
-	short     shortRequests
+	ownWrites ownWrites         // the token of the client's newest write, for read-your-writes
+	short     shortRequests     // limits the number of concurrent requests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
 	probing chan struct{}
 	// level is a level that a node has reported for the cluster, or 0.
@@ -129,7 +132,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 	maybeApplied := false              // an attempt may have been carried out
 	isWaiting := r.remainingWait() > 0 // the server may wait before it responds
 	stalled := false                   // a server has stopped sending during an attempt
-	var cause error
+	var cause error                    // the most informative error so far
 	var proxyStreak proxyResponseStreak
 	for n := 0; ; n++ {
 		at := s.next(start, n)
@@ -138,10 +141,14 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 			a, f = s.try(ctx, at, r, time.Until(until))
 		}
 		if f == nil {
-			if n > 0 || r.waitUntil.IsZero() { // during a long wait, other calls may have found a better server
+			// Later calls begin at this server. But a first attempt that has waited long does not decide that, because other
+			// calls may have found a better server meanwhile.
+			if n > 0 || r.waitUntil.IsZero() {
 				s.current.Store(at)
 			}
-			if !isWaiting && (at != start || stalled) { // behind the address of a proxy, another node may have responded
+			// This call has had to leave its first server, so the long polls there may hang, too. Abort them, so that they
+			// retry. After a stall this also applies to the same address, because a proxy there may have chosen another node.
+			if !isWaiting && (at != start || stalled) {
 				s.longPolls.AbortAt(start)
 			}
 			s.ownWrites.add(a.header)
@@ -149,17 +156,21 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 			return a, nil
 		}
 		maybeApplied, stalled = maybeApplied || f.resent, stalled || errors.Is(f.err, errSilent)
+		// If only a proxy keeps responding at every address, the request is too large for it, or the addresses are wrong.
 		if proxyStreak.final(s, f.err, maybeApplied, len(r.body)) {
 			f.final = true
 			if p := asProxyResponse(f.err); isOverLimit(p, len(r.body)) {
 				f.err = overLimit{p}
-			} else { // at a wrong address, a proxy response with 2xx has carried nothing out
+			} else {
+				// The address is wrong, so these attempts have reached no node, even if the proxy has responded with 2xx.
+				// Only the attempts before them can have been carried out.
 				maybeApplied = proxyStreak.maybeApplied
 			}
 		}
 		f.err = s.withProxy(at, f.err)
 		p, isProblem := errors.AsType[*Problem](f.err)
 		hasFinalCode := isProblem && r.finalCode != "" && p.Code == r.finalCode
+		// End the call if no other server would respond differently.
 		if f.final || s.isUnreadable(n, f.err) || hasFinalCode {
 			s.current.Store(at)
 			if maybeApplied {
@@ -168,9 +179,11 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 			return nil, f.err
 		}
 		maybeApplied = maybeApplied || f.ambiguous
+		// A long poll keeps the error "unavailable" of a live node. By that error, Client.Result knows to poll again.
 		if !r.isLongPoll || !isNodeUnavailable(cause) {
 			cause = mostInformative(cause, f.err)
 		}
+		// This attempt may have been carried out, and a retry could carry it out twice.
 		if f.ambiguous && !r.repeatable {
 			if !explainsSilence(cause) {
 				cause = f.err // an earlier rejection would say that nothing was written
@@ -213,7 +226,7 @@ func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
 	return min(left, r.remainingWait()+orDefault(r.timeout, s.attempt)+transferTime(len(r.body)))
 }
 
-// abortError returns the error of a call that ran out of time. A read never has an unknown outcome.
+// gaveUp returns the error of a call that ran out of time. A read never has an unknown outcome.
 func gaveUp(r *call, maybeApplied bool) error {
 	if maybeApplied && r.method != http.MethodGet {
 		return ErrOutcomeUnknown
@@ -224,6 +237,8 @@ func gaveUp(r *call, maybeApplied bool) error {
 // transferTime is the extra time for a request of this size: one second per MiB.
 func transferTime(size int) time.Duration { return time.Duration(size) * time.Second >> 20 }
 
+// errSilent is the error of an attempt whose server has sent nothing in time, or that was aborted because the server
+// seems to hang.
 var errSilent = errors.New("the server stopped sending")
 
 // try makes one attempt. The response must begin within timeout. After that it may take as long as it needs,
@@ -234,6 +249,7 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, timeout time.Dura
 	defer cancel(nil)
 	watchdog := time.AfterFunc(timeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
+	// Register the attempt until it ends, so that the client can abort it when it finds that this server hangs.
 	if r.isLongPoll && r.remainingWait() > 0 {
 		defer s.longPolls.Add(at, func() { cancel(errSilent) })()
 	}
@@ -253,6 +269,7 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, timeout time.Dura
 	}
 	resp, err := s.http.Do(req)
 	if err != nil {
+		// Without a connection, nothing was sent. With one, the server may have got the request.
 		return nil, &failure{err: silentOr(ctx, err), ambiguous: connections > 0}
 	}
 	defer resp.Body.Close()
@@ -308,6 +325,7 @@ type watchedBody struct {
 	io.Closer
 }
 
+// request builds the HTTP request for one attempt of a call at a server.
 func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Request, error) {
 	u := s.all[at].String() + r.path
 	if q := s.ownWrites.query(r); len(q) > 0 {
@@ -356,9 +374,11 @@ func (s *servers) pause(ctx context.Context, n int, retryAfter time.Duration) bo
 		return false
 	}
 	round := (n + 1) / len(s.all)
+	// Attempt n is not the last of its round, so an untried server follows.
 	if (n+1)%len(s.all) != 0 {
 		return true
 	}
+	// Exponential backoff from 25 ms to 500 ms, plus up to 50% of jitter.
 	wait := min(25*time.Millisecond<<min(round-1, 5), 500*time.Millisecond)
 	wait += rand.N(wait / 2)
 	return sleep.For(ctx, max(wait, min(retryAfter, time.Second))) == nil

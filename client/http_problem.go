@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the errors of the client, and decodes error responses. Such a response becomes a refusal (an error that
+// the cluster has decided, as a value of package event) or else a [Problem].
+
 // Errors that are not refusals. Match them with errors.Is. The returned error also wraps the error of one attempt.
 // It prefers the response of a node to a failed connection.
 var (
@@ -70,6 +73,7 @@ const maxProblemBytes = 2*event.MaxEventBytes + 1<<20
 // readProblem turns a response that is not the expected one into a refusal or a *Problem.
 func readProblem(resp *http.Response) error {
 	if resp.StatusCode < http.StatusMultipleChoices {
+		// A success that the caller did not expect, such as a login form, is not from runlog.
 		return readProxyResponse(resp)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProblemBytes))
@@ -79,6 +83,8 @@ func readProblem(resp *http.Response) error {
 	return decodeProblem(resp.StatusCode, resp.Header, body)
 }
 
+// decodeProblem converts the body of an error response to a refusal or a *Problem. A body that is no problem of runlog
+// gives a Problem without a code.
 func decodeProblem(status int, h http.Header, body []byte) error {
 	var got struct {
 		Problem

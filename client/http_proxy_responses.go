@@ -13,6 +13,8 @@ import (
 
 // This file tells the responses of runlog from those of a proxy, a gateway or a login form. All of these count as proxy
 // responses. A proxy response never says what has happened to a request, so the client treats it as no response.
+//
+// The file also decides when a call stops retrying after proxy responses, and which redirects the client follows.
 
 // expectedFields has the field names by which a route's successful response is recognised. The response contains one of
 // them, in every version of runlog. Other routes may respond with any object.
@@ -38,13 +40,14 @@ func isFromNode(r *call, status int, body []byte) bool {
 		return !known || r.method == http.MethodDelete || slices.Contains(withoutContent, route)
 	}
 	if route == "stream/*" {
+		// A plain stream responds with an array of messages. All other routes respond with an object.
 		return bytes.HasPrefix(body, []byte("["))
 	}
 	return bytes.HasPrefix(body, []byte("{")) &&
 		(!known || slices.ContainsFunc(wanted, func(m string) bool { return bytes.Contains(body, []byte(m)) }))
 }
 
-// routeOf returns the key of a path in expectedFields.
+// routeOf returns the key of a path in expectedFields. For "/v1/runs/r1/events", that is "runs/*/events".
 func routeOf(path string) string {
 	resource, rest, hasID := strings.Cut(strings.TrimPrefix(path, "/v1/"), "/")
 	if !hasID {
@@ -109,8 +112,9 @@ type proxyResponseStreak struct {
 	maybeApplied bool // an attempt before them may have been carried out
 }
 
-// final records the error of an attempt, and reports whether it is useless to repeat the call. maybeApplied is about the
-// earlier attempts, and size is that of the request.
+// final records the error of an attempt, and reports whether it is useless to repeat the call. That needs a proxy
+// response from every address, and one of two reasons: the request is too large, or the client has never reached runlog,
+// so its addresses seem wrong. maybeApplied is about the earlier attempts, and size is that of the request.
 func (ps *proxyResponseStreak) final(s *servers, err error, maybeApplied bool, size int) bool {
 	p := asProxyResponse(err)
 	if !isLasting(p) {
@@ -124,7 +128,8 @@ func (ps *proxyResponseStreak) final(s *servers, err error, maybeApplied bool, s
 	return ps.count >= len(s.all) && (isOverLimit(p, size) || wrongAddress)
 }
 
-// isLasting reports whether p is a proxy response whose status does not say that the fault passes.
+// isLasting reports whether p is a proxy response that will probably come again, such as a 403, a 413 or a login form.
+// A 5xx, a 408 and a 429 are passing faults. p can be nil.
 func isLasting(p *Problem) bool {
 	return p != nil && p.Status < http.StatusInternalServerError && p.Status != http.StatusRequestTimeout && p.Status != http.StatusTooManyRequests
 }

@@ -13,7 +13,8 @@ import (
 // write.
 const ownWriteFor = 30 * time.Second
 
-// ownWrites remembers the newest write of this client, so that its reads see that write on every node.
+// ownWrites gives the client read-your-writes consistency. The response to a write has a token that identifies it. A read
+// with that token as minToken waits until the node has the write. ownWrites keeps the token of the client's newest write.
 type ownWrites struct{ newest atomic.Pointer[ownWrite] }
 
 type ownWrite struct {
@@ -24,6 +25,7 @@ type ownWrite struct {
 // add records the token of a write, unless a newer one is recorded.
 func (o *ownWrites) add(h http.Header) {
 	w := &ownWrite{h.Get(tokenHeader), time.Now()}
+	// A response without a token records nothing. Otherwise the loop repeats until the compare-and-swap succeeds.
 	for w.token != "" {
 		old := o.newest.Load()
 		if old != nil && time.Since(old.at) < ownWriteFor && !isNewerToken(w.token, old.token) {

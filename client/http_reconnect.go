@@ -39,8 +39,10 @@ const (
 func (f *follower) follow(ctx context.Context) error {
 	at := f.s.current.Load()
 	lastResponse := time.Now()
-	var cause error // of the failures since a server has responded
-	untried := 0    // after a response, each server gets an attempt. The one that has responded may be the only one left
+	var cause error // the most informative error since a server last responded
+	// untried counts down the attempts after a response. Before follow gives up, each server gets one, including the
+	// one that has responded, because it may be the only one left.
+	untried := 0
 	var proxyStreak proxyResponseStreak
 	for failures := 0; ; {
 		began, from := time.Now(), f.position()
@@ -54,13 +56,17 @@ func (f *follower) follow(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.As(err, new(finalError)), f.s.isUnreadable(failures, err), proxyStreak.final(f.s, err, false, 0):
+			// A retry cannot help: every server would reject the request, no node can read the archived run, or the
+			// addresses lead only to a proxy.
 			return err
 		case alive:
+			// The server has served the stream, and the connection has ended later. The time limit begins again.
 			lastResponse, cause, untried = time.Now(), nil, len(f.s.all)
 		case untried <= 0 && time.Since(lastResponse) > f.s.retry:
 			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
 		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.position(), "server", f.s.all[at].Host, "error", err)
+		// Reconnect at once to the same server if it has sent something new, or has kept a quiet stream open for a while.
 		madeProgress := f.position() != from
 		wasStable := alive && time.Since(began) > time.Second && !errors.Is(err, errSilent)
 		if madeProgress || wasStable {
@@ -100,6 +106,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode == http.StatusNoContent:
+		// As in server-sent events, 204 means that there is nothing more to read.
 		return endRun, true, nil
 	case !hasType(resp, "text/event-stream"):
 		failed := classifyResponse(resp)
@@ -111,6 +118,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	}
 	f.s.recordResponse(nil)
 	f.s.current.Store(at)
+	// From here on, the watchdog limits the time without data, and no longer the wait for the response.
 	body := &watched{r: resp.Body, timer: watchdog, d: f.s.idle}
 	watchdog.Reset(f.s.idle)
 	how, err = f.read(ssereader.New(body))

@@ -14,9 +14,14 @@ import (
 
 // A proxy can reject one write for good: because of its size, or because a firewall objects to its content. A host that
 // retries would then never get on. This file detects such a write, and turns the rejection into the refusal too_large.
+// It does so for appends, and for the calls that create child runs.
 //
 // A refusal promises that nothing was written, but an earlier attempt may have passed the proxy. So the client first asks
 // a node about the write, with a request that does not have its content. That request is the look-up.
+//
+// An earlier attempt can also still be on its way, and arrive after the look-up. To prevent that for an append, the
+// look-up stores a small placeholder event, the fence, under the append's producer sequence number. The cluster accepts
+// each number only once, so it then refuses the late attempt.
 
 // blockedAfter is for how long a write must get proxy responses, while runlog serves other requests, until it counts as
 // rejected.
@@ -55,14 +60,16 @@ type proxyGuard struct {
 
 // blockedWrite is what is known about one such write.
 type blockedWrite struct {
-	rejections *streak // the proxy responses in a row. It is nil if the last call has ended in another way
-	status     int     // of the last proxy response
-	unknown    bool    // an attempt may have been carried out
-	// rejection is set while a look-up has no outcome. The write is not sent again, because it could meet its own fence.
+	rejections     *streak // the proxy responses in a row. It is nil if the last call has ended in another way
+	status         int     // of the last proxy response
+	outcomeUnknown bool    // an attempt may have been carried out
+	// rejection is set if a look-up has failed, and must be repeated. Until it succeeds, the write itself is not sent
+	// again, because the failed look-up may have stored a fence under the write's sequence number.
 	rejection error
 }
 
-// isFinal reports whether the proxy responses have lasted so long that they are no passing fault.
+// isFinal reports whether a proxy has rejected this write for blockedAfter, while the client's other requests have
+// succeeded. The rejection is then about this write, and is no outage.
 func (b blockedWrite) isFinal(s *servers) bool {
 	return b.rejections != nil && b.rejections.isLong() && s.successes.isLong()
 }
@@ -70,19 +77,22 @@ func (b blockedWrite) isFinal(s *servers) bool {
 // guardedWrite is a write that a proxy may reject. A proxy knows nothing about earlier attempts, so only a node can say
 // whether the write was carried out.
 type guardedWrite struct {
-	body func() []byte
+	body func() []byte // the content, whose hash identifies the write when the caller repeats it
 	send func() error
-	// lookUp asks a node about the write without sending its content. It returns the rejection if nothing was written.
-	// With unknown, an attempt can still arrive.
-	lookUp func(rejection error, unknown bool) error
-	// giveUp, if it is set, makes the error of a write with an unknown outcome whose look-up is blocked for good, too.
+	// lookUp asks a node about the write without sending its content. It returns nil if the write was carried out, and
+	// rejection if it was not. If outcomeUnknown is true, an earlier attempt may still arrive at a node.
+	lookUp func(rejection error, outcomeUnknown bool) error
+	// giveUp can be nil. It makes the error for the worst case: an earlier attempt may have been carried out, and the
+	// proxy rejects the look-up for good, too.
 	giveUp func(rejection error) error
 }
 
-// send makes a write. If a proxy rejects it for good, the error is a refusal only if nothing was written.
+// send makes a write. The caller repeats it after a failure, and the guard keeps what the earlier calls have found. If a
+// proxy rejects the write for good, the error is a refusal only if nothing was written.
 func (g *proxyGuard) send(s *servers, w guardedWrite) error {
 	b := g.find(w.body)
 	rejection := cmp.Or[error](b.rejection, proxyRefusal{status: b.status})
+	// The usual case: no look-up is pending, and the write does not count as blocked. So send it.
 	if b.rejection == nil && !b.isFinal(s) {
 		err := w.send()
 		limit, isOver := errors.AsType[overLimit](err)
@@ -90,17 +100,24 @@ func (g *proxyGuard) send(s *servers, w guardedWrite) error {
 		if !isOver {
 			return err
 		}
+		// The request is over the proxy's size limit. That is final at once, without the wait for blockedAfter.
 		rejection = proxyRefusal{status: limit.Status, response: limit.Problem}
 	}
-	err := w.lookUp(rejection, b.unknown)
+	// The proxy rejects the write for good. Find out whether an earlier attempt has passed.
+	err := w.lookUp(rejection, b.outcomeUnknown)
 	b.rejection = nil
 	switch {
-	case err == nil || errors.As(err, new(proxyRefusal)) || errors.Is(err, ErrCallInDoubt): // the look-up has an outcome
-	case !b.unknown && isLasting(asProxyResponse(err)): // the proxy blocks the whole route
+	case err == nil || errors.As(err, new(proxyRefusal)) || errors.Is(err, ErrCallInDoubt):
+		// A node has responded: the write is stored, or it is not, or a child may still be created. That is the result.
+	case !b.outcomeUnknown && isLasting(asProxyResponse(err)):
+		// The proxy rejects the look-up, too. But no attempt can have passed it, so nothing was written.
 		err = rejection
 	case w.giveUp != nil && isLasting(asProxyResponse(err)) && b.isFinal(s):
+		// An attempt may have passed, and the proxy has long rejected each request that could tell.
 		err = w.giveUp(rejection)
-	default: // %v, so that errors.As does not find the rejection
+	default:
+		// The look-up has failed in another way, so the next call repeats it. The error has the rejection only as text
+		// (%v), because callers must not take it for a refusal.
 		b.rejection = rejection
 		err = fmt.Errorf("%v: %w: %w", rejection, ErrOutcomeUnknown, err)
 	}
@@ -108,6 +125,7 @@ func (g *proxyGuard) send(s *servers, w guardedWrite) error {
 	return err
 }
 
+// find returns what is known about a write, or the zero value. It computes the hash only if some write is tracked.
 func (g *proxyGuard) find(body func() []byte) blockedWrite {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -117,9 +135,11 @@ func (g *proxyGuard) find(body func() []byte) blockedWrite {
 	return g.writes[sha256.Sum256(body())]
 }
 
-// record adds the end of a call to what was known about its write.
+// record updates b with the result of a request, and returns it. The guard tracks the write for as long as its outcome is
+// unknown, or a proxy keeps rejecting it.
 func (g *proxyGuard) record(body func() []byte, b blockedWrite, err error) blockedWrite {
-	b.unknown = err != nil && !isRefusal(err) && (b.unknown || errors.Is(err, ErrOutcomeUnknown))
+	// An unknown outcome stays unknown through later failures. Only a success or a refusal resolves it.
+	b.outcomeUnknown = err != nil && !isRefusal(err) && (b.outcomeUnknown || errors.Is(err, ErrOutcomeUnknown))
 	if p := asProxyResponse(err); isLasting(p) && !isRefusal(err) {
 		b.rejections, b.status = cmp.Or(b.rejections, new(streak)), p.Status
 		b.rejections.extend()
@@ -129,7 +149,7 @@ func (g *proxyGuard) record(body func() []byte, b blockedWrite, err error) block
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case b.unknown || b.rejections != nil:
+	case b.outcomeUnknown || b.rejections != nil:
 		if g.writes == nil {
 			g.writes = map[[sha256.Size]byte]blockedWrite{}
 		}
@@ -145,8 +165,8 @@ func (g *proxyGuard) record(body func() []byte, b blockedWrite, err error) block
 // A [Handle] does this by itself. The zero value is ready to use.
 type Appender struct{ proxyGuard proxyGuard }
 
-// Append writes a batch, which must have a producer. If an attempt of a rejected batch can still arrive, Append stores a
-// RAW event instead, and raises b.Producer.Seq.
+// Append writes a batch, which must have a producer. If a proxy rejects the batch while an earlier attempt can still arrive,
+// Append stores a small RAW event under the batch's sequence number, so that the attempt fails. It then raises b.Producer.Seq.
 func (a *Appender) Append(ctx context.Context, c *Client, b event.Batch) (Appended, error) {
 	return a.proxyGuard.append(ctx, c, b)
 }
@@ -155,32 +175,39 @@ func (g *proxyGuard) append(ctx context.Context, c *Client, b event.Batch) (done
 	err = g.send(c.servers, guardedWrite{
 		body: func() []byte { return batchBody(b.Events) },
 		send: func() (err error) { done, err = c.Append(ctx, b); return err },
-		lookUp: func(rejection error, unknown bool) (err error) {
-			done, err = lookUpAppend(ctx, c, b, rejection, unknown)
+		lookUp: func(rejection error, outcomeUnknown bool) (err error) {
+			done, err = lookUpAppend(ctx, c, b, rejection, outcomeUnknown)
 			return err
 		},
 	})
 	return done, err
 }
 
+// fenceEvent is the placeholder that uses up the sequence number of a rejected append.
 const fenceEvent = `{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}`
 
-// lookUpAppend sends another event with the producer number of a batch. A node checks that number before the expected
-// offset. If an attempt can still arrive, the event is stored as a fence: it uses the number up.
-func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error, unknown bool) (Appended, error) {
+// lookUpAppend finds out whether a batch is stored. It appends fenceEvent with the batch's producer sequence number. A
+// node checks that number before anything about the offset, so a producer conflict proves that the batch is stored.
+//
+// Usually the append has an impossible expected offset, so it stores nothing. If outcomeUnknown is true, an earlier attempt
+// can still arrive. The append then has no expected offset, so that it stores the fence.
+func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error, outcomeUnknown bool) (Appended, error) {
 	noTail := event.Offset(1<<53 - 1) // no run has this tail, so nothing is written
 	b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(fenceEvent)}}
-	if unknown {
+	if outcomeUnknown {
 		b.Expect = nil
 	}
 	_, err := c.Append(ctx, b)
 	switch {
 	case err == nil:
+		// The fence is stored, so the batch is not, and never will be. The producer's next append needs the next number.
 		b.Producer.Seq++
 		fallthrough
 	case errors.Is(err, event.ErrOffsetConflict), errors.Is(err, event.ErrRunEnded):
+		// The number was still free, so the batch is not stored.
 		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, rejection)
 	case !errors.Is(err, event.ErrProducerConflict):
+		// The look-up itself has failed.
 		return Appended{}, err
 	}
 	// The number is used, so the batch is stored. Another append that must fail reveals the run's tail.
@@ -203,8 +230,10 @@ func unknownCallOutcome(rejection error) error {
 	return fmt.Errorf("%v, but %w: %w", rejection, ErrCallInDoubt, ErrOutcomeUnknown)
 }
 
-// lookUpCalls sends calls with an input that a node rejects. So it creates no child, and responds with those that exist.
-func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, unknown bool) ([]event.Call, error) {
+// lookUpCalls finds out which of the calls have a child run already. It sends their keys with the JSON value false as input.
+// An input must be an object, so the node creates no child. For a key whose child exists, it ignores the input, and
+// responds with the state of that call.
+func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, outcomeUnknown bool) ([]event.Call, error) {
 	probes := make([]NewCall, len(calls))
 	for i := range calls {
 		probes[i] = NewCall{Key: calls[i].Key, Input: []byte("false")}
@@ -215,12 +244,14 @@ func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection erro
 	}
 	missing := 0
 	for i, c := range states {
+		// A call that has ended without an end time has no child: the node has rejected the invalid input.
 		if c.Ended && c.EndedAt == 0 {
 			states[i].Error = event.CodeTooLarge + ": " + rejection.Error()
 			missing++
 		}
 	}
-	if unknown && missing > 0 {
+	if outcomeUnknown && missing > 0 {
+		// An earlier attempt may still create the missing children, and calls have no fence.
 		return nil, unknownCallOutcome(rejection)
 	}
 	if missing == len(states) {

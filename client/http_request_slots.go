@@ -21,14 +21,16 @@ const slotsPerKind = 64
 // shortRequests has slots for each kind, so that a host can read and a user can cancel while thousands of runs are created.
 type shortRequests struct{ reads, writes, cancels *slots }
 
-// slotsFor returns nil for a call that must not wait: a poll, an append, or one that gets or uses a lease.
+// slotsFor returns the slots for a call's kind, or nil if the call must not wait for a slot.
 func (s shortRequests) slotsFor(ctx context.Context, r *call) *slots {
 	switch route := path.Base(r.path); {
 	case r.firstAttempt != nil, !r.waitUntil.IsZero(), r.header.Get("Run-Epoch") != "", urgent.Is(ctx):
+		// An append, a long poll, a request of a run's holder, or another request that a host has marked as urgent.
 		return nil
 	case r.method == http.MethodGet:
 		return s.reads
 	case route == "lease", route == "leases", strings.HasPrefix(r.path, lockPath("")):
+		// A request for a lease or a lock. A lease could expire while it waits.
 		return nil
 	case route == "cancel":
 		return s.cancels
@@ -44,8 +46,9 @@ type slots struct {
 
 func newSlots() *slots { return &slots{taken: make(chan struct{}, slotsPerKind)} }
 
-// acquire waits for a slot, and returns what is left of the call's time. The wait counts only since the last response to another call. So
-// a long queue fails no call, and an outage fails all of them in about their usual time.
+// acquire waits for a slot, and returns what is left of the call's time limit. Only the wait since the last response to
+// another call is subtracted. So while the cluster responds, a long queue fails no call. In an outage, all queued calls
+// fail in about their usual time, and not one after another.
 func (s *slots) acquire(ctx context.Context, limit time.Duration) (left time.Duration, err error) {
 	select {
 	case s.taken <- struct{}{}:

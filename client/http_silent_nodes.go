@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// A node that hangs costs each request a whole attempt timeout. A host that shuts down has no time for that. This file
+// probes the current node with cheap requests, and moves the client away from it if they get no response.
+
 const (
 	betweenProbes = 250 * time.Millisecond
 	// firstProbe is the time for the response to a probe. It grows with each failure, so that a slow cluster still gets the requests.
@@ -21,6 +24,7 @@ const (
 // It sends several cheap requests a second, and returns when ctx ends. Of concurrent calls, only one sends them. Package steps
 // calls it during a drain.
 func (c *leases) AvoidSilentNodes(ctx context.Context) {
+	// c.probing has room for one element, so a second caller waits here until the first one has returned.
 	select {
 	case c.probing <- struct{}{}:
 		defer func() { <-c.probing }()
@@ -28,7 +32,8 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 		return
 	}
 	count := int32(1)
-	if len(c.all) == 1 { // so that a proxy gives one to each node
+	// A single address can be a load balancer. Several probes at once then reach several nodes behind it.
+	if len(c.all) == 1 {
 		count = 3
 	}
 	for timeout := firstProbe; sleep.For(ctx, betweenProbes) == nil; {
@@ -47,10 +52,13 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 		case 0:
 			continue
 		case count:
+			// No probe has got a response. The cluster may only be slow, so allow much more time.
 			timeout *= 2
 		default:
+			// Some probes have got a response in time, so the timeout is about right.
 			timeout += timeout / 4
 		}
+		// Move on to the next server. Abort the repeatable requests at this one, so that they retry at once.
 		c.current.CompareAndSwap(at, c.next(at, 1))
 		c.retryable.AbortAt(at)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file lists the agents of a cluster, and changes their settings, such as the concurrency limit and the pause.
+
 const agentsPath = "/v1/agents"
 
 // Agents lists each agent that has open runs, a live host or settings. The runs without a name are the agent "".

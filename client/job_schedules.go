@@ -11,14 +11,14 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// schedules has the methods of [Client] for schedules.
+// schedules has the methods of [Client] for schedules. A schedule creates runs at the times of a cron expression.
 type schedules struct{ *servers }
 
 func schedulePath(id event.ScheduleID) string { return "/v1/schedules/" + url.PathEscape(string(id)) }
 
-// PutSchedule creates or replaces a schedule, so a program can call it at each start. The next time stays if the expression and
-// the zone do. If paused is nil, a pause stays as it is. The credential must be a key with write on a prefix of the id.
-// RetainMs also needs delete.
+// PutSchedule creates or replaces a schedule, so a program can call it at each start. If the cron expression and the time
+// zone are unchanged, so is the time of the next run. If paused is nil, a pause stays as it is. The credential must be a key
+// with the verb write on a prefix of the id. A plan with RetainMs also needs the verb delete.
 func (c *schedules) PutSchedule(ctx context.Context, id event.ScheduleID, plan event.SchedulePlan, paused *bool) (event.Schedule, error) {
 	body, err := rawjson.Marshal(struct {
 		event.SchedulePlan
@@ -44,6 +44,7 @@ func (c *schedules) DeleteSchedule(ctx context.Context, id event.ScheduleID) err
 	return err
 }
 
+// oneSchedule sends r to the path of a schedule, and decodes the response if it has a body. verb is for the error's text.
 func (c *schedules) oneSchedule(ctx context.Context, verb string, id event.ScheduleID, r *call) (s event.Schedule, err error) {
 	r.path, r.repeatable = schedulePath(id), true
 	var a *response

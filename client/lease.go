@@ -15,6 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file has the single requests that acquire, renew and release a lease, and those that cancel a run.
+
 // Acquisition says how to acquire a lease or a lock.
 type Acquisition struct {
 	Holder event.HolderID // required
@@ -176,7 +178,8 @@ func (c *leases) cancel(ctx context.Context, id event.RunID, reason string, with
 // defaultLeaseMs is the server's default lease duration.
 const defaultLeaseMs = 15_000
 
-// takeLease acquires run, which was read before, and returns its current state.
+// takeLease acquires the lease of a run for [Client.Takeover]. run is the state that was read before. The result is that
+// state with the new epoch, tail and lease. skippedMs is the offset of a test node's clock; see [Handle.SkippedMs].
 func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (_ event.Run, skippedMs *int64, _ error) {
 	got, err := c.acquire(ctx, runPath(run.RunID, "/lease"), Acquisition{
 		Holder: t.Holder, LeaseMs: t.LeaseMs, Wait: t.Wait, IfEpoch: t.Steal, Steal: t.Steal != nil, Agent: t.Agent, Retries: t.Retries,

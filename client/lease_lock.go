@@ -67,6 +67,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // another server. If acquiring the lock took long, it renews at once, because the time of the grant is not
 // known.
 func (l *Lock) renew(requestedAt time.Time) {
+	// last is the time from which the lease counts. A renewal may take only until that lease is over.
 	last, next := time.Now(), requestedAt.Add(l.leaseTime/3)
 	for sleep.For(l.ctx, time.Until(next)) == nil {
 		began := time.Now()

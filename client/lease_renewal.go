@@ -26,7 +26,8 @@ type renewer struct {
 
 	mu      sync.Mutex
 	handles map[*Handle]*dueLease
-	// cancelled has the runs whose cancel the cluster has named, and when this was last needed.
+	// cancelled has the runs for which the cluster has reported a cancel. The time is that of the report, or the last time
+	// at which the run had a handle. host_cancel_watch.go uses it to forget old entries.
 	cancelled map[event.RunID]time.Time
 }
 
@@ -63,6 +64,7 @@ func (rs *renewers) join(ctx context.Context, h *Handle, requestedAt time.Time) 
 			rs.all = map[event.HolderID]*renewer{}
 		}
 		rs.all[holder] = r
+		// Start the goroutines only at the end of join, when the renewer has its first handle.
 		defer r.done.Go(r.run)
 		defer r.done.Go(r.watchCancels)
 	}
@@ -75,7 +77,7 @@ func (rs *renewers) join(ctx context.Context, h *Handle, requestedAt time.Time) 
 	r.wakeUp()
 }
 
-// among returns those of the leases that a handle has.
+// among returns those of the given leases for which this client has a handle.
 func (rs *renewers) among(leases []Held) (own []Held) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -141,7 +143,8 @@ func (r *renewer) run() {
 func (r *renewer) takeDue(now time.Time) (due []*Handle, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// If a lease is due, the request also takes all leases that are due within this window. -1 means that none is due.
+	// First find out whether a lease is due. If so, the request also renews all leases that are due within window, so that
+	// the leases get into step. window is the shortest renewal interval of the due leases, or -1 if none is due.
 	window := time.Duration(-1)
 	for h, lease := range r.handles {
 		if !lease.renewing && !lease.next.After(now) && (window < 0 || h.leaseTime()/3 < window) {
@@ -152,6 +155,7 @@ func (r *renewer) takeDue(now time.Time) (due []*Handle, wait time.Duration) {
 	for h, lease := range r.handles {
 		switch {
 		case lease.renewing:
+			// renew wakes the loop when this renewal has ended.
 		case window >= 0 && !lease.next.After(now.Add(window)):
 			lease.renewing = true
 			due = append(due, h)

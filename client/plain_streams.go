@@ -13,7 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// plainStreams has the calls for Durable Streams that are no runs. To write or follow one, use a client of that protocol.
+// plainStreams has the calls for plain streams: streams of the Durable Streams protocol that are not runs. To write or
+// follow one, use a client of that protocol.
 type plainStreams struct{ *servers }
 
 // ListedStream is a plain stream in a list.
@@ -56,6 +57,7 @@ func (c *plainStreams) Streams(ctx context.Context, prefix string) iter.Seq2[Lis
 
 // StreamMessages returns all messages of a plain stream with JSON.
 func (c *plainStreams) StreamMessages(ctx context.Context, name event.StreamName) (messages []json.RawMessage, err error) {
+	// In that protocol, the offset -1 is the beginning of a stream.
 	for offset := "-1"; ; {
 		var page []json.RawMessage
 		a, err := c.do(ctx, &call{method: http.MethodGet, path: streamPath(name), query: url.Values{"offset": {offset}}, repeatable: true})

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// The change feed is one stream for the whole cluster, which says when runs change, for example when they begin or end.
+// This file follows it as server-sent events.
+
 // PlacedChange is a change with its offset in the stream of changes.
 type PlacedChange struct {
 	Offset event.Offset
@@ -75,8 +78,8 @@ type changesTail struct {
 	wanted ChangesFrom
 }
 
-// locate reads the first offset from the server. If the connection then breaks before the first change, the
-// next one starts at the same offset.
+// locate checks that the cluster supports the filters, and converts Oldest or Tail to an offset. So if the connection
+// breaks before the first change, the next connection starts at the same offset.
 func (t *changesTail) locate(ctx context.Context) error {
 	from := t.wanted
 	if from.Prefix != "" || from.ThreadPrefix != "" || from.Edits {
@@ -116,12 +119,14 @@ func (t *changesTail) read(f *ssereader.Reader, yield func(PlacedChange, error) 
 		case rec.Offset < t.next:
 			continue
 		}
-		t.next = rec.Offset // a caller that may not see all runs gets only the changes of its own
+		// The offsets can have gaps, because a caller gets only the changes of the runs that it may see.
+		t.next = rec.Offset
 		change := PlacedChange{Offset: rec.Offset}
 		if err := json.Unmarshal(rec.Raw, &change.Change); err != nil {
 			return endLost, ssereader.ErrFormat
 		}
 		t.next++
+		// Skip an edit unless the caller wants edits. The kind of a change is in the field Change of the embedded event.Change.
 		if (t.wanted.Edits || !change.Change.Change.IsEdit()) && !yield(change, nil) {
 			return endStopped, nil
 		}

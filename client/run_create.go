@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file creates a run, patches its metadata, and deletes it.
+
 // NewRun describes a run to create. With the zero value the cluster chooses the id, the run gets its own
 // thread, and RUN_STARTED is at offset 0. Such a run never ends by itself.
 type NewRun struct {
@@ -61,8 +63,8 @@ type NewRun struct {
 	IdempotencyKey string `json:"-"`
 }
 
-// newestField returns the name of the field that needs the highest level, and that level. The name is empty if all nodes know
-// all fields.
+// newestField returns the name of the set field that needs the highest cluster level, and that level. An older node would
+// ignore the field. The name is empty if all versions know all fields that are set.
 func (n NewRun) newestField() (string, event.Level) {
 	switch {
 	case n.KeepWaiting:
@@ -91,9 +93,11 @@ type CreatedRun struct {
 	Token   Token `json:"-"`
 	// SkippedMs is as in [ClaimedRun]. It is set only if the call has acquired the lease.
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
-	// PassedRunIDs has the later runs that a forced retry has passed. The retry does not get their messages, so send them again.
+	// PassedRunIDs is set by [Client.ForceRetry]. It has the runs of the thread that came after the failed one, and that the
+	// retry has skipped. The retry does not get their messages, so send them again.
 	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
-	// KeptFailures has the failed steps that a retry does not try again only by a guess, or is nil. See [Client.RetryKept].
+	// KeptFailures is set by a retry, or is nil. It has the failed steps that the retry does not run again, although the log
+	// does not prove that the agent has handled their failure. See [Client.RetryKept].
 	KeptFailures *event.StepNames `json:"keptFailures,omitempty"`
 }
 
@@ -113,7 +117,8 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 		key = rand.Text()
 	}
 	header := http.Header{"Idempotency-Key": {key}}
-	if n.Holder != "" { // its host counts the lease from now
+	// The host counts the lease's time from now, so the request must not queue behind others.
+	if n.Holder != "" {
 		ctx = urgent.With(ctx)
 	}
 	if c.inject != nil {

@@ -22,6 +22,7 @@ func (c *Client) FirstInput(ctx context.Context, id event.RunID) (json.RawMessag
 		err = decode(a, &got)
 	}
 	p, isProblem := errors.AsType[*Problem](err)
+	// The three reasons of ErrNoFirstInput: the node is too old, the credential may not read the run, or it is deleted.
 	if needsUpgrade(err) || isProblem && p.Code == "forbidden" || err == nil && got.Input == nil {
 		err = ErrNoFirstInput
 	}

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file reads what a node computes from the events of a run: its transcript, the transcript of its branch, its tool
+// calls and its shared state.
+
 // Transcript is a run's events as a list of AG-UI messages.
 type Transcript struct {
 	RunID    event.RunID    `json:"runId"`
@@ -31,7 +34,8 @@ type Message struct {
 	ToolCallID string          `json:"toolCallId"` // of role "tool"
 	Raw        json.RawMessage `json:"-"`
 
-	received string // it tells a changed field from a changed Raw
+	// received is the JSON that was decoded. MarshalJSON compares with it, to find the fields that the program has changed.
+	received string
 }
 
 // MessageCall is a tool call as an assistant message carries it.

@@ -12,6 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file reads a run, a page of its events, and lists of runs. It also has the options that say how fresh a read must be.
+
 // Token identifies a write. A read with this token sees the write and everything before it, on any node.
 type Token string
 
@@ -124,6 +126,7 @@ func (c *Client) events(ctx context.Context, id event.RunID, q EventsQuery, quer
 	for i, e := range page.Events {
 		p.Records[i] = event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event}
 	}
+	// The next page begins after the returned records, or later if the node has left out step records.
 	return p, max(page.Next, q.From+event.Offset(len(p.Records))), nil
 }
 
@@ -162,7 +165,8 @@ func (c *Client) RunsWith(ctx context.Context, q event.RunQuery, r Read) iter.Se
 	}
 }
 
-// checkRunQuery returns an error if a node could ignore one of the filters.
+// checkRunQuery returns an error if a node could be too old for one of the filters, and would ignore it. The cases go
+// from the highest cluster level to the lowest, so the first one that applies covers the others.
 func (s *servers) checkRunQuery(ctx context.Context, q event.RunQuery) error {
 	switch {
 	case q.MinDurationMs != 0 || q.OnlyFailedChildren:

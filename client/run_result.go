@@ -50,7 +50,8 @@ func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, e
 		if err == nil {
 			err = decode(a, &run)
 		} else if isNodeUnavailable(err) {
-			err = context.Cause(ctx) // poll again, because that node may be the only one left
+			// A node is alive, but not up to date. It may be the only one left, so poll again. err is nil unless ctx has ended.
+			err = context.Cause(ctx)
 		}
 		if err == nil && !run.Ended {
 			err = sleep.For(ctx, resultPause-time.Since(began))

@@ -22,7 +22,8 @@ func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) 
 // ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone: by a step that began
 // after its failure, or by a deferred child. The steps that have finished keep their results all the same.
 //
-// It passes later runs that have ended without a step, a child, a tool call or a reply: see [CreatedRun.PassedRunIDs].
+// It also skips later runs of the thread that have ended without a step, a child, a tool call or a reply: see
+// [CreatedRun.PassedRunIDs].
 func (c *Client) ForceRetry(ctx context.Context, id event.RunID) (CreatedRun, error) {
 	return sendRetry(ctx, c, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
 }
@@ -38,9 +39,10 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 	return sendRetry(ctx, c, id, event.LevelLifetimes, "a retry from a step", body)
 }
 
-// RetryKept is like [Client.Retry], but also tries the failures again that [CreatedRun.KeptFailures] would name. The log cannot
-// tell whether such a step has run beside other work, or whether the agent has gone on without it. So check that no fallback has
-// replaced it. force is as in [Client.ForceRetry]. The credential also needs the verb write.
+// RetryKept is like [Client.Retry], but also runs the failed steps again that a plain retry keeps as failed, and names in
+// [CreatedRun.KeptFailures]. For such a step, the log cannot tell whether it has failed beside other work, or whether the
+// agent has handled the failure and gone on. So first check that no fallback has done its work instead. force is as in
+// [Client.ForceRetry]. The credential also needs the verb write.
 func (c *Client) RetryKept(ctx context.Context, id event.RunID, force bool) (CreatedRun, error) {
 	body := fmt.Appendf(nil, `{"retryKept":true,"force":%t}`, force)
 	return sendRetry(ctx, c, id, event.LevelCancelCauses, "a retry of kept failures", body)

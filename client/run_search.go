@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// finder has the calls that read many runs.
+// finder has the calls that read many runs: the full-text search and the statistics in this file, and Sync.
 type finder struct{ *servers }
 
 // Search returns one page of the messages that contain the words of q, in the newest runs first. A node searches for

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A step record is a RAW event with the start or the outcome of a step. This file reads the records that a host needs to
+// continue a run.
+
 // StepRecords reads all step records of a run, oldest first. The Raw of each one is the whole RAW event. The
 // credential needs the verb write.
 //
@@ -30,8 +33,9 @@ func (c *Client) StepRecordsWithEarlier(ctx context.Context, id event.RunID, r R
 // PastSteps is all that a host must know of the steps before its own.
 type PastSteps struct {
 	Records []event.Record // of the run itself
+	// Earlier has the steps of earlier runs that have resumed the same interrupt as this run, and have not succeeded.
 	Earlier []event.EarlierStep
-	// Retried is empty unless the run is a retry.
+	// Retried has the records of the failed runs that this run continues. It is empty unless the run is a retry.
 	Retried event.RetriedSteps
 }
 
@@ -45,7 +49,8 @@ func (c *Client) PastSteps(ctx context.Context, id event.RunID, r Read) (PastSte
 	return c.stepRecords(ctx, id, r, "earlier", "retried")
 }
 
-// stepRecords reads all pages. It sets the flags in the request for the first one.
+// stepRecords reads all pages of a run's records. flags are the query parameters that ask for the steps of other runs.
+// These steps come with the first page, so only its request has the flags.
 func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags ...string) (history PastSteps, _ error) {
 	for from := event.Offset(0); ; {
 		query := r.query()
@@ -81,6 +86,7 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 		if from == 0 {
 			history.Earlier, history.Retried = page.Earlier, page.RetriedSteps
 			if len(flags) > 0 && page.Earlier == nil {
+				// The node is too old for the flags. Let the next call begin at the next node.
 				c.current.Store(c.next(c.current.Load(), 1))
 			}
 		}

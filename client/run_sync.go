@@ -22,7 +22,8 @@ type SyncQuery struct {
 	ThreadPrefix string // of the id of the run's thread
 }
 
-// What [Client.Sync] yields in addition to the changes of runs.
+// What [Client.Sync] yields in addition to the changes of runs. The first three tell the program how to replace its copy
+// by mark and sweep: it marks all its rows as stale, stores each listed run, and removes the rows that are still stale.
 const (
 	SyncReset    event.ChangeKind = "reset"    // a list begins: mark all rows
 	SyncListed   event.ChangeKind = "listed"   // store the run without the mark
@@ -85,6 +86,7 @@ type syncer struct {
 	yield func(SyncItem, error) bool
 }
 
+// send yields an item, and records its Next as the offset at which the next poll begins.
 func (s *syncer) send(item SyncItem) error {
 	if item.Next != nil {
 		s.From = new(*item.Next)
@@ -95,7 +97,7 @@ func (s *syncer) send(item SyncItem) error {
 	return nil
 }
 
-// relist takes the tail before it lists, so that no change is between the two.
+// relist yields all runs. It reads the tail of the change feed before it lists, so that no change is between the two.
 func (s *syncer) relist(ctx context.Context) error {
 	var changes struct{ Tail event.Offset }
 	if err := s.read(ctx, "/v1/changes", url.Values{"from": {"tail"}}, 0, &changes); err != nil {
@@ -120,7 +122,8 @@ func (s *syncer) relist(ctx context.Context) error {
 	}
 }
 
-// poll yields one page of changes. It forgets an offset that the cluster does not have.
+// poll yields one page of changes. With partial=true, the node responds after syncWait even if it is still skipping
+// changes of runs that the query does not select.
 func (s *syncer) poll(ctx context.Context) error {
 	var page struct {
 		Changes []PlacedChange
@@ -129,13 +132,16 @@ func (s *syncer) poll(ctx context.Context) error {
 	err := s.read(ctx, "/v1/changes", url.Values{"from": {s.From.String()}, "partial": {"true"}}, syncWait, &page)
 	switch p, _ := errors.AsType[*Problem](err); {
 	case errors.Is(err, event.ErrOffsetOutOfRange), p != nil && p.Code == codeChangesGone:
+		// The cluster does not have this offset, as after a restore or after a day. Without From, Sync lists the runs again.
 		s.From = nil
 		return nil
 	case err != nil:
 		return err
 	case page.Next == *s.From:
+		// Nothing has changed.
 		return sleep.For(ctx, syncPause)
 	case len(page.Changes) == 0:
+		// Only other runs have changed. Let the program save the new offset.
 		return s.send(SyncItem{Change: SyncProgress, Next: &page.Next})
 	}
 	for _, c := range page.Changes {

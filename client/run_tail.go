@@ -48,6 +48,7 @@ type tail struct {
 	next event.Offset // the offset of the next record to yield
 }
 
+// request asks for the events that were not yielded yet. After the first event, it resumes with Last-Event-ID.
 func (t *tail) request(ctx context.Context, at uint32) (*http.Request, error) {
 	r := streamCall(runPath(t.run, "/events"))
 	if t.next > t.from {

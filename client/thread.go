@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file reads, lists, patches and deletes threads. It also reads a thread's envelope: its transcript, shortened for
+// a new run.
+
 // Thread is the state of a thread at one moment: its messages, its runs and its open interrupts. An unknown
 // thread is returned as an empty one.
 //
@@ -41,6 +44,7 @@ type QueuedRun struct {
 // UnmarshalJSON decodes the server's response.
 func (t *Thread) UnmarshalJSON(b []byte) error {
 	type plain Thread
+	// plain has no methods, so decoding does not recurse. The outer Cursor hides that of the thread, to get it as text.
 	v := struct {
 		*plain
 		Cursor string

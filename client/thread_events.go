@@ -35,6 +35,7 @@ type threadRead struct {
 	drained bool // the thread has no more events, although the read has not reached end
 }
 
+// run reads the thread up to its present end. If the events stop before that end, it finds out whether a deletion is the reason.
 func (r *threadRead) run(ctx context.Context, c *threads) (err error) {
 	if r.end, err = c.threadEnd(ctx, r.thread); err != nil {
 		return err
@@ -44,11 +45,14 @@ func (r *threadRead) run(ctx context.Context, c *threads) (err error) {
 		return err
 	}
 	if r.inRun {
+		// The events have stopped in the middle of a run.
 		return event.ErrRunDeleted
 	}
-	if r.end.Offset == 0 { // no event has this cursor
+	// The end is the very beginning of a run, or of the thread. No event has such a cursor, so nothing is missing.
+	if r.end.Offset == 0 {
 		return nil
 	}
+	// The events have stopped between two runs. If the thread now has another end, a deletion has removed its last runs.
 	now, err := c.threadEnd(ctx, r.thread)
 	if err == nil && now != r.end {
 		return event.ErrRunDeleted
@@ -56,6 +60,7 @@ func (r *threadRead) run(ctx context.Context, c *threads) (err error) {
 	return err
 }
 
+// threadEnd returns the cursor after the thread's last event. It asks for no messages.
 func (c *threads) threadEnd(ctx context.Context, id event.ThreadID) (event.ThreadCursor, error) {
 	t, err := c.Thread(ctx, id, ThreadQuery{Limit: 1, Messages: new(int), Read: Read{Linearizable: true}})
 	return t.Cursor, err
@@ -75,15 +80,17 @@ func (r *threadRead) read(f *ssereader.Reader) (end, error) {
 		record, err := r.record(f)
 		switch {
 		case errors.Is(err, io.EOF) && r.next == from && !f.Commented():
-			// The empty response is really the end. A node sends its first events before it checks whether it must stop.
-			// The exception is a node that waits for a leader, and that one sends comments.
+			// This connection has brought neither an event nor a comment, so the thread really has no more events. A node
+			// that shuts down sends its first events before it stops. A node that waits for a leader sends comments.
 			r.drained = compareCursors(r.next, r.end) < 0
 			return endRun, nil
 		case err != nil:
 			return endLost, err
 		case r.inRun && record.Offset == 0:
+			// The next run begins although the last one has had no terminal event. So the rest of that run was deleted.
 			return endLost, finalError{event.ErrRunDeleted}
 		case compareCursors(record.Cursor, r.end) > 0:
+			// This event was appended after the call.
 			return endRun, nil
 		}
 		e, err := event.ParseEvent(record.Raw)

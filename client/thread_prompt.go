@@ -11,14 +11,17 @@ import (
 
 // PromptQuery selects the conversation up to the user message of a run.
 type PromptQuery struct {
-	Head     event.RunID // the run; for a retry, its FirstRunID
-	Format   string      // "openai", "responses", "anthropic" or "gemini"; empty: openai
-	Model    string      // it gets its own replies, if a durable fetch has stored them
-	MaxChars int         // Unicode code points; 0: the server's default
-	// If ResultsHead is set, the calls get the results that this run has before the offset ResultsAt.
+	Head   event.RunID // the run with that user message; for a retry, its FirstRunID
+	Format string      // "openai", "responses", "anthropic" or "gemini"; empty: openai
+	// Model names the model that will get the prompt. If the durable fetch of the JavaScript or Python package has stored
+	// replies of this model, the prompt has them as the model has sent them.
+	Model    string
+	MaxChars int // Unicode code points; 0: the server's default
+	// If ResultsHead is set, the tool calls in the prompt get the results that this run has before the offset ResultsAt.
 	ResultsHead event.RunID
 	ResultsAt   event.Offset
-	// If SummarizedAt is not 0, the prompt has the short conversation up to this offset of Head; see [SummaryQuery].
+	// If SummarizedAt is not 0, the prompt ends at this offset of Head, and has the newest summary instead of the messages
+	// that it covers; see [SummaryQuery].
 	SummarizedAt event.Offset
 	Read
 }

@@ -10,8 +10,8 @@ import (
 
 // SummaryQuery selects the short conversation of a branch, in which the newest summary replaces the messages that it covers.
 type SummaryQuery struct {
-	// If AboveChars is not 0, a conversation with more characters needs a further summary. The newest turns that fit into
-	// KeepChars then stay. 0 means a quarter of AboveChars.
+	// If AboveChars is not 0, a conversation with more characters needs a further summary; see NextSummary. That summary
+	// leaves out the newest turns that fit into KeepChars. A KeepChars of 0 means a quarter of AboveChars.
 	AboveChars, KeepChars int
 	// AtSummary is the message id of a summary of the run, instead of View.At. The conversation ends after that event.
 	AtSummary string

@@ -40,6 +40,7 @@ func (c *threads) ThreadTail(ctx context.Context, id event.ThreadID, after event
 	}
 }
 
+// explainCursor gives an error about a bad cursor a text that is about threads.
 func explainCursor(err error) error {
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
 		return unknownCursor{err}
@@ -102,8 +103,9 @@ func (t *threadTail) read(f *ssereader.Reader, yield func(event.ThreadRecord, er
 	}
 }
 
-// record returns the next record of a connection that has not been read before. The offsets of a run have no gaps. A whole run
-// may be missing, because runs can be deleted.
+// record returns the next record of a connection that has not been read before. A cursor has the number of a run in its
+// thread (Ordinal), and the number of that run's events that were read (Offset). So the event at offset 0 has a cursor with
+// the Offset 1.
 func (t *threadTail) record(f *ssereader.Reader) (event.ThreadRecord, error) {
 	for {
 		id, raw, err := f.Next()
@@ -117,6 +119,8 @@ func (t *threadTail) record(f *ssereader.Reader) (event.ThreadRecord, error) {
 		case compareCursors(at, t.next) <= 0:
 			continue // it was read before, or is a notice about the queue, which repeats the cursor
 		case at.Ordinal == t.next.Ordinal && at.Offset != t.next.Offset+1, at.Ordinal > t.next.Ordinal && at.Offset != 1:
+			// Events are missing: the same run must go on with its next event, and a later run must begin with its first.
+			// Only whole runs may be missing, because runs can be deleted.
 			return event.ThreadRecord{}, fmt.Errorf("the server sent %s after %s", at, t.next)
 		}
 		t.next = at

@@ -11,8 +11,8 @@ import (
 const (
 	enoughBytes = 512 << 10 // a batch of this size is complete
 	mostBytes   = 1<<20 - 2 // includes the commas between events, but not the brackets around them
-	aheadBytes  = 2 << 20   // read ahead
-	aheadEvents = 2000
+	aheadBytes  = 2 << 20   // the reading pauses while the queue has this many bytes
+	aheadEvents = 2000      // or this many events
 )
 
 // Ahead reads events in the background while the caller sends earlier ones. Events that arrive during one
@@ -62,6 +62,7 @@ func (a *Ahead) put(e Entry, err error) bool {
 // cannot grow any more. The batches then depend only on the input and on limit, not on timing. At the end of
 // the input, or at an error, Next returns the last events together with that error.
 func (a *Ahead) Next(ctx context.Context, limit int, full bool) ([]Entry, error) {
+	// A sync.Cond knows no context, so wake the loop below when ctx ends.
 	defer context.AfterFunc(ctx, func() {
 		a.mu.Lock()
 		a.changed.Broadcast()
@@ -75,6 +76,7 @@ func (a *Ahead) Next(ctx context.Context, limit int, full bool) ([]Entry, error)
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case closed, n > 0 && !full, a.err != nil:
+			// The batch is complete, or the caller takes a partial one, or the input has ended. Its error comes with the last batch.
 			batch := a.queue[:n:n]
 			a.queue, a.bytes = a.queue[n:], a.bytes-size
 			a.changed.Broadcast()
@@ -90,6 +92,7 @@ func (a *Ahead) Next(ctx context.Context, limit int, full bool) ([]Entry, error)
 // batch measures the next batch. closed means that later events cannot belong to it.
 func (a *Ahead) batch(limit int) (n, size int, closed bool) {
 	for _, e := range a.queue {
+		// The first event always fits. In the size of a request, n is the number of commas between the events.
 		if n == limit || n > 0 && (size >= enoughBytes || size+n+len(e.Raw) > mostBytes) {
 			return n, size, true
 		}

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the [Reader]. It detects the form of the input, decodes one event after another, and keeps track of line
+// numbers for its errors.
+
 // Entry is an event with its position in the file.
 type Entry struct {
 	event.Event
@@ -53,13 +56,16 @@ func (r *Reader) Next() (Entry, error) {
 		r.lines.startEvent()
 		switch c, ok := r.peek(); {
 		case !ok, r.array && c == '}':
+			// The input has ended, or a stray } stands where the array should end.
 			return Entry{}, r.end()
 		case !r.array && c == '[', r.array && c == ']':
+			// An array begins or ends. Consume the bracket, and go on with what follows.
 			if _, err := r.json.Token(); err != nil {
 				return Entry{}, r.fail(err)
 			}
 			r.array = !r.array
 		case r.array, c == '{':
+			// Inside an array, c can also be the comma before the event, which the decoder skips.
 			return r.event()
 		default:
 			return Entry{}, r.fail(unexpected(r.unread()))
@@ -67,7 +73,7 @@ func (r *Reader) Next() (Entry, error) {
 	}
 }
 
-// open detects the form of the input.
+// open skips the white space at the start, detects the form of the input, and creates the JSON decoder.
 func (r *Reader) open() {
 	text := bufio.NewReaderSize(Text(r.src), 64<<10)
 	r.lines = &lineCounter{r: text, line: 1}
@@ -83,6 +89,7 @@ func (r *Reader) open() {
 		default:
 			_ = text.UnreadByte()
 			if c != '{' && c != '[' {
+				// The input is no JSON, so read it as server-sent events, of which the decoder gets only the data lines.
 				r.lines.r = &streamText{r: bufio.NewReaderSize(&lineEnds{r: text}, 64<<10)}
 			}
 		}
@@ -154,7 +161,8 @@ func (r *Reader) event() (Entry, error) {
 	return Entry{e, line}, nil
 }
 
-// fail adds the line number to an error about input that the decoder could not read.
+// fail adds the line number to an error about input that the decoder could not read. The bad input begins where the
+// decoder's unread bytes begin.
 func (r *Reader) fail(err error) error {
 	rest := r.unread()
 	if r.array && r.lines.read-int64(len(rest)) == r.next { // the comma before the value is still unread
@@ -184,12 +192,14 @@ func unexpected(rest []byte) error {
 // reads ahead, so the counter stores the line breaks in a bit set until the decoder has passed them.
 type lineCounter struct {
 	r          io.Reader
-	err        error    // returned by r
-	read       int64    // number of bytes
-	eventStart int64    // value of read when the current event began, or later
-	line       int      // of the last offset passed to at
-	counted    int64    // that offset
-	breaks     []uint64 // one bit for each byte from the offset counted&^63 on: it is a line break that was not counted yet
+	err        error // returned by r
+	read       int64 // number of bytes
+	eventStart int64 // value of read when the current event began, or later
+	line       int   // of the last offset passed to at
+	counted    int64 // that offset
+	// breaks has one bit for each byte, which is set for a line break that was not counted yet. Its first word begins at
+	// counted&^63, which is counted rounded down to a multiple of 64. With counted 70, bit 3 of word 1 is offset 131.
+	breaks []uint64
 }
 
 // Read implements io.Reader.
@@ -198,6 +208,7 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 		return 0, fmt.Errorf("the event is larger than the limit of %d bytes", event.MaxEventBytes)
 	}
 	n, err := c.r.Read(p)
+	// first is the bit for p[0]. Grow the bit set to cover all new bytes, and then set the bit of each line break.
 	first := c.read - c.counted&^63
 	c.breaks = append(c.breaks, make([]uint64, int((first+int64(n))/64)+1-len(c.breaks))...)
 	for i := 0; ; i++ {
@@ -216,7 +227,8 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// overLimit reports whether more bytes were read for the current event than an event can have.
+// overLimit reports whether more bytes were read for the current event than an event can have. It allows 1 MiB more,
+// because the decoder reads ahead.
 func (c *lineCounter) overLimit() bool { return c.read-c.eventStart > event.MaxEventBytes+(1<<20) }
 
 // startEvent marks the start of the next event.
@@ -225,11 +237,13 @@ func (c *lineCounter) startEvent() { c.eventStart = c.read }
 // at returns the line of an offset. Offsets must not decrease from call to call.
 func (c *lineCounter) at(offset int64) int {
 	offset = min(max(offset, c.counted), c.read)
+	// Count and drop the whole words before the offset.
 	for words := offset/64 - c.counted/64; words > 0; words-- {
 		c.line += bits.OnesCount64(c.breaks[0])
 		c.breaks = c.breaks[1:]
 	}
 	if c.counted = offset; len(c.breaks) > 0 {
+		// Count and clear the bits before the offset in its own word.
 		before := c.breaks[0] & (1<<(offset%64) - 1)
 		c.line += bits.OnesCount64(before)
 		c.breaks[0] &^= before

@@ -6,6 +6,8 @@ import (
 	"io"
 )
 
+// This file extracts the JSON from a saved body of server-sent events, so that a JSON decoder can read it.
+
 // lineEnds converts the line ends of an event stream (CR, LF or CRLF) to LF.
 type lineEnds struct {
 	r  io.Reader
@@ -54,6 +56,7 @@ func (s *streamText) Read(p []byte) (int, error) {
 		if !s.mid {
 			line, s.drop = data(line)
 		}
+		// A dropped line leaves only its line break.
 		if s.mid = !whole; s.drop {
 			line = nil
 			if whole {
@@ -75,6 +78,7 @@ func data(line []byte) (value []byte, drop bool) {
 		// Some servers end their streams with [DONE].
 		return value, len(value) == 0 || string(bytes.TrimSpace(value)) == "[DONE]"
 	case "", "event", "id", "retry":
+		// A comment, an empty line, or another field of an event stream.
 		return nil, true
 	}
 	return line, false

@@ -23,11 +23,14 @@ func Text(r io.Reader) io.Reader {
 	}
 	switch {
 	case at(0) == 0xef && at(1) == 0xbb && at(2) == 0xbf:
+		// The byte-order mark of UTF-8.
 		_, _ = b.Discard(3)
 		return b
 	case at(0) == 0xff && at(1) == 0xfe, at(0) != 0 && at(1) == 0:
+		// The mark of little-endian UTF-16, or an ASCII character in that encoding, such as 7b 00 for "{".
 		return fromUTF16(b, unicode.LittleEndian)
 	case at(0) == 0xfe && at(1) == 0xff, at(0) == 0 && at(1) != 0:
+		// The same for big-endian UTF-16.
 		return fromUTF16(b, unicode.BigEndian)
 	}
 	return b

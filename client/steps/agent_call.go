@@ -6,7 +6,8 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// execute calls the agent for the run of ctx. It first reads the run's metadata, unless the claim has brought it.
+// execute calls the agent with the description of the run that ctx belongs to. A claim can leave out the run's metadata.
+// execute then reads it first, so that the agent always gets it.
 func (agent Agent) execute(ctx context.Context) error {
 	s, err := scopeOf(ctx)
 	if err != nil {

@@ -31,10 +31,11 @@ func (id outdatedInterrupt) Error() string {
 
 func (outdatedInterrupt) Unwrap() error { return ErrInterruptOutdated }
 
-// interruptsOfBranch returns the interrupts that the runs of a branch have raised. Those that input resolves have their
-// tool calls.
+// interruptsOfBranch selects from all interrupts of a thread those that the runs of a branch have raised. input is the
+// RunAgentInput of this run. Only the interrupts that its decisions resolve keep their ToolCall.
 func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Interrupt, branch []event.RunID, input json.RawMessage) ([]event.Interrupt, error) {
 	isElsewhere := func(i event.Interrupt) bool { return !slices.Contains(branch, i.RunID) }
+	// payloads has the payload of each decision in input that resolves an interrupt, by the interrupt's id.
 	payloads := make(map[string]gjson.Result)
 	for _, decision := range gjson.GetBytes(input, "resume").Array() {
 		if decision.Get("status").Str == string(event.InterruptResolved) {
@@ -45,12 +46,15 @@ func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Inter
 		payload, resolved := payloads[i.InterruptID]
 		switch id := gjson.GetBytes(i.Interrupt, "toolCallId").Str; {
 		case !resolved || id == "":
-			all[n].ToolCall = nil // another open run can have resolved it
+			// This run does not decide on a tool call here, so its agent must not get one. Another open run may have done so.
+			all[n].ToolCall = nil
 		case !isElsewhere(i):
+			// This run decides on a call of its own branch.
 			if err := completeCall(ctx, c, &all[n], id); err != nil {
 				return nil, err
 			}
 		case payload.Type == gjson.True || payload.Get("approved").Type == gjson.True:
+			// This run approves a call of another branch. A denial would do no harm, and is dropped below.
 			return nil, outdatedInterrupt(i.InterruptID)
 		}
 	}
@@ -71,7 +75,8 @@ func completeCall(ctx context.Context, c *client.Client, i *event.Interrupt, id 
 	return err
 }
 
-// readAskedCall searches as the list of interrupts does: in the interrupted run, and then in its branch.
+// readAskedCall finds the tool call that an interrupt asks about. Like a node, it searches first in the interrupted run,
+// and then in that run's branch.
 func readAskedCall(ctx context.Context, c *client.Client, interrupted event.RunID, id string) (*event.AskedCall, error) {
 	fresh := client.View{Read: client.Read{Linearizable: true}}
 	own, err := c.Transcript(ctx, interrupted, fresh)
@@ -82,7 +87,8 @@ func readAskedCall(ctx context.Context, c *client.Client, interrupted event.RunI
 	return findCall(branch.Messages, id), err
 }
 
-// findCall returns the last call with an id, or nil. Each transcript makes repeated ids unique in its own way.
+// findCall returns the last tool call with an id, or nil. If a model uses an id again, a transcript adds a suffix, as in
+// "c1--2", and the suffix differs between transcripts. So without an exact match, findCall takes another spelling of the id.
 func findCall(messages []client.Message, id string) *event.AskedCall {
 	var exact, similar *event.AskedCall
 	spellings := event.SpellingsOfCall(id)

@@ -10,14 +10,18 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// attempt is one call of the function of a step.
+// attempt is one call of the function of a step. This file runs that function, and stores how it has ended: with a value,
+// with a failure, or with a failure after which another attempt follows.
+//
+// The function streams its messages live, so they are open in the log when it ends. A success closes them. A failure
+// withdraws them, which removes them from the transcript.
 type attempt struct {
 	stepCall
-	inner *scope
-	step  *Step
+	inner *scope // of the steps that the function calls
+	step  *Step  // what the function writes to
 
 	// The following are set when the function has ended.
-	ended    record // what each kind of record says about the attempt
+	ended    record // the duration and the tokens, which each kind of final record has
 	messages []span // they are open in the log
 }
 
@@ -29,12 +33,15 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 		return record{}, err
 	}
 	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.key, t.history.begins+1)}
+	// The text of a step that writes a summary must stay out of the conversation.
 	a.step.live.muted = strings.HasPrefix(t.name(), summaryPrefix)
-	r, err := a.finish(x.spans.ofAttempt(ctx, t.name()), fn)
+	r, err := a.finish(x.traceSpans.ofAttempt(ctx, t.name()), fn)
 	switch {
 	case err == nil:
+		// The stored record has the tokens of the attempt.
 		x.markStored(a.step)
 	case err == errExpired:
+		// The attempt could store no record, because the step around it has timed out.
 		a.cutOff()
 	}
 	return r, err
@@ -42,20 +49,23 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 
 // finish calls the function, and stores how it has ended.
 func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
-	activity := a.outer.execution.openSteps
+	open := a.outer.execution.openSteps
 	value, err := a.call(ctx, fn)
-	activity.end(a.inner, err != nil)
+	open.end(a.inner, err != nil)
+	// fault is set if the function has emitted something that cannot be stored.
 	messages, events, fault := a.step.close()
 	a.messages, a.ended = messages, record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds())), Usage: a.step.tokens.list()}
 	if err == errExpired {
-		activity.awaitScope(a.inner) // its steps withdraw their messages
+		open.awaitScope(a.inner) // its steps withdraw their messages
 	}
 	switch {
-	case err == errExpired && !a.repeat:
+	case err == errExpired && !a.mayRepeat:
+		// A step with NoRepeat has timed out. Its function may still have its effect, so no further attempt follows.
 		r := a.ended
 		r.Interrupted, r.Code = true, event.CodeStepTimeout
 		return a.storeFailure(a.outcome(r), each(a.messages, span.withdrawal))
 	case err == errExpired:
+		// Any other step that has timed out may try again.
 		r := a.timedOut(a.ended)
 		return a.fail(ctx, r, a.outcome(r).failed(false), a.step.retries(true))
 	case err != nil:
@@ -67,7 +77,7 @@ func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
 	return a.succeed(value, events)
 }
 
-// call returns the result of the function, or errExpired as soon as its time is over.
+// call runs the function in a goroutine of its own. It returns its result, or errExpired as soon as its time is over.
 func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 	if a.timeout != 0 {
 		var cancel context.CancelFunc
@@ -79,10 +89,12 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 		}()
 	}
 	var value json.RawMessage
+	// Count the function as running until it really returns, also after its timeout; see running_user_code.go.
 	ended := a.outer.execution.functions.begin()
 	returned := isolate(func() (err error) {
 		defer ended()
 		if value, err = fn(a.inner.enter(ctx), a.step); err == nil {
+			// The function must have called all inner steps that earlier hosts have called. Otherwise the run has diverged.
 			err = a.inner.catchUp()
 		}
 		return err
@@ -97,7 +109,8 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 	return nil, errExpired
 }
 
-// outcome makes r the last record of the step.
+// outcome makes r the last record of the step. It adds the interrupts that were raised inside the step, because a new
+// host skips the function.
 func (a *attempt) outcome(r record) record {
 	r.Step, r.Notes = a.name(), a.inner.allNotes()
 	return r
@@ -110,14 +123,17 @@ func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, 
 	switch {
 	case a.callID == "": // only a tool has a result event
 	case value[0] == '"':
+		// The value is a JSON string, so the tool's result is that text.
 		r.Result, all = textResult, append(all, resultEvent(a.callID, value, ""))
 	default:
+		// The tool's result is the JSON of the value, as text.
 		r.Result, all = jsonResult, append(all, resultEvent(a.callID, string(value), ""))
 	}
 	if err := a.store(r, all...); err != nil {
 		return a.reject(err)
 	}
 	x := a.outer.execution
+	// Record the tool calls that the step has emitted. They are calls of this run, even if an earlier run has used their ids.
 	x.earlier.recordCalls(events)
 	x.journal.recordCalls(events)
 	return r, nil
@@ -142,7 +158,8 @@ func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (r
 	return r, a.store(r, withdrawals...)
 }
 
-// cutOff does for the attempt what a new host does after a crash, because the step around it has timed out.
+// cutOff cleans up after an attempt that gets no record, because the step around it has timed out. It withdraws the
+// attempt's messages, as a new host would after a crash, and stores the tokens that it has used.
 func (a *attempt) cutOff() {
 	x := a.outer.execution
 	var usage []record
@@ -154,6 +171,7 @@ func (a *attempt) cutOff() {
 	}
 }
 
+// each returns one event for each span, such as its END.
 func each(spans []span, eventOf func(span) event.Event) []event.Event {
 	var events []event.Event
 	for _, s := range spans {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// This file deals with an agent that goes on after its work has stopped: one that does not return, or that keeps calling
-// steps.
+// A host stops its work on a run after a cancel, when it loses the lease, or when it gives the run up. This file deals with
+// an agent that goes on all the same: one that does not return, or that keeps calling steps.
 
 // stopped returns why no step in the scope may begin or store an outcome, or nil.
 func (s *scope) stopped() error {
@@ -28,11 +28,14 @@ const (
 // awaitAgent returns the error of the agent. If the work stops and the agent does not return, it returns why the work has
 // stopped. Go cannot end a goroutine, so the agent's stays behind. It can store nothing.
 func (x *execution) awaitAgent(returned <-chan error) error {
+	// While the work goes on, wait without a limit.
 	select {
 	case err := <-returned:
 		return err
 	case <-x.writer.ctx.Done():
 	}
+	// The work has stopped. Wait for most of returnWithin, unless the run is cancelled or lost (the handle's context ends),
+	// or a drain has used up its time.
 	select {
 	case err := <-returned:
 		return err
@@ -40,6 +43,7 @@ func (x *execution) awaitAgent(returned <-chan error) error {
 	case <-x.overdue:
 	case <-time.After(returnWithin - urgentWithin):
 	}
+	// In any case, the agent gets urgentWithin more.
 	select {
 	case err := <-returned:
 		return err
@@ -64,8 +68,9 @@ type brake struct {
 	since    time.Time
 }
 
-// apply counts a call that is rejected. It can end the calling goroutine, whose deferred functions then run. Goroutines
-// that make only a few calls each are done before that.
+// apply counts a rejected call. The first freeRefusals calls return at once, and later ones are slowed down. After brakeFor,
+// apply ends the calling goroutine, whose deferred functions then run. The delay spares an agent with many goroutines that
+// make only a few calls each: they are done before it is over.
 func (b *brake) apply() {
 	if b.refusals.Add(1) <= freeRefusals {
 		return

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file lets an agent call another one as a child run ([Call]), and lets the child give a result back ([Return]). It
+// also batches the requests that create children.
+
 // Child describes the run that [Call] or [Defer] creates.
 type Child struct {
 	// Input is its RunAgentInput. It is encoded with encoding/json, and must be an object or nil.
@@ -46,12 +49,14 @@ func Call[T any](ctx context.Context, name string, child Child) (T, error) {
 	t.timeout = child.Timeout
 	return performWait[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		if ctx.Err() != nil {
+			// The caller has given up already. Create no child, but store that the step was called.
 			return record{}, cmp.Or(t.beginWait(begin, 0), ctx.Err())
 		}
 		state, err := t.createChild(begin, call)
 		if err != nil {
 			return record{}, err
 		}
+		// Wait until the child has ended. w.call then has its final state.
 		w := &wait{key: t.key, call: state}
 		defer w.settle()
 		if err := t.park(ctx, w); err != nil {
@@ -90,7 +95,8 @@ func objectOf(value any, what string) (json.RawMessage, error) {
 func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, error) {
 	x := t.outer.execution
 	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
-	// The client checks this, too. But the other calls of the same request must not fail, and this one must not wait for ever.
+	// Check here that the cluster is new enough for this call. The client's own check would fail all calls of the batch, and
+	// the host would repeat that request for ever. Instead, only this call fails.
 	if level, feature := call.Needs(); level != 0 {
 		switch err := x.requireLevel(level, feature); {
 		case errors.Is(err, client.ErrUpgradePending):
@@ -102,7 +108,7 @@ func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, er
 	if err := t.outer.stopped(); err != nil {
 		return event.Call{}, err
 	}
-	c := &newChild{task: t, begin: begin, call: call}
+	c := &newChild{step: t, begin: begin, call: call}
 	err := x.children.create(c)
 	return c.state, err
 }
@@ -122,6 +128,7 @@ func Return(ctx context.Context, value any) error {
 		return errors.New("steps: Return cannot be called inside a step")
 	}
 	if s.execution.handle.Run().CallerRunID == "" && !s.execution.config.Result {
+		// The run is no child, and its result is not published, so nobody could read the value.
 		return nil
 	}
 	raw, err := rawjson.Marshal(value)
@@ -148,7 +155,7 @@ type children struct {
 
 // newChild is a call on its way to the cluster.
 type newChild struct {
-	task  stepCall
+	step  stepCall
 	begin record
 	call  client.NewCall
 
@@ -163,10 +170,11 @@ func (cs *children) create(c *newChild) error {
 	cs.mu.Lock()
 	cs.waiting = append(cs.waiting, c)
 	cs.mu.Unlock()
+	// The goroutine with the lock sends the waiting calls of all goroutines. So another one may have sent c already.
 	defer cs.lock.acquire()()
 	for !c.sent {
 		batch := cs.next()
-		err := sendCalls(c.task.outer.execution, batch)
+		err := sendCalls(c.step.outer.execution, batch)
 		for _, c := range batch {
 			c.sent, c.err = true, err
 		}
@@ -190,12 +198,14 @@ func (cs *children) next() []*newChild {
 	return batch
 }
 
-// sendCalls stores the begins that the calls lack, and sets their state.
+// sendCalls creates the children of a batch with one request, and sets the state of each call. Before that, it stores the
+// start records of the steps. An error means that the work has stopped.
 func sendCalls(x *execution, batch []*newChild) error {
 	var begins []record
 	var calls []client.NewCall
 	for _, c := range batch {
 		calls = append(calls, c.call)
+		// cutOff is true if an earlier host has stored the start record. A wait has only one.
 		if !x.journal.history(c.begin.Begin).cutOff() {
 			begins = append(begins, c.begin)
 		}
@@ -206,7 +216,8 @@ func sendCalls(x *execution, batch []*newChild) error {
 		}
 	}
 	var states []event.Call
-	err := checkSize([]event.Event{{Raw: calls[0].Input}}) // a large input has a request of its own
+	// Only the first input can be too large for an event, because next puts a large input into a batch of its own.
+	err := checkSize([]event.Event{{Raw: calls[0].Input}})
 	if err == nil {
 		err = x.writer.request(func(ctx context.Context) (err error) {
 			states, err = x.handle.Call(ctx, calls)
@@ -218,6 +229,7 @@ func sendCalls(x *execution, batch []*newChild) error {
 	}
 	for i, c := range batch {
 		if err != nil {
+			// The request itself was rejected, for example as too large. That is the failure of each of its calls.
 			c.state = event.Call{Ended: true, Error: withCode(err).Error(), Cause: failureOf(withCode(err)).own.encode()}
 		} else {
 			c.state = states[i]

@@ -17,6 +17,9 @@ const (
 
 // clock is the time of the waits of one execution. It is the wall clock of the host, but does not follow its jumps. It also
 // converts the times of other hosts and of the cluster, so that no wrong clock ends a wait early.
+//
+// The cluster has two times. Released runs wake by the time of the log. Interrupts expire by the cluster's clock, which is the
+// time of day that a majority of the nodes has reached. A skip is a jump of the time that a test makes on a temporary node.
 type clock struct {
 	began         time.Time     // with the monotonic clock
 	logAhead      event.Time    // the log's time is at least this far ahead of this clock
@@ -29,7 +32,7 @@ type clock struct {
 // clockStamp relates the time in a record to the time of the log. Its JSON is stored.
 type clockStamp struct {
 	Skew  event.Time `json:"skew"`  // the log's time was at most this far ahead of the host
-	Leaps event.Time `json:"leaps"` // see [client.ClaimClock]
+	Leaps event.Time `json:"leaps"` // how far the log's time had jumped in all, between the terms of leaders
 }
 
 // newClock returns the clock for a run. claimed can be nil.
@@ -40,6 +43,7 @@ func newClock(claimed *client.ClaimedRun) clock {
 	}
 	c.logAhead = floorMs(claimed.ClockAhead)
 	if reported := claimed.Clock; reported != nil {
+		// -floorMs(-d) rounds up, so Skew stays an upper bound.
 		c.ahead, c.stamp = reported.ClusterAhead, &clockStamp{-floorMs(-reported.MostAhead), floorMs(reported.Leaps)}
 	}
 	return c
@@ -50,6 +54,7 @@ func floorMs(d time.Duration) event.Time { return event.Time(time.Unix(0, int64(
 
 // jump returns how far the wall clock was set ahead since the execution began.
 func (c clock) jump(now time.Time) time.Duration {
+	// Round(0) strips the monotonic reading. So d is the elapsed wall time minus the elapsed monotonic time.
 	if d := now.Round(0).Sub(c.began.Round(0)) - now.Sub(c.began); d.Abs() > maxDrift {
 		return d
 	}
@@ -75,13 +80,18 @@ func (c clock) after(d time.Duration) event.Time { return roundUp(c.now().Add(d)
 // at converts a time of the wall clock.
 func (c clock) at(t time.Time) event.Time { return roundUp(t.Add(c.lead(time.Now()))) }
 
-// stored converts the time in a record. The stamp is nil if this host has written the record, or if its host had none.
+// stored converts a time that another host has stored to this clock. stamp is from the same record. If that host was 10 s
+// behind the log, and this one is 2 s behind, its 12:00:00 is 12:00:08 here.
+//
+// The time stays as it is without a stamp: if this host has written the record, or if one of the hosts had none.
 func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
 	if until == 0 || stamp == nil || c.stamp == nil {
 		return until
 	}
 	shift := stamp.Skew - c.logAhead
-	if shift < 0 { // if the time of the log may have jumped, the clocks of the hosts count
+	// A negative shift makes the wait shorter. But the log's time may have jumped ahead since the record (Leaps has grown),
+	// and then less time has passed than it says. So take back the shift by up to that jump.
+	if shift < 0 {
 		shift = min(0, shift+max(0, c.stamp.Leaps-stamp.Leaps))
 	}
 	return max(until+shift, 1)
@@ -95,6 +105,7 @@ func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
 // cluster's clock can be the wrong one, and be corrected later.
 func (c clock) expiry(t time.Time) time.Time {
 	ahead := c.ahead + c.lead(time.Now())
+	// Move the time if the cluster's clock is clearly ahead, or if a test has skipped time. The zero time means no expiry.
 	if !t.IsZero() && (c.stamp != nil && ahead > maxSkew || c.skipped != nil && c.skipped.Load() > 0) {
 		return t.Add(ahead.Round(time.Millisecond))
 	}

@@ -17,17 +17,20 @@ type slotPool struct {
 	limit int
 	freed chan struct{} // gets a token when a slot is left
 
+	// A slot is free, taken by a run, or reserved for the claim that the host has sent. A run that wants its slot back has
+	// priority over that claim, and closes wanted to end the claim's wait.
 	mu       sync.Mutex
-	reserved int           // for the open claim
-	wanted   chan struct{} // closed when a run waits for a slot. nil if that has happened, or no claim is open
-	runs     int           // with or without a slot
-	taken    int           // runs with a slot
-	waiting  []*slot       // they get the next free slots, before any claim
-	left     time.Time     // when a run last ended, or when the host began
-	newest   map[event.RunID]*slot
+	reserved int                   // for the open claim
+	wanted   chan struct{}         // closed when a run waits for a slot. nil if that has happened, or no claim is open
+	runs     int                   // with or without a slot
+	taken    int                   // runs with a slot
+	waiting  []*slot               // they get the next free slots, before any claim
+	left     time.Time             // when a run last ended, or when the host began
+	newest   map[event.RunID]*slot // the work at the highest epoch, for each run on this host
 }
 
-// slot is the work on one run at one epoch. It stays with the run while the run has given up its share of the concurrency.
+// slot stands for the work on one claimed run at one epoch. It exists until that work ends. Its field taken says whether
+// the run counts against the concurrency at present.
 type slot struct {
 	pool    *slotPool
 	claimed client.ClaimedRun
@@ -36,8 +39,8 @@ type slot struct {
 	before  <-chan struct{} // the done of an older epoch on this host, or nil
 	done    chan struct{}
 
-	// The following belong to the call of Serve.
-	instance  string
+	// The following are those of the call of Serve that has claimed the run.
+	instance  string // the name under which the host gives a run back
 	testClock *testClock
 
 	// The following are protected by the mutex of the pool.
@@ -113,6 +116,7 @@ func (pool *slotPool) grantToWaiting() {
 		close(p.granted)
 	}
 	if len(pool.waiting) > 0 && pool.wanted != nil {
+		// A run still waits, and the open claim may hold the slot that it needs. Tell the host to end that claim.
 		close(pool.wanted)
 		pool.wanted = nil
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // slotYielder gives the slots of a run to other runs while the run only waits for its children. Otherwise the children
-// might never get a host. A run has one slot in the concurrency of its host, and one in its limit.
+// might never get a host. A run can have two slots: one in the concurrency of its host, and one in the cluster's
+// concurrency limit (event.Limit) with which the run was created.
 type slotYielder struct {
 	x        *execution
 	hostSlot *slot // nil if the program has acquired the run itself
@@ -24,6 +25,7 @@ type slotYielder struct {
 func (y *slotYielder) yield() {
 	defer y.lock.acquire()()
 	y.yielded.Store(true) // from now on, a new step waits for the lock
+	// Check again, because a step may have begun since the caller's check.
 	if !y.x.review().yields {
 		y.yielded.Store(false)
 		return
@@ -38,7 +40,8 @@ func (y *slotYielder) yield() {
 
 // reacquire waits until the run has its slots. An error means that the work has stopped.
 //
-// The limit comes first. Its slot can belong to a run that needs a slot on this host.
+// It takes the slot in the cluster's limit first. The run that has that slot now may need a slot on this host to finish,
+// so the other order could deadlock.
 func (y *slotYielder) reacquire() error {
 	w := y.x.writer
 	if !y.yielded.Load() {
@@ -55,6 +58,7 @@ func (y *slotYielder) reacquire() error {
 	return w.stopped()
 }
 
+// rejoinLimit asks for a slot in the cluster's limit until one is free.
 func (y *slotYielder) rejoinLimit(ctx context.Context) error {
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		if err := y.x.handle.RejoinLimit(ctx); !errors.Is(err, event.ErrNotReady) {

@@ -22,10 +22,11 @@ var endings = []event.Status{event.StatusCompleted, event.StatusWaiting, event.S
 // includes waiting, with which a run ends after an [Interrupt]. The child's agent finds the status in the field
 // CallerStatus of its run. A cancel of this run does not reach the child. It can have neither Timeout nor Metadata.
 //
-// If the function of a step still runs after its timeout, an end that starts the child waits up to 10 s for it.
+// The function of a step can still run after its timeout. The host then waits up to 10 s for it before it ends the run
+// with a status that starts the child.
 //
-// Call Defer before the step that creates the thing, with a name for the thing that is known before. If the cluster does
-// not create the child, the result is an [*Error].
+// To clean up a resource, call Defer before the step that creates it, and choose the resource's name in advance. If the
+// cluster does not create the child, the result is an [*Error].
 func Defer(ctx context.Context, name string, child Child, on ...event.Status) error {
 	call, err := child.newCall(name)
 	if err != nil {

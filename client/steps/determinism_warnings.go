@@ -29,6 +29,7 @@ type warning struct {
 	mistake string
 }
 
+// warnings is the set of the mistakes that this process has logged. Its keys have the type warning.
 var warnings sync.Map
 
 // warnOnce logs a mistake, unless the logger has got it before.
@@ -38,7 +39,8 @@ func warnOnce(x *execution, mistake string, details ...any) {
 	}
 }
 
-// openNames has the context of the newest open step with each name in one scope.
+// openNames has the context of the newest open step with each name in one scope. It has pointers, so that a step can
+// recognise its own entry also if another step has the same context.
 type openNames struct {
 	mu       sync.Mutex
 	contexts map[string]*context.Context
@@ -47,6 +49,7 @@ type openNames struct {
 // watchName warns if another open step of the scope has the name of t. A step whose context has ended does not count: it has
 // lost a race, and its goroutine is about to end. The caller must call the result when t has ended.
 func watchName(ctx context.Context, t stepCall) (ended func()) {
+	// name is the step's name without its number: "model" for "model#2".
 	open, name := &t.outer.openNames, t.local[:max(strings.LastIndexByte(t.local, '#'), 0)]
 	open.mu.Lock()
 	if open.contexts == nil {
@@ -74,7 +77,8 @@ func checkFields(t stepCall, result reflect.Type, value json.RawMessage) {
 	}
 }
 
-// hidesAllFields takes the types around t, because a type can contain itself.
+// hidesAllFields reports whether t is a struct with only unexported fields, or a container of such structs. around has the
+// types that contain t. It ends the recursion for a type that contains itself.
 func hidesAllFields(t reflect.Type, around []reflect.Type) bool {
 	if slices.Contains(around, t) || t.Implements(reflect.TypeFor[json.Marshaler]()) {
 		return false
@@ -88,8 +92,8 @@ func hidesAllFields(t reflect.Type, around []reflect.Type) bool {
 	return false
 }
 
-// checkInterrupts warns if an interrupt names a call that the conversation lacks. It reads the conversation only for a call
-// that this host has not seen.
+// checkInterrupts warns if an interrupt asks for the approval of a tool call that the conversation lacks. notes has the
+// interrupts that the agent has raised. It reads the conversation only for a call that this host has not seen.
 func checkInterrupts(x *execution, notes []note) {
 	for _, n := range notes {
 		var q struct{ ID, ToolCallID string }

@@ -52,23 +52,24 @@ func Tool[T any](ctx context.Context, callID string, fn func(context.Context, *S
 // toolPrefix is the beginning of the name of a tool's step.
 const toolPrefix = "tool:"
 
-// performNext performs the next step with a user's name.
+// performNext numbers the name, applies the options, and performs the step. callID is empty unless the step is a tool.
 func performNext[T any](ctx context.Context, name, callID string, fn func(context.Context, *Step) (T, error), options []Option) (T, error) {
 	t, err := nextStepCall(ctx, name)
 	if err != nil {
 		return *new(T), err
 	}
-	t.callID, t.repeat, t.timeout = callID, !slices.Contains(options, NoRepeat), timeoutOf(options)
+	t.callID, t.mayRepeat, t.timeout = callID, !slices.Contains(options, NoRepeat), timeoutOf(options)
 	return perform(ctx, t, fn)
 }
 
+// perform returns the result of a step that has a function. It runs fn unless the step has a stored outcome.
 func perform[T any](ctx context.Context, t stepCall, fn func(context.Context, *Step) (T, error)) (T, error) {
 	return resultOf[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		return t.attempts(ctx, begin, encoded(t, fn))
 	})
 }
 
-// resultOf finishes a step, and decodes its outcome.
+// resultOf returns the decoded outcome of a step of any kind. It calls do only if no outcome is stored.
 func resultOf[T any](ctx context.Context, t stepCall, do body) (result T, err error) {
 	defer watchName(ctx, t)()
 	r, err := t.finish(ctx, do)
@@ -90,7 +91,9 @@ func resultOf[T any](ctx context.Context, t stepCall, do body) (result T, err er
 // work is the function of a step with an encoded result.
 type work func(context.Context, *Step) (json.RawMessage, error)
 
-// encoded returns fn as work. A result that no host could decode is a fault of the step, like an event that is not valid.
+// encoded wraps fn so that it returns JSON. If the result cannot be encoded, or no host could decode it, the wrapper returns
+// no error, because fn has had its effect and must not be retried. It records a fault in the Step instead, and the step
+// then fails with [ErrResultNotStored].
 func encoded[T any](t stepCall, fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		result, err := fn(ctx, s)

@@ -23,9 +23,10 @@ const defaultDrainWithin = 25 * time.Second
 // node. If they fail, the leases expire.
 const lastCallsWithin = 2500 * time.Millisecond
 
-// timeDrain calls overdue when a drain has used up its time. It returns last, the context for the calls that a host
-// still makes after ctx has ended. last ends lastCallsWithin after overdue. The caller must call end, and then wait
-// for goroutines.
+// timeDrain starts the timer of a drain. When the drain has used up its time, the timer calls overdue.
+//
+// The result last is the context for the requests with which a host cleans up, such as releases. It outlives ctx, and ends
+// lastCallsWithin after the call of overdue. The caller must call end, and then wait for goroutines.
 func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (last context.Context, end func()) {
 	last, end = context.WithCancel(context.WithoutCancel(ctx))
 	if c.Drain == nil {
@@ -49,17 +50,17 @@ func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overd
 func (x *execution) limitDrain() (end func()) {
 	overdue := make(chan struct{})
 	x.overdue = overdue
-	x.writer.last, end = x.config.timeDrain(x.writer.ctx, &x.goroutines, func() {
+	x.writer.cleanupCtx, end = x.config.timeDrain(x.writer.ctx, &x.goroutines, func() {
 		x.writer.stop(ErrDrained)
 		close(overdue)
 	})
 	if x.claimed == nil && x.config.Drain != nil { // Serve does this for all of its runs
-		x.goroutines.Go(func() { x.config.probeDuringDrain(x.writer.last, x.handle.Client()) })
+		x.goroutines.Go(func() { x.config.probeDuringDrain(x.writer.cleanupCtx, x.handle.Client()) })
 	}
 	return end
 }
 
-// probeDuringDrain keeps requests away from silent nodes, from the start of a drain until last ends.
+// probeDuringDrain keeps requests away from nodes that hang, from the start of a drain until the context last ends.
 func (c Config) probeDuringDrain(last context.Context, cluster *client.Client) {
 	select {
 	case <-c.Drain:
@@ -83,8 +84,10 @@ func (c Config) draining() bool {
 func (s *scope) admit() error {
 	x := s.execution
 	if s.parent != nil || !x.config.draining() {
+		// The step may start. If the run has given up its concurrency slots during a wait, it first takes them back.
 		return x.yielding.reacquire()
 	}
+	// When all open steps are held back or only wait, openSteps stops the work, which ends the writer's context.
 	x.openSteps.change(func() { x.openSteps.heldBack++ })
 	<-x.writer.ctx.Done()
 	return x.writer.stopped()

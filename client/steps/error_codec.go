@@ -17,7 +17,8 @@ import (
 )
 
 // A new host does not have the Go error with which a step has failed. This file describes an error as JSON: its type, its
-// text, its codes, and a hash (a mark) of each error that it wraps, so that errors.Is works on every host.
+// text, its codes, and a hash (a mark) of each error that it wraps, so that errors.Is works on every host. A "tree" is the
+// list of an error and all errors that it wraps, the outermost first.
 
 // cause is the stored form of a [Cause].
 type cause struct {
@@ -39,6 +40,7 @@ func (c cause) encode() json.RawMessage { return encode(c).Raw }
 
 // causeOf describes the first error of a tree.
 func causeOf(tree []error) cause {
+	// The name is that of the first type that is no mere wrapper from fmt.Errorf or errors.Join.
 	named := tree[0]
 	for _, e := range tree {
 		if name := typeOf(e); !strings.HasPrefix(name, "fmt.") && name != "errors.joinError" {
@@ -47,6 +49,7 @@ func causeOf(tree []error) cause {
 		}
 	}
 	c := cause{Name: clipped(typeOf(named)), Message: clipped(tree[0].Error()), Marks: marksOf(tree), Public: publicIn(tree)}
+	// Go from the inside out, so that the code and the status of the outermost error win.
 	for _, e := range slices.Backward(tree) {
 		if limit, ok := e.(*event.TooLarge); ok {
 			c.Refusal = clipped(limit.Error())
@@ -78,6 +81,7 @@ func isCode(v reflect.Value) bool { return v.Kind() == reflect.String || v.CanIn
 // no common interface for codes, and most use fields. The result is not valid if there is none.
 func firstProperty(err error, fits func(reflect.Value) bool, names ...string) reflect.Value {
 	if _, ok := err.(*Error); ok {
+		// This is the failure of an inner step. Its field Code is runlog's own, and failure.ofStep passes its cause on.
 		return reflect.Value{}
 	}
 	for _, name := range names {
@@ -88,8 +92,10 @@ func firstProperty(err error, fits func(reflect.Value) bool, names ...string) re
 	return reflect.Value{}
 }
 
+// methodOrField returns the result of an error's method with this name, or else its field. The result is not valid if
+// the error has neither.
 func methodOrField(err error, name string) reflect.Value {
-	defer func() { _ = recover() }() // it belongs to an embedded pointer that is nil
+	defer func() { _ = recover() }() // reflect panics if the method or field belongs to an embedded nil pointer
 	v := reflect.ValueOf(err)
 	if m := v.MethodByName(name); m.IsValid() && m.Type().NumIn() == 0 && m.Type().NumOut() == 1 {
 		return m.Call(nil)[0]
@@ -132,6 +138,7 @@ func marksOf(tree []error) (marks []string) {
 	}
 	for _, e := range tree {
 		if failed, ok := e.(*Error); ok {
+			// The failure of an inner step wraps nothing, but has the stored marks of its own error.
 			add(failed.marks()...)
 		} else {
 			add(markOf(e))

@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the [Error] that an agent gets from a failed step, and builds it from the step's record.
+
 // ErrInterrupted matches the [Error] of a step with [NoRepeat] that was cut off: its host was lost, or its time was over.
 var ErrInterrupted = errors.New("the step was cut off, and must not run again")
 
@@ -72,7 +74,8 @@ func (e *Error) Is(target error) bool {
 	return slices.Contains(e.marks(), markOf(target))
 }
 
-// marks returns the marks of the errors that the step has failed with.
+// marks returns the stored hashes of the errors that the step has failed with. [markOf] computes such a hash from an
+// error's type and text.
 func (e *Error) marks() (marks []string) {
 	for _, m := range gjson.Get(e.stored, marksField).Array() {
 		marks = append(marks, m.Str)
@@ -110,10 +113,11 @@ func (r record) failed(isTool bool) *Error {
 	return e
 }
 
-// causeWith returns the stored cause with the marks and the public text of the error that wraps e.
+// causeWith is for a step or an agent that fails with an error that wraps e. outer describes that error. The result is the
+// stored cause of e, with the marks and the public text of outer.
 func (e *Error) causeWith(outer cause) json.RawMessage {
 	var all map[string]json.RawMessage
-	if json.Unmarshal([]byte(e.stored), &all) != nil { // the program has made this Error itself
+	if json.Unmarshal([]byte(e.stored), &all) != nil { // nothing is stored: the program has made this Error itself
 		return cause{Name: cmp.Or(clipped(e.Cause.Name), "Error"), Message: clipped(cmp.Or(e.Cause.Message, e.Text)), Marks: outer.Marks, Public: outer.Public}.encode()
 	}
 	if len(outer.Marks) > 0 {

@@ -66,8 +66,8 @@ func (s span) withdrawal() event.Event {
 	return s.event("END", fields{"metadata": fields{event.WithdrawnKey: true}})
 }
 
-// resultEvent returns the result of a call. content is encoded as a JSON string. mark is a field of the metadata that
-// is true, or it is empty.
+// resultEvent returns the TOOL_CALL_RESULT of a tool call. content is encoded as a JSON string. mark is "failed" or
+// "interrupted", and becomes a flag in the metadata. It is empty for a success.
 func resultEvent(callID string, content any, mark string) event.Event {
 	m := fields{"messageId": callID + "-result", "role": "tool", "content": content}
 	if mark != "" {
@@ -87,8 +87,8 @@ func errorEvent(e event.RunError, usage json.RawMessage) event.Event {
 	return encode(m)
 }
 
-// finishedEvent returns the RUN_FINISHED of a run. usage and result can be nil. Of several interrupts with one id, the
-// last counts.
+// finishedEvent returns the RUN_FINISHED of a run. notes has the interrupts and the metadata that the agent and its steps
+// have added for this event. usage and result can be nil. Of several interrupts with one id, the last counts.
 func finishedEvent(run event.Run, notes []note, usage, result json.RawMessage) event.Event {
 	var interrupts []json.RawMessage
 	indexes := map[string]int{}

@@ -18,20 +18,24 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// execution is the work of one host on one run.
+// execution is the work of one host on one run. This file has its shared state, and three phases of that work: it prepares
+// a run that it has taken over, it stores step records, and it ends or leaves the run.
+//
+// "The work has stopped" means that the writer's context has ended, for example after a cancel, a takeover or a drain. No
+// step can store anything after that. leave then decides what becomes of the run.
 type execution struct {
-	config  Config
-	host    context.Context // the one that the program has passed
-	logger  *slog.Logger
-	handle  heldRun
-	claimed *client.ClaimedRun // nil if the program has acquired the run itself
-	clock   clock
-	writer  *runWriter
-	spans   *spans
-	journal *journal // nil until it is read
-	earlier *earlierRuns
-	probe   probe.Probe // nil outside a crash test
-	isCheck bool        // it belongs to [Check], so no step may begin
+	config     Config
+	hostCtx    context.Context // the context that the program has passed to Run or Serve
+	logger     *slog.Logger
+	handle     heldRun
+	claimed    *client.ClaimedRun // nil if the program has acquired the run itself
+	clock      clock
+	writer     *runWriter
+	traceSpans *traceSpans  // for tracing
+	journal    *journal     // the step records of earlier hosts. nil until prepare has read them
+	earlier    *earlierRuns // the steps of failed runs that have resumed the same interrupt
+	probe      probe.Probe  // nil outside a crash test
+	isCheck    bool         // it belongs to [Check], so no step may begin
 
 	// The following are set by prepare.
 	createdBy        event.Creator
@@ -43,39 +47,41 @@ type execution struct {
 	yielding   slotYielder
 	children   children
 	inboxLock  fifoLock
-	waiterOnce sync.Once
-	goroutines sync.WaitGroup  // they end with the context of the writer
-	overdue    <-chan struct{} // closed when a drain has used up its time
-	returned   atomic.Pointer[json.RawMessage]
-	hostNamed  atomic.Bool // a start record has the name of this host
+	waiterOnce sync.Once                       // starts the goroutine that ends waits
+	goroutines sync.WaitGroup                  // they end with the context of the writer
+	overdue    <-chan struct{}                 // closed when a drain has used up its time
+	returned   atomic.Pointer[json.RawMessage] // the value of [Return]
+	hostNamed  atomic.Bool                     // a start record has the name of this host
 
+	// functions counts the user code that is still running. The agent itself counts until it calls its first step, or
+	// returns. uncountAgent ends that, and may be called again.
 	functions    runningFunctions
-	uncountAgent func() // the agent is one of the functions until it calls a step
+	uncountAgent func()
 
 	mu       sync.Mutex
-	attempts int
+	attempts int           // how many attempts this host has begun in the run
 	unstored map[*Step]int // the attempts that have no record yet, with their numbers
 	calls    []string      // the ids of the calls whose tools run, or ran when the work was stopped
 }
 
 // newExecution returns the work on a run. p is nil, unless the run comes from a claim.
 func newExecution(host context.Context, c Config, w *runWriter, p *slot) *execution {
-	x := &execution{config: c, host: host, handle: w.handle, writer: w, openSteps: newOpenSteps(w), inboxLock: newFIFOLock()}
+	x := &execution{config: c, hostCtx: host, handle: w.handle, writer: w, openSteps: newOpenSteps(w), inboxLock: newFIFOLock()}
 	x.logger, x.unstored = slog.Default(), map[*Step]int{}
 	x.yielding.x, x.yielding.hostSlot, x.yielding.lock, x.children.lock = x, p, newFIFOLock(), newFIFOLock()
 	if p != nil {
 		x.claimed, x.logger = &p.claimed, p.logger
 	}
-	x.clock, x.spans = newClock(x.claimed), newSpans(w.handle)
+	x.clock, x.traceSpans = newClock(x.claimed), newTraceSpans(w.handle)
 	x.uncountAgent = func() {}
 	return x
 }
 
-// prepare reads what earlier hosts have stored, and withdraws what they have left open. It gives calls the results that
-// they have got in earlier runs beside this branch.
+// prepare reads what earlier hosts have stored, and brings the log into a clean state for the agent.
 func (x *execution) prepare() error {
 	run := x.handle.Run()
 	if run.Tail == 0 {
+		// The run was created without RUN_STARTED, so its first host writes that.
 		if err := x.writer.append(encode(fields{"type": "RUN_STARTED", "threadId": run.ThreadID, "runId": run.RunID})); err != nil {
 			return err
 		}
@@ -95,6 +101,8 @@ func (x *execution) prepare() error {
 	if x.earlier, err = newEarlierRuns(earlier); err != nil {
 		return err
 	}
+	// Withdraw the messages and tool calls that a dead host has left open. Then append the results of the approved tools
+	// that have finished in an earlier run outside this branch, so that this branch has them, too.
 	for _, e := range append(each(x.journal.open, span.withdrawal), x.earlier.results(x.journal.hasResult)...) {
 		if err := x.writer.append(e); err != nil && !isRejected(err) { // rejected: it is not open, or has a result
 			return err
@@ -110,6 +118,7 @@ func firstRun(run event.Run) event.RunID { return cmp.Or(run.FirstRunID, run.Run
 func (x *execution) readRequest(ctx context.Context) (err error) {
 	c, run := x.handle.Client(), x.handle.Run()
 	if run.RetryOf != "" && x.claimed == nil {
+		// A retry has the creator and the input of its first run. A claim would have brought those.
 		if run, err = c.Run(ctx, firstRun(run), client.View{Read: client.Read{Linearizable: true}}); err != nil {
 			return err
 		}
@@ -137,6 +146,7 @@ func (x *execution) storeIf(check func() error, events []event.Event, records ..
 	events = slices.Clip(events)
 	for _, r := range records {
 		if r.Until != 0 {
+			// With the stamp, the next host can convert the time to its own clock.
 			r.Clock = x.clock.stamp
 		}
 		events = append(events, x.withHost(r).event())
@@ -199,6 +209,7 @@ func (x *execution) toolBegan(callID string) (ended func()) {
 	return func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
+		// After the work has stopped, the call stays in the list, so that closeToolCalls gives it a result.
 		if x.writer.stopped() == nil {
 			x.calls = slices.DeleteFunc(x.calls, func(id string) bool { return id == callID })
 		}
@@ -223,7 +234,8 @@ func (x *execution) closeToolCalls(ctx context.Context) {
 	}
 }
 
-// finish ends the run with RUN_FINISHED, and passes on the value that the agent has returned.
+// finish ends the run with RUN_FINISHED, and passes on the value that the agent has returned. notes has the interrupts
+// that the agent has raised. With an interrupt, the run ends as waiting.
 func (x *execution) finish(notes []note) error {
 	end := event.StatusCompleted
 	if slices.ContainsFunc(notes, func(n note) bool { return n.Interrupt != nil }) {
@@ -236,17 +248,19 @@ func (x *execution) finish(notes []note) error {
 		if x.config.Result && string(*value) != "null" {
 			result = *value // a caller gets it, too. Two copies of a large value would not fit into the append
 		} else if x.handle.Run().CallerRunID != "" {
+			// The value is not published, so only the calling run gets it, through a step record.
 			events = append(events, record{Returned: *value}.event())
 		}
 	}
 	return x.writer.append(append(events, finishedEvent(x.handle.Run(), notes, x.journal.tokens.total(notes), result))...)
 }
 
-// fail ends the run with RUN_ERROR, stores why for its writers, and returns why. If the work was stopped before, it
-// leaves the run.
+// fail ends the run with RUN_ERROR, and returns why. e is the error that readers get by default. The details of why go into
+// a step record, which only writers can read. If the work has stopped already, the append fails, and fail calls leave.
 func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	x.awaitFunctionsBefore(x.writer.ctx, event.StatusFailed)
 	f := failureOf(why)
+	// Some errors have a text that readers may see: a limit of runlog, a PublicError, or an outdated approval.
 	e.Message = cmp.Or(f.refusal(), e.Message)
 	if public := f.own.Public; public != nil {
 		e.Code, e.Message = public.Code, public.Message
@@ -256,6 +270,7 @@ func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	}
 	err := x.writer.append(f.ofAgent().event(), errorEvent(e, x.journal.tokens.total(notes)))
 	if isRejected(err) {
+		// The cluster has rejected these events. End the run without the details and the tokens.
 		err = x.writer.append(errorEvent(e, nil))
 	}
 	if err != nil {
@@ -264,7 +279,7 @@ func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	return f.err
 }
 
-// storeRest stores what the stopped work has left: start records, and the tokens of attempts without an end.
+// storeRest stores what the stopped work has left: the buffered start records, and the tokens of attempts without a record.
 func (x *execution) storeRest(ctx context.Context) {
 	defer x.writer.lock.acquire()()
 	events := x.writer.startRecords.take()
@@ -284,36 +299,41 @@ func (x *execution) timedOut(ctx context.Context) bool {
 }
 
 // stoppedByHost reports whether the program or a drain has stopped the work, and not an error.
-func (x *execution) stoppedByHost() bool { return x.host.Err() != nil || x.config.draining() }
+func (x *execution) stoppedByHost() bool { return x.hostCtx.Err() != nil || x.config.draining() }
 
-// leave ends the work on a run after it was stopped. It returns the result of Run.
+// leave ends or releases a run whose work has stopped for the reason why. It returns the result of Run.
 func (x *execution) leave(why error) error {
 	h := x.handle
-	ctx := x.writer.last // the client limits the time of each call
-	if errors.Is(context.Cause(x.host), probe.ErrCrash) {
+	ctx := x.writer.cleanupCtx // the client limits the time of each call
+	if errors.Is(context.Cause(x.hostCtx), probe.ErrCrash) {
+		// A crash test has killed this host, so it must write nothing more.
 		return probe.ErrCrash
 	}
 	if errors.Is(why, event.ErrRunEnded) && x.timedOut(ctx) {
 		return fmt.Errorf("%w: %w", client.ErrRunTimeout, why)
 	}
 	if isLost(why) || errors.Is(why, client.ErrReleased) {
+		// This host has no lease any more, so there is nothing to clean up.
 		return why
 	}
 	x.storeRest(ctx)
 	if d, ok := errors.AsType[*departure](why); ok {
+		// The run only waits. Release it until its wait is over.
 		return x.depart(ctx, d)
 	}
 	if errors.Is(why, ErrDiverged) {
 		return x.leaveDiverged(ctx, why)
 	}
 	if errors.Is(why, client.ErrCallInDoubt) {
+		// A proxy rejects the request for a child, but an earlier attempt may still create it. Only the end of the run
+		// prevents that.
 		return x.failStopped(ctx, event.CodeTooLarge, why)
 	}
 	if errors.Is(why, client.ErrCancelRequested) {
 		x.closeToolCalls(ctx)
 		x.awaitFunctions()
-		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
-		// does so when the time of the cancel is over.
+		// Release the run with a takeover window of 0. The cluster then ends it at once, and gives each open call a result.
+		// If the release fails, the cluster does so when the cancel's grace period is over.
 		_ = h.Release(ctx, new(int64(0)))
 		if x.timedOut(ctx) {
 			return client.ErrRunTimeout
@@ -327,12 +347,12 @@ func (x *execution) leave(why error) error {
 func (x *execution) release(ctx context.Context, why error) error {
 	h := x.handle
 	if x.claimed != nil && !x.stoppedByHost() {
-		// After a release, the next claim would get the run at once, and fail in the same way. An expired lease makes a
-		// pause, and the cluster ends the run if that happens too often.
+		// An error has stopped the work. After a release, the next claim would get the run at once, and fail in the same way.
+		// So let the lease expire instead. That makes a pause, and the cluster ends the run if it happens too often.
 		return why
 	}
 	if x.journal != nil { // otherwise the cluster may be too old for step records
-		// If this fails, the next takeover counts as one after a death.
+		// This record tells the next host that this one has not died. Without it, the takeover counts against MaxTakeovers.
 		_, _ = h.Append(ctx, record{Released: true}.event())
 	}
 	if err := h.Release(ctx, nil); err != nil {

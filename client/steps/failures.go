@@ -31,7 +31,7 @@ type failure struct {
 	err   error // its methods do not panic
 	text  string
 	stack string
-	own   cause
+	own   cause    // the stored description of err itself
 	inner *Error   // the first failed step in the tree of err, or nil
 	by    []string // the names of all of them
 
@@ -56,13 +56,15 @@ func failureOf(err error) (f failure) {
 		}
 		return nil
 	})
+	// A method of err has panicked. Describe that panic instead.
 	if p, ok := broken.(*panicked); ok {
 		return failureOf(&panicked{text: fmt.Sprintf("%s, in a method of the error %T", p.text, err), stack: p.stack})
 	}
 	return f
 }
 
-// refusal returns the text with which runlog itself has caused the failure, also in a step or in a child, or "".
+// refusal returns the message of runlog if one of its own limits or rejections has caused the failure, also inside a step
+// or a child. Readers may see such a text. Otherwise it returns "".
 func (f failure) refusal() string {
 	if f.inner != nil {
 		return gjson.Get(f.inner.stored, "refusal").Str
@@ -74,6 +76,7 @@ func (f failure) refusal() string {
 func (f failure) ofStep(r record) record {
 	r.Error, r.Stack, r.Cause, r.By = &f.text, f.stack, f.own.encode(), f.by
 	if f.inner != nil {
+		// The step has failed because an inner step has. Pass on the cause of that step.
 		r.Cause, r.Code, r.RunID = f.inner.causeWith(f.own), f.inner.Code, f.inner.RunID
 	}
 	return r
@@ -98,8 +101,8 @@ func (f failure) ofAgent() record {
 	return r
 }
 
-// stackOf returns what the first error of a tree knows beside its text, or "". Errors in Go have no stack, but some
-// libraries print one for %+v. For other errors, it lists the types of the causes.
+// stackOf returns the text that a record has instead of a stack trace, or "". Errors in Go have no stack, but some libraries
+// print one for %+v. For other errors, stackOf lists the wrapped errors with their types.
 func stackOf(tree []error) string {
 	if detailed := fmt.Sprintf("%+v", tree[0]); detailed != tree[0].Error() {
 		return clipped(detailed)

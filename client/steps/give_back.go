@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// leaveDiverged ends the work on a run whose records this host cannot follow. It returns the result of Run.
+// leaveDiverged ends the work on a run that has diverged: the agent does not call a step that an earlier host has stored,
+// usually because its code has changed. It returns the result of Run.
 //
 // A run from a claim goes back to the cluster, because another host can have other code. Any other run fails.
 func (x *execution) leaveDiverged(ctx context.Context, why error) error {
@@ -22,34 +23,39 @@ func (x *execution) leaveDiverged(ctx context.Context, why error) error {
 			return fmt.Errorf("%w, after the work was stopped: %w", err, why)
 		}
 	}
+	// The run cannot be given back: it is not from a claim, this is a crash test, or the cluster is too old.
 	return x.failStopped(ctx, "steps_diverged", why)
 }
 
 // failStopped ends the run with the error that has stopped its work.
 func (x *execution) failStopped(ctx context.Context, code string, why error) error {
-	x.awaitFunctionsBefore(x.host, event.StatusFailed)
+	x.awaitFunctionsBefore(x.hostCtx, event.StatusFailed)
 	if _, err := x.handle.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: code}, nil)); err != nil {
-		return x.release(ctx, why) // the next host finds the same
+		return x.release(ctx, why) // the next host will meet the same error
 	}
 	return why
 }
 
-// giveBack waits while the cluster cannot be reached. An expired lease would count as a crash, and bring the run here again.
+// giveBack returns a claimed run to the cluster, which offers it to other hosts but not to this one. It keeps trying while
+// the cluster cannot be reached, because an expired lease would count as a crash, and could bring the run here again.
 func (x *execution) giveBack(ctx context.Context, why error) error {
+	// unknown becomes true when an attempt may have been carried out.
 	for releaseRecorded, unknown := false, false; ; {
 		err := x.handle.Client().RequireLevel(ctx, event.LevelJobs, "giving a run back")
 		if err == nil && !releaseRecorded {
-			_, _ = x.handle.Append(ctx, record{Released: true}.event()) // only a host outside Serve counts these records
+			// This record says that the host has not died. Only a host outside Serve needs it, to count the takeovers.
+			_, _ = x.handle.Append(ctx, record{Released: true}.event())
 			releaseRecorded = true
 		}
 		if err == nil {
 			err = x.handle.GiveBack(ctx, x.yielding.hostSlot.instance, why.Error())
 		}
-		if err == nil || unknown && isLost(err) { // the run has moved on before the response came
+		// If an attempt without a response has succeeded, its retry finds that the run has another host, or has ended.
+		if err == nil || unknown && isLost(err) {
 			return nil
 		}
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
-		if errors.Is(err, client.ErrUpgradePending) || !isTransient(err) || x.config.draining() || sleep.For(x.host, retryPause) != nil {
+		if errors.Is(err, client.ErrUpgradePending) || !isTransient(err) || x.config.draining() || sleep.For(x.hostCtx, retryPause) != nil {
 			return err
 		}
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file gives an agent the conversation before its run ([History]) and the creator of the run ([CreatedBy]). It also
+// lets the agent end its run with an interrupt ([Interrupt]).
+
 // Conversation is what came before the agent's work.
 type Conversation struct {
 	// Messages are those of the run's branch, up to the user's message. They have no replies that the user has
@@ -55,8 +58,11 @@ func History(ctx context.Context) (c Conversation, err error) {
 	if err != nil {
 		return c, err
 	}
+	// An earlier run may have resumed the same interrupt, begun the approved tools, and then failed. Add the results of those
+	// tools that the branch lacks (o.Result). o.Answered says that the branch has a result already.
 	for _, o := range x.earlier.tools {
-		// Only older versions store this outcome without a begin. Their programs take the result from Tool.
+		// An outcome "interrupted" without a start record is from an older version of this package. Programs for that
+		// version take the result from Tool, so the call goes into CutOff instead.
 		own := x.journal.history(toolPrefix + escape(o.ToolCallID) + "#1")
 		if !o.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
 			c.CutOff = append(c.CutOff, o.ToolCallID)
@@ -93,9 +99,11 @@ func (c *Conversation) addResult(o *earlierStep) {
 	}
 }
 
-// readConversation reads what the claim has not told. claimed and short can be nil.
+// readConversation reads the conversation, as far as the claim has not brought it. summarized is the conversation with
+// summaries, if the host uses them. claimed and summarized can be nil.
 func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun, summarized *client.Transcript) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
+	// This read is only for the thread's interrupts.
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
 	if err != nil {
 		return Conversation{}, err
@@ -106,6 +114,8 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 	} else if claimed != nil {
 		messages = claimed.Messages
 	}
+	// The usual case needs no further read: the messages and the input are known, and there are no interrupts. An input of {}
+	// does not count, because a claim also has that for a run without an input.
 	if claimed != nil && messages != nil && len(claimed.Input) > len("{}") && len(thread.Interrupts) == 0 {
 		return Conversation{Messages: slices.Clone(messages), Input: claimed.Input}, nil
 	}
@@ -113,6 +123,7 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 	if summarized != nil {
 		branch, err = c.SummarizedBranch(ctx, summarized.RunID, client.SummaryQuery{View: client.View{At: &summarized.Offset, Read: fresh}})
 	} else {
+		// The offset 1 includes only RUN_STARTED, which has the user's message, and nothing that a host has written.
 		branch.Branch, err = c.Branch(ctx, firstRun(run), client.View{At: new(event.Offset(1)), Read: fresh})
 	}
 	if err != nil {
@@ -176,6 +187,7 @@ func Interrupt(ctx context.Context, q Question) error {
 	if q.Expects != "" && q.Expects != "approval" {
 		return fmt.Errorf(`steps: the interrupt %s can expect only "approval", not %q`, q.ID, q.Expects)
 	}
+	// Count as an open step, so that the run does not leave its host during this call.
 	if err := s.execution.openSteps.enter(s, ""); err != nil {
 		return err
 	}
@@ -201,6 +213,7 @@ func Interrupt(ctx context.Context, q Question) error {
 	if err != nil {
 		return fmt.Errorf("steps: the interrupt %s: %w", q.ID, err)
 	}
+	// The note goes into the run's RUN_FINISHED, and into the records of the steps around this call.
 	s.addNotes(note{Interrupt: raw})
 	return nil
 }

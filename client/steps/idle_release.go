@@ -14,8 +14,12 @@ import (
 
 var errReturned = errors.New("steps: the agent has returned, so no step can begin")
 
-// openSteps tracks the open steps of a run, so that the host knows when the run only waits. A step is open from its call
-// until it returns.
+// openSteps tracks the open steps of a run. A step is open from its call until it returns. With that, the host knows when
+// the run only waits, so that the waiter (wait_scheduler.go) can release it. It also knows when a drain has let all steps
+// finish, and when the run can end after its agent has returned.
+//
+// An open step does no work in three cases: it is parked (it waits for a time, a message or a child), a drain holds it back,
+// or it encloses other open steps.
 type openSteps struct {
 	writer  *runWriter
 	changed chan struct{}        // gets a token after a change that can concern the waiter
@@ -24,12 +28,13 @@ type openSteps struct {
 	mu        sync.Mutex
 	exited    sync.Cond // signalled when the last open step of a scope returns
 	open      int
-	named     map[string]bool // the open steps. A call that is no step has the empty name
+	named     map[string]bool // the open steps. A call that only keeps the run on its host, such as History, has the name ""
 	enclosing int             // open steps whose function runs, and has an open step inside it
 	heldBack  int             // open steps that a drain does not let start
 	parked    waits           // open steps that wait
 	closed    bool            // no step can begin
-	// unusedResults counts the results after which no step was called. The goroutines that got them may still work.
+	// unusedResults counts the steps that have returned, minus those that were called afterwards. If it is above 0, a
+	// goroutine may still be working on a result outside steps, so the waiter waits longer before it releases the run.
 	unusedResults int
 	last          time.Time // of the last change
 }
@@ -40,12 +45,13 @@ func newOpenSteps(w *runWriter) *openSteps {
 	return a
 }
 
-// change calls f with the mutex, and tells the waiter.
+// change calls f with the mutex, and wakes the waiter. It also ends the work of a draining host when nothing more can finish.
 func (a *openSteps) change(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f()
 	a.last = time.Now()
+	// A drain holds a step back, no other step works, and no wait is worth finishing.
 	if a.heldBack > 0 && a.onlyWaits() && !a.parked.finishInDrain() {
 		a.writer.stop(ErrDrained)
 	}
@@ -60,7 +66,8 @@ func (a *openSteps) wake() {
 	}
 }
 
-// onlyWaits reports whether steps are open, and none of them works. The caller holds the mutex.
+// onlyWaits reports whether steps are open, and none of them works. A parked wait that is about to give up counts as work.
+// The caller holds the mutex.
 func (a *openSteps) onlyWaits() bool {
 	return a.open > 0 && a.open == a.enclosing+a.heldBack+len(a.parked) && !slices.ContainsFunc(a.parked, (*wait).unwanted)
 }
@@ -81,6 +88,7 @@ func (a *openSteps) enter(s *scope, name string) (err error) {
 	return err
 }
 
+// exit closes a step that enter has opened.
 func (a *openSteps) exit(s *scope, name string) {
 	a.change(func() {
 		a.count(s, -1)
@@ -99,7 +107,8 @@ func (a *openSteps) names() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.named)), func(name string) bool { return name == "" })
 }
 
-// count adds n to the open steps of a scope. The caller holds the mutex.
+// count adds n to the open steps of a scope. That can change whether the scope encloses steps, so it takes the scope out
+// of a.enclosing before, and puts it back afterwards. The caller holds the mutex.
 func (a *openSteps) count(s *scope, n int) {
 	if s.encloses() {
 		a.enclosing--
@@ -110,7 +119,8 @@ func (a *openSteps) count(s *scope, n int) {
 	}
 }
 
-// encloses reports whether the scope is a step that may only wait for the steps inside it.
+// encloses reports whether the scope is a step whose function still runs, and has open steps inside it. The host assumes
+// that such a function only waits for these steps.
 func (s *scope) encloses() bool { return s.parent != nil && s.open > 0 && !s.done }
 
 // end records that the function of a scope has returned or timed out. This ends its sleeps, inboxes and calls.
@@ -144,16 +154,17 @@ func (a *openSteps) close() {
 	a.closed = true
 }
 
+// park adds a wait to those that the waiter watches.
 func (a *openSteps) park(w *wait) { a.change(func() { a.parked = append(a.parked, w) }) }
 
-// recordArrivals is [waits.recordArrivals] for the parked waits.
+// recordArrivals tells the parked waits which children have ended, and whether a message has come.
 func (a *openSteps) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.parked.recordArrivals(arrived, messageAt)
 }
 
-// unpark reports whether the wait was still parked.
+// unpark removes a wait from the parked ones, and reports whether it was still among them.
 func (a *openSteps) unpark(w *wait) (found bool) {
 	a.change(func() {
 		at := slices.Index(a.parked, w)
@@ -164,8 +175,9 @@ func (a *openSteps) unpark(w *wait) (found bool) {
 	return found
 }
 
-// resume records that a step continues a wait of an earlier host. The caller must call the result when the wait is parked
-// or has ended, and may call it again.
+// resume records that a step continues a wait of an earlier host, and does not know its state yet. Meanwhile no other wait
+// of the scope gets its result, because this one may have ended first. The caller must call the result when the wait is
+// parked or has ended, and may call it again.
 func (a *openSteps) resume(s *scope) (resumed func()) {
 	a.change(func() { s.resuming++ })
 	return sync.OnceFunc(func() { a.change(func() { s.resuming-- }) })

@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// A user can send further messages while a run works. Each one becomes a run that is queued in the thread. This file has the
+// step with which the working run takes these runs, and so gets their messages.
+
 // Input is the RunAgentInput of a run that an [Inbox] has taken.
 type Input struct {
 	// Messages are all messages of the input. Some clients send the earlier messages of the thread, too.
@@ -21,7 +24,8 @@ type Input struct {
 	// Raw is the whole input.
 	Raw json.RawMessage `json:"-"`
 
-	received string // it tells a change of Messages from a change of Raw
+	// received is the JSON that was decoded. MarshalJSON compares with it, to find the changes of Messages.
+	received string
 }
 
 // UnmarshalJSON keeps the input's own bytes in Raw.
@@ -61,10 +65,13 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 		if err := t.beginWait(begin, until); err != nil {
 			return record{}, err
 		}
+		// Check the inbox, and if it is empty, wait for a message or the end of the time. The first w is never parked. r.Step
+		// is set when takeInbox has stored the step's outcome.
 		for w := (&wait{message: true}); ; {
 			r, err := t.takeInbox(ctx, clock.now().UnixMilli() >= int64(until))
 			if r.Step != "" {
-				t.outer.execution.openSteps.ended.Store(w) // the first check does not wait for the waiter
+				// Tell the waiter that an inbox has got the last result. It has not seen that if the first check has succeeded.
+				t.outer.execution.openSteps.ended.Store(w)
 			}
 			w.settle()
 			if err != nil || r.Step != "" {
@@ -79,7 +86,7 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 }
 
 // takeInbox takes the queued runs, and stores the step's record in the same append. If there are none, it stores a
-// record only if this is the last check. Otherwise the result is empty.
+// record only if last is true, which means that the time is over. Otherwise it returns the zero record.
 func (t stepCall) takeInbox(ctx context.Context, last bool) (record, error) {
 	x := t.outer.execution
 	defer x.inboxLock.acquire()()
@@ -100,20 +107,23 @@ func (t stepCall) takeInbox(ctx context.Context, last bool) (record, error) {
 		if !isRejected(err) {
 			return r, err
 		}
+		// The cluster has rejected the append. If the queue has changed since the read, for example by a cancel, read it
+		// again. If the same events are rejected twice, or for another reason, the step fails.
 		same := rejected != nil && slices.EqualFunc(rejected, inbox.Events, func(a, b event.Event) bool { return string(a.Raw) == string(b.Raw) })
 		if same || len(inbox.Events) == 0 || !errors.Is(err, event.ErrInvalidEvent) {
 			return t.storeOutcome(failureOf(withCode(err)).ofStep(record{}))
 		}
-		rejected = inbox.Events // somebody has cancelled one of the runs
+		rejected = inbox.Events
 	}
 }
 
-// storeTaken stores the record of an inbox with the events that take its runs, unless the inbox has lost a race. The result
-// of the winner can be on its way to the goroutine that cancels ctx. So the inbox waits a moment in which no other step can
-// store a result.
+// storeTaken stores the record of an inbox with the events that take its runs, unless the inbox has lost a race. Another step
+// may just have won, and the agent may be about to cancel ctx. So the inbox first waits a moment for that cancel. It holds the
+// writer's lock meanwhile, so that no other step can store a result.
 func (t stepCall) storeTaken(ctx context.Context, r record, events []event.Event) error {
 	x := t.outer.execution
 	return x.storeIf(func() error {
+		// The wait is needless if the inbox takes nothing, or if the agent has not made a context that it could cancel.
 		if len(events) > 0 && ctx.Done() != x.writer.ctx.Done() {
 			_ = sleep.For(ctx, settleFor)
 		}

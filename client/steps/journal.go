@@ -13,21 +13,24 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// journal is what the earlier hosts of a run have stored. It also has what this host stores inside steps, because their
-// next attempts need it.
+// journal is what the earlier hosts of a run have stored: the records of their steps, and the messages and tool calls in
+// the log. This file reads it when a host takes the run. The journal also gets the records that this host stores inside
+// steps, because the next attempts of these steps need them.
 type journal struct {
 	mu        sync.Mutex
 	histories stepHistories
 
-	progressEpoch event.Epoch // see takeovers: the epoch in which a step last finished, plus the releases since then
-	replayed      int         // the number of steps that earlier hosts have called
+	// progressEpoch is the epoch in which a step last finished, plus 1 for each planned release since then. The epochs after
+	// it count as takeovers without progress.
+	progressEpoch event.Epoch
+	replayed      int // the number of steps that earlier hosts have called
 
 	tokens       tokens          // of all records of this run
 	made         map[string]bool // the ids of the calls that this host has stored
 	retriedCalls map[string]bool // the ids of the calls in the failed runs that this one continues
 
 	// The following are known only if the events were read.
-	open      []span
+	open      []span                  // the messages and tool calls that have a START and no END
 	calls     map[string]event.Offset // the first TOOL_CALL_START with each id
 	hasResult map[string]bool         // the ids of the calls with a TOOL_CALL_RESULT
 }
@@ -38,7 +41,8 @@ func (j *journal) history(name string) stepHistory {
 	return j.histories.steps[name]
 }
 
-// expected returns the calls of one scope.
+// expected returns the steps that earlier hosts have called in one scope, and that this host must call, too. prefix names
+// the scope: it is "outer#1/" inside the step outer#1, and empty for the agent.
 func (j *journal) expected(prefix string) []expectedCall {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -57,7 +61,8 @@ func (j *journal) hasOnly(prefix string) bool {
 	return true
 }
 
-// add adds a record that this host has stored.
+// add adds a record that this host has stored. It counts the tokens of each record. But it keeps only the records that
+// another attempt can need: those of failed attempts, and those of steps inside steps.
 func (j *journal) add(r record) {
 	j.tokens.addList(r.Usage)
 	if r.Retry != "" || prefixOf(r.name()) != "" {
@@ -100,6 +105,7 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 	history, err := c.PastSteps(ctx, run.RunID, client.Read{Linearizable: true})
 	stored, earlier := history.Records, history.Earlier
 	if err == nil && earlier == nil {
+		// The node is too old to report the steps of earlier runs. Go on only if there can be none.
 		err = checkNoEarlierRuns(ctx, c, run)
 	}
 	if err != nil {
@@ -111,6 +117,8 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 	}
 	tools, err := j.addRecords(stored)
 	j.replayed = len(j.histories.steps)
+	// The other events are read only if they are needed: for the values of tools, which are in their TOOL_CALL_RESULT, for
+	// the tool calls that earlier runs share, or for what a dead host has left open. A nil run.Open means unknown.
 	mayBeOpen := run.Open == nil || len(run.Open.Messages)+len(run.Open.ToolCalls) > 0
 	if err == nil && run.Tail > 1 && (len(tools) > 0 || len(earlier) > 0 || mayBeOpen) {
 		err = j.readEvents(ctx, c, run.RunID, tools)
@@ -135,6 +143,7 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 			j.histories.add(r, 0, 0)
 		}
 	}
+	// The failed attempts of those runs use up none of this run's attempts.
 	for name, p := range j.histories.steps {
 		p.failuresBeforeRetry = p.failures
 		j.histories.steps[name] = p
@@ -148,16 +157,20 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 	return nil
 }
 
-// addRecords returns the records of the tools that have succeeded, by the offset of their TOOL_CALL_RESULT.
+// addRecords adds the stored records of this run. It returns the records of the tools that have succeeded, by the offset of
+// their TOOL_CALL_RESULT. That event is directly before the record, and has the tool's value.
 func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, error) {
 	tools := map[event.Offset]*record{}
-	firsts := map[string]event.Record{} // of the newest epoch, by the prefix of the scope
+	// firsts has the first record of the latest host in each scope, by the scope's prefix. The time since that record says
+	// how long the host has needed to reach a step.
+	firsts := map[string]event.Record{}
 	for _, s := range stored {
 		r, err := parseRecordEvent(s.Raw)
 		if err != nil {
 			return nil, fmt.Errorf("the step record at offset %d: %w", s.Offset, err)
 		}
-		if r.Step == "" || r.TookMs != nil { // an older package has used the name usage for something else
+		// In an outcome without TookMs, an older package has used the field usage for something else than tokens.
+		if r.Step == "" || r.TookMs != nil {
 			j.tokens.addList(r.Usage)
 		}
 		if r.name() == "" {
@@ -171,7 +184,8 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 			firsts[prefix] = s
 		}
 		j.histories.add(r, s.Offset, time.Duration(s.Time-firsts[prefix].Time)*time.Millisecond)
-		if r.Step != "" && !r.Interrupted { // a step that crashes each host would otherwise count as progress
+		// An outcome is progress. "Interrupted" is not, because a step that crashes each host also ends that way.
+		if r.Step != "" && !r.Interrupted {
 			j.progressEpoch = s.Epoch
 		}
 		if r.Result != "" {

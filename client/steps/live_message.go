@@ -16,9 +16,10 @@ const maxDeltaBytes = 64 << 10
 const maxDeltas = event.MaxBatchEvents / 2
 
 // liveText streams the messages and the progress of one attempt. Text that arrives during an append shares the next one.
+// One goroutine at a time (send) appends the queue. Writers block while the queue is full.
 type liveText struct {
 	writer *runWriter
-	muted  bool // it streams only progress
+	muted  bool // drop the messages, and stream only progress. It is set for the steps of a summary
 
 	mu      sync.Mutex
 	changed sync.Cond // signalled when waiting is taken, and when sending becomes false
@@ -29,7 +30,7 @@ type liveText struct {
 	closed  bool
 	started []span // the messages whose START is stored
 	err     error  // of an append. Later text is dropped
-	first   func() // see afterFirst
+	first   func() // a crash test's hook; see afterFirst
 }
 
 // delta is a part of a message, or a progress event.
@@ -59,6 +60,7 @@ func (l *liveText) write(message span, text string) {
 		}
 		n := wholeCharacters(text[:min(len(text), maxDeltaBytes)])
 		if n == 0 {
+			// The rest of the text is an incomplete UTF-8 character. Keep it for the next write.
 			if l.partial == nil {
 				l.partial = map[span]string{}
 			}
@@ -73,7 +75,7 @@ func (l *liveText) write(message span, text string) {
 	}
 }
 
-// begin gives a message its position, also if it never gets text.
+// begin queues the START of a message, so that the message has its position in the transcript even if it never gets text.
 func (l *liveText) begin(message span, metadata fields) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,7 +88,8 @@ func (l *liveText) begin(message span, metadata fields) {
 	}
 }
 
-// report streams a valid event. A proxy can reject a large one, so that one has an append of its own.
+// report streams a valid progress event. A large one waits until the queue is empty, and has an append of its own. If that
+// append is rejected, only this event is dropped.
 func (l *liveText) report(e event.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +112,7 @@ func (l *liveText) report(e event.Event) {
 
 func (l *liveText) isFull() bool { return l.bytes >= maxDeltaBytes || len(l.waiting) >= maxDeltas }
 
-// afterFirst makes the first text wait until it is stored, and then call f.
+// afterFirst is for crash tests. It makes the first write of text wait until that text is stored, and then call f.
 func (l *liveText) afterFirst(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,6 +162,7 @@ func (l *liveText) send() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(l.waiting) > 0 && l.err == nil {
+		// Take the whole queue, and unlock during the append, so that writers can fill the next one.
 		deltas, started := l.waiting, slices.Clone(l.started)
 		l.waiting, l.bytes = nil, 0
 		l.changed.Broadcast()

@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 )
 
-// panicked is the error of user code that has neither returned a value nor an error.
+// panicked is the error of user code that has panicked, or has called runtime.Goexit.
 type panicked struct {
 	text  string
 	stack []byte
@@ -24,8 +24,8 @@ func (p *panicked) Format(to fmt.State, verb rune) {
 	}
 }
 
-// isolate calls user code in a goroutine of its own, so that it cannot end or block the goroutine of the caller. The result
-// gets its error, which is a *panicked after a panic or a runtime.Goexit. The goroutine runs when isolate returns.
+// isolate calls user code in a goroutine of its own, so that it cannot end or block the goroutine of the caller. The channel
+// gets its error, which is a *panicked after a panic or a runtime.Goexit. The goroutine has started when isolate returns.
 func isolate(fn func() error) <-chan error {
 	result, running := make(chan error, 1), make(chan struct{})
 	go func() {

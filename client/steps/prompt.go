@@ -39,7 +39,8 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 		return client.Prompt{}, err
 	}
 	x, run := s.execution, s.execution.handle.Run()
-	// A later host also finds the results that have come after this point.
+	// The prompt includes the tool results that this run has stored so far. A later host would find more of them. So a step
+	// stores the run's present tail, and each host reads the prompt at that offset.
 	end, err := Do(ctx, "history:results", func(context.Context, *Step) (position, error) { return readPosition(x) })
 	if err != nil {
 		return client.Prompt{}, err
@@ -52,10 +53,12 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 		ResultsHead: end.RunID, ResultsAt: end.At, Read: client.Read{Linearizable: true},
 	}
 	if x.summarized != nil {
+		// The conversation has summaries, so read it where the summarized conversation ends.
 		q.Head, q.SummarizedAt = x.summarized.RunID, x.summarized.Offset
 	}
 	p, err := readPrompt(x, q)
 	if p.Omitted > 0 && !slices.ContainsFunc(p.Messages, isDialogue) {
+		// MaxChars has left only system and developer messages.
 		return client.Prompt{}, fmt.Errorf("steps: MaxChars %d is too small for the newest message", o.MaxChars)
 	}
 	if format == "anthropic" && o.WithoutThinking {
@@ -79,7 +82,8 @@ func readPosition(x *execution) (p position, err error) {
 	return p, err
 }
 
-// readPrompt waits for the cluster, but not for its upgrade.
+// readPrompt retries while the cluster cannot be reached. But it returns [client.ErrUpgradePending] at once, which the
+// writer would retry, too.
 func readPrompt(x *execution, q client.PromptQuery) (p client.Prompt, tooOld error) {
 	err := x.writer.retry(func(ctx context.Context) (err error) {
 		if p, err = x.handle.Client().Prompt(ctx, x.handle.Run().ThreadID, q); errors.Is(err, client.ErrUpgradePending) {
@@ -90,12 +94,14 @@ func readPrompt(x *execution, q client.PromptQuery) (p client.Prompt, tooOld err
 	return p, cmp.Or(err, tooOld)
 }
 
+// isDialogue reports whether a message is part of the conversation, and no instruction.
 func isDialogue(message json.RawMessage) bool {
 	role := gjson.GetBytes(message, "role").Str
 	return role != "system" && role != "developer"
 }
 
-// withoutThinking removes blocks from Anthropic's messages. None becomes empty, because a node ends no message with thinking.
+// withoutThinking removes the thinking blocks from Anthropic's messages. No message becomes empty, because a node never
+// ends a message with such a block.
 func withoutThinking(messages []json.RawMessage) (plain []json.RawMessage) {
 	for _, m := range messages {
 		var content []json.RawMessage

@@ -35,13 +35,14 @@ type publicText struct {
 // publicField is the name of cause.Public in JSON.
 const publicField = "public"
 
-// publicIn returns the first public error of a tree, or nil.
+// publicIn returns the first public error in tree, or nil. tree has an error and all that it wraps, the outermost first.
 func publicIn(tree []error) *publicText {
 	for _, err := range tree {
 		switch e := err.(type) {
 		case *PublicError:
 			return &publicText{clipped(cmp.Or(e.Code, agentFailedCode)), clipped(cmp.Or(e.Message, agentFailedMessage))}
 		case *Error:
+			// A failed step or child has the public error of its function in its stored cause.
 			if stored := gjson.Get(e.stored, publicField); stored.IsObject() {
 				return &publicText{stored.Get("code").Str, stored.Get("message").Str}
 			}

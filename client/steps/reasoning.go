@@ -26,13 +26,15 @@ func (s *Step) SignReasoning(signature string) {
 
 // RedactedReasoning adds a reasoning message with the data of Anthropic's block redacted_thinking, for [Prompt].
 func (s *Step) RedactedReasoning(data string) {
-	s.ids.reasoning(true) // earlier reasoning without a signature stays a message of its own
+	// End the current reasoning message first, so that earlier reasoning without a signature stays a message of its own.
+	s.ids.reasoning(true)
 	// All packages store the data where the AI SDK has it.
 	s.live.begin(s.ids.reasoning(true), fields{"ai-sdk": fields{"providerMetadata": fields{"anthropic": fields{"redactedData": data}}}})
 }
 
 // messageIDs names the messages of an attempt. Reasoning that follows a signature begins a new pair of a reasoning message
-// and an assistant message. So the transcript keeps the order of the model's blocks.
+// and an assistant message. So the transcript keeps the order of the model's blocks. If the first assistant message is "m",
+// the pairs are "m-reasoning" with "m", then "m-1-reasoning" with "m-1", and so on.
 type messageIDs struct {
 	first string // of the first assistant message
 

@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has [Check], a dry run before a deploy. It replays the open runs with new code, and reports each run in which
+// that code does not call a stored step.
+
 // CheckOptions selects the runs of [Check].
 type CheckOptions struct {
 	// Agent selects the runs that were created with this name. Empty selects those without a name.
@@ -51,8 +54,8 @@ type checkOutcome struct {
 const (
 	// checkWorkers is how many runs a check reads and replays at once.
 	checkWorkers = 16
-	// workerFor is how long an agent keeps its worker. After that it probably waits for a missing call, and these waits
-	// must overlap.
+	// workerFor is how long an agent keeps its worker. An agent that needs longer has probably diverged, and the check waits
+	// seconds for its missing call. It frees the worker, so that such waits overlap.
 	workerFor = 100 * time.Millisecond
 	// checkWithin limits the reads of one run, and then its agent.
 	checkWithin = 30 * time.Second
@@ -124,12 +127,14 @@ func (o CheckOptions) selects(run event.Run) bool {
 	return run.Agent == o.Agent && (strings.HasPrefix(string(run.RunID), o.Prefix) || strings.HasPrefix(string(run.ThreadID), o.Prefix))
 }
 
-// replay calls the agent as the next host of a run would.
+// replay calls the agent as the next host of a run would, but without a lease. It stops when the agent has called all
+// stored steps, or has failed to call one.
 func replay(host context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeWorker func()) (checkOutcome, error) {
 	if run.Tail == 0 {
 		return checkOutcome{}, nil
 	}
-	// The run can have grown since the list. Nothing open needs a withdrawal.
+	// Describe the run as the next host would get it. The tail is at least 2, because the run can have grown since the list,
+	// and the journal reads no events of a shorter run. Open is empty, because a check withdraws nothing.
 	run.Epoch, run.Tail, run.Lease, run.Open, run.Wait = run.Epoch+1, max(run.Tail, 2), &event.Lease{}, &event.Open{}, nil
 	ctx, stop := context.WithCancelCause(host)
 	x := newExecution(host, config, newRunWriter(ctx, readOnlyRun{ctx, c, run}, stop), nil)
@@ -142,10 +147,12 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(run)})
 	if !root.continued {
+		// The run has no stored steps to compare with.
 		return checkOutcome{}, nil
 	}
 	limit.Reset(checkWithin)
 	defer time.AfterFunc(workerFor, freeWorker).Stop()
+	// Stop the agent as soon as it has called all stored steps.
 	x.goroutines.Go(func() {
 		root.order.await(ctx)
 		stop(errChecked)
@@ -153,6 +160,7 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	err := x.awaitAgent(isolate(func() error {
 		return x.callAgent(root, func(ctx context.Context) error { return agent(ctx, run) })
 	}))
+	// made is nil if no call is missing.
 	missing, made := root.order.next()
 	if made == nil {
 		return checkOutcome{compared: true}, nil
@@ -164,13 +172,14 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	return checkOutcome{compared: true, diverged: DivergedRun{run.RunID, missing.name, message}}, nil
 }
 
-// explain says why a checked agent has ended without the call of a step. An error means that the cluster can be the reason.
+// explain says why a checked agent has ended without calling a stored step. It returns an error instead if the conversation
+// cannot be read, because the agent may then have failed for that reason, and not because of its code.
 func (x *execution) explain(step string, ofAgent error) (string, error) {
 	why := x.writer.stopped()
 	if errors.Is(why, ErrDiverged) {
 		return why.Error(), nil
 	}
-	if _, err := readConversation(x.host, x.handle.Client(), x.handle.Run(), nil, nil); err != nil && !errors.Is(err, ErrInterruptOutdated) {
+	if _, err := readConversation(x.hostCtx, x.handle.Client(), x.handle.Run(), nil, nil); err != nil && !errors.Is(err, ErrInterruptOutdated) {
 		return "", err // the agent may have failed in History
 	}
 	if why == errTooSlow {

@@ -9,7 +9,7 @@ import (
 )
 
 // A new host must repeat all step calls of the earlier hosts before it starts new work. This file waits for these calls,
-// and reports a divergence if one does not come.
+// and reports a divergence if one does not come. It also has [Changed], with which new code keeps old runs on their old path.
 
 // ErrDiverged matches the error of a run whose agent does not call a step that an earlier host has called. The text of the
 // error names the step. [Host.Serve] gives such a run back, so that a host with other code can continue it. If there is none,
@@ -31,12 +31,14 @@ const (
 	// testGrace replaces it in a check and in a crash test.
 	testGrace = 2 * time.Second
 
-	// [Changed] gives other goroutines this many rounds for each recorded call. A pause of the whole process uses up only one.
+	// [Changed] waits callRounds times callRound for each recorded call of other goroutines. It counts rounds instead of
+	// using one timer, so that a pause of the whole process uses up only one round.
 	callRounds = 20
 	callRound  = 5 * time.Millisecond
 )
 
-// maxWaitFor returns how long the host waits for a call. In tests, the time of the earlier hosts can include a skip.
+// maxWaitFor returns how long the host waits for a call: as long as the earlier hosts have needed, plus a grace period. In
+// tests, the time of the earlier hosts is capped, because it can include a jump of the test clock.
 func (x *execution) maxWaitFor(c expectedCall) time.Duration {
 	switch {
 	case x.isCheck || x.probe != nil:
@@ -86,7 +88,8 @@ func (o *replayOrder) call(name string) {
 	}
 }
 
-// next returns the first call that this host has not made yet. made is nil if there is none.
+// next returns the first call that this host has not made yet, and a channel that is closed when it makes that call. The
+// channel is nil if no call is missing.
 func (o *replayOrder) next() (c expectedCall, made <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -109,8 +112,9 @@ func (o *replayOrder) await(ctx context.Context) {
 	}
 }
 
-// completes reports whether other goroutines make all missing calls while the caller waits. Then the earlier hosts have called no
-// step that comes after the caller's position. Nothing tells whether such goroutines exist, so it waits only briefly for each call.
+// completes reports whether other goroutines make all missing calls while the caller waits. If so, the earlier hosts have
+// called no step that comes after the caller's position in the code. Nothing tells whether such goroutines exist, so
+// completes waits only briefly for each call.
 func (o *replayOrder) completes() bool {
 	for rounds := 0; ; {
 		_, made := o.next()
@@ -165,11 +169,14 @@ func Changed(ctx context.Context, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	t := stepCall{outer: s, local: changePrefix + escape(name) + "#1", repeat: true}
+	t := stepCall{outer: s, local: changePrefix + escape(name) + "#1", mayRepeat: true}
 	return s.decide(t.local, func() (bool, error) {
+		// No host has stored this change, but a stored step is still missing. So an earlier host has passed this point
+		// with the old code.
 		if !s.history(t.local).called() && !s.order.completes() {
 			return false, nil
 		}
+		// Store the change as a step, so that later hosts take the new path, too.
 		return perform(ctx, t, func(context.Context, *Step) (bool, error) { return true, nil })
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// This file has the options for retries of a step, and the loop that runs the attempts of each step with a function.
+
 // Retry says how a step tries again after an error; see [WithRetry].
 type Retry struct {
 	// Attempts is the largest number of attempts, with the first one. Only errors count, and lost hosts do not.
@@ -48,6 +50,7 @@ func WithRetry[T any](r Retry, fn func(context.Context, *Step) (T, error)) func(
 		if r.Attempts < 0 || r.Delay < 0 {
 			return *new(T), errors.New("steps: Attempts and Delay of a retry must not be negative")
 		}
+		// Do gets only a function. So the wrapper stores r in the Step, where the attempt finds it after a failure.
 		s.retryWith(r, false)
 		result, err := fn(ctx, s)
 		s.retryWith(r, err == nil)
@@ -65,6 +68,7 @@ func (r Retry) delay(failures int, err error) time.Duration {
 		return withDelay.RetryAfter()
 	}
 	first := cmp.Or(r.Delay, time.Second)
+	// first × 2^(failures-1), plus up to 25% of jitter.
 	grown := math.Ldexp(float64(first), failures-1) * (1 + rand.Float64()/4)
 	return max(time.Duration(min(grown, float64(maxRetryDelay))), first)
 }
@@ -81,16 +85,20 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 	defer stop()
 	t.cancelledAfter = cancelledAfter
 	for {
+		// The last attempt has failed, on this host or an earlier one, and the next has not begun. Wait until it is due.
 		if t.history.failures > 0 && !t.history.cutOff() {
 			w := &wait{until: t.outer.execution.clock.stored(t.history.until, t.history.stamp), retries: true}
 			err := t.park(ctx, w)
 			w.settle()
-			if err != nil && ctx.Err() != nil { // if the work has stopped, this stores nothing
+			// The step's context has ended during the wait, so the last error becomes its outcome. If the work has
+			// stopped, storeFailure stores nothing.
+			if err != nil && ctx.Err() != nil {
 				r := *cmp.Or(t.history.lastError, &record{})
 				r.Step, r.Error = t.name(), cmp.Or(r.Error, new(context.Cause(ctx).Error()))
 				return t.storeFailure(r, nil)
 			}
 			if err == nil {
+				// A drain holds the next attempt back like a new step.
 				err = t.outer.admit()
 			}
 			if err != nil {
@@ -101,6 +109,7 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 		if err != nil || r.Retry == "" {
 			return r, err
 		}
+		// The attempt has failed, and r has the time of the next one.
 		t.history.add(&begin)
 		t.history.add(&r)
 	}
@@ -126,7 +135,7 @@ func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay ti
 	return delay, again
 }
 
-// retryWith records that the function of [WithRetry] runs or has failed, or else that it has succeeded.
+// retryWith records the options of [WithRetry] for this attempt, and whether the wrapped function has succeeded.
 func (s *Step) retryWith(r Retry, succeeded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +146,8 @@ func (s *Step) retryWith(r Retry, succeeded bool) {
 func (s *Step) retries(timedOut bool) Retry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.retrySucceeded && !timedOut { // the error is not that of the function
+	// The wrapped function has succeeded, so the error is from code around it. That is no reason to run it again.
+	if s.retrySucceeded && !timedOut {
 		return Retry{}
 	}
 	return s.retry

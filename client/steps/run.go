@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the entry point for one run: [Config.Run] reads what earlier hosts have stored, calls the agent, and ends
+// the run.
+
 // ErrTooManyTakeovers means that too many hosts in a row have died without finishing a step; see [Config].
 var ErrTooManyTakeovers = errors.New("too many takeovers without a finished step")
 
@@ -46,7 +49,7 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 // While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Steps that end
 // after this moment store nothing. Run then waits up to 5 s for the agent to return. It waits only half a second if the run
 // is cancelled, has timed out or is lost to this host, or if a drain has used up its time. But a run with
-// [event.Run.CancelWaits] ends only when the functions of its steps have returned, or the time of the cancel is over.
+// [event.Run.CancelWaits] ends only when the functions of its steps have returned, or the cancel's grace period is over.
 //
 // The result says what became of the run:
 //
@@ -74,6 +77,8 @@ func (c Config) run(host context.Context, h *client.Handle, p *slot, agent func(
 	ctx, stop := context.WithCancelCause(host)
 	x := newExecution(host, c, newRunWriter(ctx, h, stop), p)
 	defer x.close()
+	// Each of the next four calls starts something now, and returns the function that ends it. They start the timer of a
+	// drain, connect the test clock, connect a crash test, and stop the work when the run is cancelled or lost.
 	defer x.limitDrain()()
 	defer x.followSkips(h, p)()
 	defer x.attachProbe()()
@@ -87,17 +92,21 @@ func (c Config) run(host context.Context, h *client.Handle, p *slot, agent func(
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers, nil)
 	}
+	// The root scope numbers the steps that the agent calls directly.
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
 	root.order.caughtUp = x.timeReplay(began)
+	// The agent counts as running user code until it calls its first step; see running_user_code.go.
 	x.uncountAgent = x.functions.begin()
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	x.reach(probe.End, probe.Step{})
 	if err == nil {
+		// The notes have the interrupts that the agent has raised.
 		checkInterrupts(x, root.allNotes())
 		if err = x.finish(root.allNotes()); err == nil {
 			return nil
 		}
 	}
+	// If the work has stopped, fail stores no failure, and releases or leaves the run instead.
 	return x.fail(event.RunError{Message: agentFailedMessage, Code: agentFailedCode}, err, root.allNotes())
 }
 
@@ -113,7 +122,7 @@ const warnAfter = 10 * time.Second
 // callAgent returns the error of the agent when no step is open any more.
 func (x *execution) callAgent(root *scope, agent func(context.Context) error) error {
 	err := isolated(func() error {
-		ctx := root.enter(x.spans.ofRun(x.writer.ctx))
+		ctx := root.enter(x.traceSpans.ofRun(x.writer.ctx))
 		if err := summarize(ctx, root); err != nil {
 			return err
 		}
@@ -121,8 +130,10 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 	})
 	x.uncountAgent()
 	if err == nil {
+		// The agent must have called all steps that earlier hosts have called. Otherwise the run has diverged.
 		err = root.catchUp()
 	}
+	// End the agent's sleeps, inboxes and calls. Then wait for its other steps, which can still run in goroutines.
 	x.openSteps.end(root, err != nil)
 	defer time.AfterFunc(warnAfter, func() {
 		if x.writer.stopped() == nil {
@@ -137,7 +148,8 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 // close stops the work, and waits for the goroutines of this package.
 func (x *execution) close() {
 	x.writer.close()
-	x.waiterOnce.Do(func() {}) // an agent that has stayed behind starts none
+	// Use up the Once, so that an agent that is still running cannot start the waiter's goroutine after the Wait.
+	x.waiterOnce.Do(func() {})
 	x.goroutines.Wait()
 }
 

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
+// A run that resumes an interrupt has an input of its own, often only the decisions. This file gives an agent the input with
+// which its work began.
+
 // FirstInput returns the RunAgentInput of the run that began the work, through any chain of interrupts and retries. Whoever
 // resumes an interrupt cannot change it. It is {} if that run had none. If somebody has deleted that run, the error is
 // [client.ErrNoFirstInput].
@@ -44,11 +47,13 @@ func declaredInput(ctx context.Context) (json.RawMessage, error) {
 		return own, err
 	}
 	first, err := FirstInput(ctx)
-	if errors.Is(err, client.ErrNoFirstInput) { // the resuming run may repeat the input
+	// Go on without the first input, because the resuming run may have repeated its fields.
+	if errors.Is(err, client.ErrNoFirstInput) {
 		s, _ := scopeOf(ctx) // inputOf has found it
 		s.execution.logger.Warn("runlog: an agent gets only the fields of a decision", "error", err)
 		return own, nil
 	}
+	// Join the raw JSON fields of both inputs, so that their values keep their bytes.
 	var all []string
 	resuming := gjson.ParseBytes(own)
 	given := resuming.Map()
@@ -57,7 +62,9 @@ func declaredInput(ctx context.Context) (json.RawMessage, error) {
 			all = append(all, name.Raw+":"+value.Raw)
 		}
 	}
-	for name, value := range resuming.ForEach { // they come last, because the decoder ignores the case of names
+	// The fields of the resuming run come last. So they also win over a name that differs only in case, which the decoder
+	// takes for the same field.
+	for name, value := range resuming.ForEach {
 		all = append(all, name.Raw+":"+value.Raw)
 	}
 	return json.RawMessage("{" + strings.Join(all, ",") + "}"), err

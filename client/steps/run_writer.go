@@ -15,21 +15,24 @@ import (
 // retryPause is the time between two calls that the cluster has not responded to. Each call has retries of its own.
 const retryPause = 250 * time.Millisecond
 
-// runWriter appends the events of a run until the work stops. Its appends have no unknown outcome while the work goes on.
+// runWriter makes the appends of a run, one at a time, and its other requests. It retries each until the cluster responds or
+// the work stops, so steps never see an unknown outcome. This file also classifies the errors, and checks the size of appends.
 type runWriter struct {
 	handle heldRun
 	// ctx ends when the work must stop. Appends use it and not the context of their step, because a step that has
 	// exceeded a deadline of its own must still store this failure.
-	ctx  context.Context
-	stop context.CancelCauseFunc
-	last context.Context // of the calls after the work has stopped
-	lock fifoLock        // of the appends
+	ctx        context.Context
+	stop       context.CancelCauseFunc
+	cleanupCtx context.Context // for the requests that clean up after the work has stopped
+	lock       fifoLock        // of the appends
 
+	// startRecords has the records of steps that have begun without waiting for an append. They go first in the next one.
 	startRecords startRecordBuffer
 }
 
 func newRunWriter(ctx context.Context, h heldRun, stop context.CancelCauseFunc) *runWriter {
-	w := &runWriter{handle: h, ctx: ctx, stop: stop, last: context.WithoutCancel(ctx), lock: newFIFOLock()}
+	w := &runWriter{handle: h, ctx: ctx, stop: stop, cleanupCtx: context.WithoutCancel(ctx), lock: newFIFOLock()}
+	// An append without events stores only the buffered start records.
 	w.startRecords.flush = func() {
 		if err := w.append(); err != nil {
 			w.stop(err)
@@ -70,6 +73,7 @@ func (w *runWriter) appendIf(check func() error, events []event.Event) error {
 	starts := w.startRecords.take()
 	all := slices.Concat(starts, events)
 	if len(starts) > 0 && checkSize(all) != nil {
+		// Both together are too large for one append.
 		if err := w.send(starts); err != nil {
 			return err
 		}
@@ -77,6 +81,7 @@ func (w *runWriter) appendIf(check func() error, events []event.Event) error {
 	}
 	err := w.send(all)
 	if isRejected(err) && len(events) > 0 {
+		// The events are at fault, so the start records wait for the next append.
 		w.startRecords.putBack(starts)
 	}
 	return err
@@ -100,8 +105,9 @@ func (w *runWriter) send(events []event.Event) error {
 	if err == nil || isRejected(err) {
 		return err
 	}
-	// The work has stopped during the append. If this was the end of the run, the host must learn that it is stored.
-	if unsettled && w.handle.Settle(w.last) == nil {
+	// The work has stopped during the append, whose outcome may be unknown. Try once more to find it out. If the append
+	// has ended the run, the host must learn that it is stored.
+	if unsettled && w.handle.Settle(w.cleanupCtx) == nil {
 		return nil
 	}
 	w.stop(err)
@@ -178,15 +184,16 @@ func checkSize(events []event.Event) error {
 	case len(events) > event.MaxBatchEvents:
 		return &event.TooLarge{What: "events of one step", Limit: event.MaxBatchEvents}
 	case total-largest > event.MaxBatchBytes && (total > event.MaxEventBytes || !takesRuns(events)):
+		// The limit of a batch does not count its largest event. The events of an inbox may exceed it, up to MaxEventBytes in all.
 		return &event.TooLarge{What: "bytes in the events of one step, without the largest", Limit: event.MaxBatchBytes}
 	}
 	return nil
 }
 
-// takesRuns reports whether the events are those of an inbox. They may be larger, because they have each input twice.
+// takesRuns reports whether the events are those with which an inbox takes queued runs. They have each input twice.
 func takesRuns(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool {
-		e.Header.Type = event.TypeRaw // nothing has parsed these events
+		e.Header.Type = event.TypeRaw // event.Takes checks the type in the header, which nothing has filled in
 		_, takes := event.Takes(&e)
 		return takes
 	})

@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// The function of a step can still run after a cancel or a timeout. Work that starts at the end of the run, such as a
-// deferred child, must not overlap with it. This file delays the end of the run for such functions.
+// Go cannot kill a goroutine, so the function of a step can still run after a cancel or a timeout. The end of a run can start
+// other work: a deferred child that cleans up, or the next run under a concurrency limit. That work must not overlap with
+// such a function. So this file counts the running functions, and delays the end of the run for them.
 
 // runningFunctions counts the calls of user code that can still have an effect, also those whose step has timed out.
 type runningFunctions struct {
@@ -27,7 +28,7 @@ func (f *runningFunctions) begin() (end func()) {
 	return sync.OnceFunc(func() { f.change(func() { f.running-- }) })
 }
 
-// whenIdle calls fn as soon as nothing runs.
+// whenIdle calls fn as soon as no function runs, which can be at once. It replaces the fn of an earlier call.
 func (f *runningFunctions) whenIdle(fn func()) { f.change(func() { f.onIdle = fn }) }
 
 func (f *runningFunctions) change(apply func()) {
@@ -42,26 +43,29 @@ func (f *runningFunctions) change(apply func()) {
 // pollEvery is the time between two reads of a run that waits for its functions.
 const pollEvery = 500 * time.Millisecond
 
-// awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the
-// run when the time of the cancel is over.
+// awaitFunctions is called before the host ends a cancelled run. It waits for the running functions if the cluster says that
+// other work waits for the end of this run (CancelWaits). The wait is limited: when the cancel's grace period is over, the
+// cluster ends the run itself.
 func (x *execution) awaitFunctions() {
-	x.awaitFunctionsWhile(x.host, func(run event.Run) bool { return run.CancelWaits })
+	x.awaitFunctionsWhile(x.hostCtx, func(run event.Run) bool { return run.CancelWaits })
 }
 
-// awaitFunctionsBefore delays an end that starts a deferred child, because the function of a step that has timed out can still run.
+// awaitFunctionsBefore is called before the host ends the run with the terminal status end. If that status starts a
+// deferred child (EndWaits), it waits up to 10 s for the functions of steps that have timed out and still run.
 func (x *execution) awaitFunctionsBefore(ctx context.Context, end event.Status) {
 	ctx, cancel := context.WithTimeout(ctx, event.DefaultCancelWithinMs*time.Millisecond)
 	defer cancel()
 	x.awaitFunctionsWhile(ctx, func(run event.Run) bool { return run.EndWaits.Has(end) })
 }
 
-// awaitFunctionsWhile returns when no function runs, or the run no longer waits. A host that must stop does not wait. One that
-// cannot read the run does.
+// awaitFunctionsWhile waits until no function runs. Meanwhile it polls the run, and returns early if waits is false for it.
+// It also returns when ctx ends, or when a drain has used up its time (x.overdue).
 func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Run) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	x.functions.whenIdle(cancel)
 	if ctx.Err() != nil {
+		// Usually no function runs, and the run need not be read.
 		return
 	}
 	x.goroutines.Go(func() {
@@ -73,6 +77,7 @@ func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Ru
 	})
 	for ctx.Err() == nil {
 		run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		// While the cluster cannot be reached, keep waiting, because other work may depend on it.
 		if !waits(run) && !isTransient(err) {
 			return
 		}

@@ -16,22 +16,23 @@ import (
 
 var errNoScope = errors.New("steps: the context must descend from the one that Run gives to the agent")
 
-// scope is the agent itself, or one attempt of a step. It numbers the names of the steps directly inside it.
+// scope is the agent itself, or one attempt of a step. It numbers the names of the steps directly inside it: the second step
+// "model" in the step "outer#1" is "outer#1/model#2". The context that the agent or a function gets carries its scope.
 type scope struct {
 	execution *execution
 	parent    *scope // nil for the agent
-	prefix    string // of the names
+	prefix    string // of the names of its steps: "outer#1/", or empty for the agent
 	source    source
-	inTool    bool
+	inTool    bool // it is, or is inside, a tool
 	once      bool // it is, or is inside, a step with NoRepeat
 	began     time.Time
-	deadline  time.Time // the end of its timeout, or of one around it. Zero: none
-	continued bool      // earlier hosts have called steps in it
-	order     *replayOrder
+	deadline  time.Time     // the end of its timeout, or of one around it. Zero: none
+	continued bool          // earlier hosts have called steps in it
+	order     *replayOrder  // the calls of earlier hosts that it must repeat
 	returned  chan struct{} // closed when its function has returned
 	failed    atomic.Bool   // it has returned an error
-	brake     brake
-	openNames openNames
+	brake     brake         // ends a loop that keeps calling steps after the work has stopped
+	openNames openNames     // for the warning about parallel steps with the same name
 
 	// The following are protected by the mutex of openSteps.
 	open     int  // steps directly inside it
@@ -39,19 +40,22 @@ type scope struct {
 	done     bool // returned is closed
 
 	mu          sync.Mutex
-	uses        map[string]int
-	changes     map[string]func() (bool, error)
-	notes       []note
-	lastOutcome string // the name of its step
+	uses        map[string]int                  // how often each name was used
+	changes     map[string]func() (bool, error) // the results of [Changed]
+	notes       []note                          // what it and its steps add to RUN_FINISHED, such as interrupts
+	lastOutcome string                          // the step that has returned to it last
 }
 
-// source is where a step first began. It is in an earlier run for a tool that this run continues, and for the steps in it.
+// source is the run and the name under which a step first began. The step's idempotency key comes from them. Usually that is
+// this run. But a tool can continue one that a failed run has begun after the same approval. The source of that tool, and
+// of the steps in it, is then in that earlier run.
 type source struct {
 	runID     event.RunID
 	name      string        // empty for the agent
 	histories stepHistories // of the earlier run
 }
 
+// inner returns the source of a step inside this one. local is its numbered name.
 func (s source) inner(local string) source {
 	s.name = innerPrefix(s.name) + local
 	return s
@@ -79,7 +83,7 @@ func newScope(x *execution, parent *scope, name string, from source) *scope {
 func (t stepCall) newScope() *scope {
 	outer := t.outer
 	s := newScope(outer.execution, outer, t.name(), t.source)
-	s.inTool, s.once, s.deadline = outer.inTool || t.callID != "", outer.once || !t.repeat, outer.deadline
+	s.inTool, s.once, s.deadline = outer.inTool || t.callID != "", outer.once || !t.mayRepeat, outer.deadline
 	if own := s.began.Add(t.timeout); t.timeout != 0 && (s.deadline.IsZero() || own.Before(s.deadline)) {
 		s.deadline = own
 	}
@@ -97,11 +101,13 @@ func (s *scope) history(local string) stepHistory {
 
 type scopeKey struct{}
 
+// enter returns a context whose steps belong to this scope.
 func (s *scope) enter(ctx context.Context) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }
 
-// scopeOf returns the scope for a call of the agent. Each such call begins here, so this is where a loop meets the brake.
+// scopeOf returns the scope of ctx. Each function of this package that an agent calls begins here. So this is also where
+// the brake slows down, and then ends, a goroutine that keeps calling after the work has stopped.
 func scopeOf(ctx context.Context) (*scope, error) {
 	s, ok := ctx.Value(scopeKey{}).(*scope)
 	if !ok {
@@ -113,6 +119,7 @@ func scopeOf(ctx context.Context) (*scope, error) {
 	return s, nil
 }
 
+// escaper hides the characters that have a meaning in the full name of a step.
 var escaper = strings.NewReplacer("%", "%25", "/", "%2F", "#", "%23")
 
 func escape(name string) string { return escaper.Replace(validText(name)) }
@@ -126,7 +133,7 @@ func (s *scope) number(name string) string {
 	return name + "#" + strconv.Itoa(s.uses[name])
 }
 
-// decide returns the result of the first decision with this name.
+// decide is for [Changed]. It calls decision only the first time for each name, and gives all callers that result.
 func (s *scope) decide(name string, decision func() (bool, error)) (bool, error) {
 	s.mu.Lock()
 	if s.changes[name] == nil {

@@ -16,6 +16,12 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file has the loop of a host. It claims ready runs while it has free slots, works on each in a goroutine, and stops
+// after a drain or an idle time.
+//
+// Besides asking for runs, a claim with Max 0 has three uses here. With the idempotency key of an open claim, it ends that
+// claim's wait, and returns its runs. With a new key, it says that the host is alive. With Leaves, it says that the host is gone.
+
 // Agent executes one run for [Host.Serve]. It finds the user's message in its [History]. run has the ids, the epoch, Agent
 // and Metadata. For the child of a [Defer], it also has CallerStatus. For the run of a schedule, it has ScheduledAt.
 type Agent func(ctx context.Context, run event.Run) error
@@ -74,12 +80,14 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	s.testClock.client, s.testClock.goroutines = c, &s.goroutines
 	var timer sync.WaitGroup
 	defer timer.Wait()
+	// Each run stops its own work when the drain is overdue. Here the timer only limits the host's cleanup requests.
 	last, end := h.timeDrain(ctx, &timer, func() {})
 	defer end()
 	timer.Go(func() { h.probeDuringDrain(last, c) })
-	s.last = last
+	s.cleanupCtx = last
 	defer s.leave()
 	defer s.goroutines.Wait()
+	// A drain ends only the claims. The runs get ctx, so that their steps can finish.
 	claiming, stop := context.WithCancel(ctx)
 	defer stop()
 	s.goroutines.Go(func() {
@@ -105,7 +113,8 @@ const (
 	fewClaimed = 4
 	// claimWait is how long a node may hold one claim. A node that hangs delays the host by this time.
 	claimWait = 5 * time.Second
-	// fullAfter is how long a host is full before it says so. A short run then costs no further request.
+	// fullAfter is how long a host is without a free slot before it tells the cluster that it is alive. A short run then
+	// costs no further request.
 	fullAfter = 100 * time.Millisecond
 	// emptyPause is the least time from the start of a claim without a run to the next claim.
 	emptyPause = 20 * time.Millisecond
@@ -121,7 +130,7 @@ type serving struct {
 	slots      *slotPool
 	instance   string // by this name the cluster knows the runs that the host has given back
 	testClock  testClock
-	last       context.Context // of the calls after the end of the claims
+	cleanupCtx context.Context // for the requests that clean up after the end of the claims
 	goroutines sync.WaitGroup
 }
 
@@ -154,12 +163,14 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 	return nil
 }
 
-// claim makes one claim, and repeats it until the cluster responds. If it gives up, it leaves no run to this host.
+// claim asks for up to portion runs, and repeats that claim until the cluster responds. If it gives up, it releases the runs
+// that an attempt without a response may have got.
 func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
 	if s.Summarize != nil {
 		claim.AboveChars = s.Summarize.AboveChars
 	}
+	// wanted is closed if a run of this host needs one of the reserved slots back.
 	var wanted <-chan struct{}
 	if claim.Max, wanted = s.slots.reserve(min(portion, maxClaimed)); claim.Max == 0 {
 		return nil, nil // a run has just taken its slot back
@@ -169,6 +180,7 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 		claim.Wait = s.wait()
 		runs, err := s.claimUntil(ctx, claim, wanted)
 		if err == nil && (ctx.Err() != nil || s.draining()) {
+			// The host has begun to stop while the claim was open.
 			s.release(runs)
 			return nil, nil
 		}
@@ -176,6 +188,7 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 			return runs, nil
 		}
 		if s.Summarize != nil && errors.Is(err, client.ErrUpgradePending) {
+			// Serve usually waits for an upgrade of the cluster. With Summarize, it reports the error instead.
 			return nil, err
 		}
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
@@ -191,9 +204,9 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 	}
 }
 
-// claimUntil sends a claim, and ends its wait when wanted is closed. To abort the request could lose runs. Instead, it
-// sends the same claim without a wait, which ends the first one. That retry can overtake the claim, so it is sent again
-// until the claim returns.
+// claimUntil sends a claim, and ends its wait when wanted is closed. It does not abort the request, because the response may
+// already have runs. Instead, it repeats the claim with the same key and without a wait, which makes the first one return.
+// The repetition can overtake the first claim, so it is sent again until that one returns.
 func (s *serving) claimUntil(ctx context.Context, claim client.Claim, wanted <-chan struct{}) ([]client.ClaimedRun, error) {
 	open, closeClaim := context.WithCancel(ctx)
 	var retries sync.WaitGroup
@@ -228,6 +241,7 @@ func (s *serving) wait() time.Duration {
 	case empty:
 		return min(claimWait, max(s.Idle-idle, 0))
 	}
+	// The host has runs, so it can become idle no sooner than s.Idle from now.
 	return min(claimWait, max(s.Idle, retryPause))
 }
 
@@ -239,13 +253,13 @@ func (s *serving) isIdle() bool {
 // withdraw ends a claim whose response has not arrived, and releases its runs.
 func (s *serving) withdraw(claim client.Claim) {
 	claim.Max, claim.Wait = 0, 0
-	runs, _ := s.client.Claim(s.last, claim) // after an error, the leases expire
+	runs, _ := s.client.Claim(s.cleanupCtx, claim) // after an error, the leases expire
 	s.release(runs)
 }
 
 // leave tells the cluster that this host is gone, so that the next ready run wakes another one at once.
 func (s *serving) leave() {
-	ctx, cancel := context.WithTimeout(s.last, leaveWithin)
+	ctx, cancel := context.WithTimeout(s.cleanupCtx, leaveWithin)
 	defer cancel()
 	claim := s.newClaim()
 	claim.Leaves = true
@@ -256,7 +270,7 @@ func (s *serving) leave() {
 func (s *serving) release(runs []client.ClaimedRun) {
 	for _, run := range runs {
 		s.goroutines.Go(func() {
-			_ = s.client.Release(s.last, run.RunID, run.Epoch, nil) // after an error, the lease expires
+			_ = s.client.Release(s.cleanupCtx, run.RunID, run.Epoch, nil) // after an error, the lease expires
 		})
 	}
 }
@@ -272,7 +286,7 @@ func (s *serving) awaitSlot(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// showAlive claims no runs until ctx ends. The cluster then knows that the ready runs have a host, and does not end them.
+// showAlive sends claims for 0 runs until ctx ends. The cluster then knows that the ready runs have a host, and does not end them.
 func (s *serving) showAlive(ctx context.Context) {
 	for sleep.For(ctx, fullAfter) == nil {
 		claim := s.newClaim()
@@ -290,7 +304,8 @@ func isFailure(err error) bool {
 // begin works on a run in the background.
 func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	if s.Idle > 0 {
-		claimed.Stay = 0 // a run that stays would keep this host from returning
+		// Stay lets a run that only waits for children remain on its host. That would keep this host from becoming idle.
+		claimed.Stay = 0
 	}
 	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
@@ -299,6 +314,7 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	s.goroutines.Go(func() {
 		defer p.leave()
 		defer stop(nil)
+		// If this host still works on an older epoch of the same run, wait until that work has ended.
 		p.awaitTurn()
 		err := s.run(ctx, h, p, s.agent.execute)
 		switch {

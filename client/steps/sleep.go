@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has [Sleep], and the parts that all waiting steps share: sleeps, inboxes and calls of children.
+
 // Sleep is a step that returns after d, never earlier. The time counts from the call on the first host. A negative d
 // counts as 0, so it can come from time.Until. The run keeps its position in its thread. The package comment says when a run
 // that waits leaves its host.
@@ -34,6 +36,7 @@ func SleepUntil(ctx context.Context, name string, until time.Time) error {
 	return t.sleep(ctx, t.outer.execution.clock.at(until))
 }
 
+// sleep stores the end time in the step's start record, waits until then, and stores the outcome.
 func (t stepCall) sleep(ctx context.Context, until event.Time) error {
 	_, err := performWait[any](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		w := &wait{until: t.waitsUntil(until)}
@@ -49,7 +52,7 @@ func (t stepCall) sleep(ctx context.Context, until event.Time) error {
 	return err
 }
 
-// performWait performs a step as a wait.
+// performWait performs a waiting step. do is its body. If ctx ends during the wait, performWait stores that.
 func performWait[T any](ctx context.Context, t stepCall, do body) (T, error) {
 	t.waits = true
 	result, err := resultOf[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
@@ -59,14 +62,17 @@ func performWait[T any](ctx context.Context, t stepCall, do body) (T, error) {
 		}
 		return t.giveUp(ctx)
 	})
-	if err == errAbandoned { // the next wait of this goroutine ends at once, too
+	// The function that has begun this wait has returned, so each further wait of this goroutine also fails at once. The
+	// brake ends a loop that ignores these errors.
+	if err == errAbandoned {
 		t.outer.brake.apply()
 	}
 	return result, err
 }
 
-// giveUp stores that the context of a wait has ended. An exceeded deadline is a failure, as in any other step. After a
-// cancel, the wait has lost a race or its caller has failed. On later hosts it must not return before its cancel.
+// giveUp stores that the context of a wait has ended. An exceeded deadline is a failure, as in any other step. A cancel means
+// that the wait has lost a race, or that its caller has failed. That gets a record of its own, so that the wait does not win
+// the race on a later host: there it blocks until it is cancelled again.
 func (t stepCall) giveUp(ctx context.Context) (record, error) {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return t.storeOutcome(failureOf(context.Cause(ctx)).ofStep(record{}))
@@ -79,6 +85,7 @@ func (t stepCall) giveUp(ctx context.Context) (record, error) {
 
 // waitsUntil returns the time that an earlier host has stored for this wait, or else the given one.
 func (t stepCall) waitsUntil(own event.Time) event.Time {
+	// cutOff is true if an earlier host has begun the wait, and has not ended it.
 	if t.history.cutOff() {
 		return t.outer.execution.clock.stored(t.history.until, t.history.stamp)
 	}

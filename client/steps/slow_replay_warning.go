@@ -15,7 +15,8 @@ const (
 	slowReplay = time.Second
 	// manySteps is the number of steps from which a new run would help.
 	manySteps = 100
-	// smallRun is a number of events for which a slow read says nothing about the run.
+	// smallRun is the number of events up to which the time for reading the run does not count. If so small a run is read
+	// slowly, its length is not the cause.
 	smallRun = 1000
 	// maxSlowRuns is the number of runs after which the process forgets its warnings.
 	maxSlowRuns = 10_000

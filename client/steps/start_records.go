@@ -73,7 +73,9 @@ func (u *startRecordBuffer) take() []event.Event {
 // If nothing depends on the record, the step does not wait for it. A quick step then needs only one append.
 func (t stepCall) start(begin record) error {
 	x := t.outer.execution
-	if t.needsStartRecord() || !x.handle.LeaseConfirmed() { // a host that was replaced fails here, so it starts nothing new
+	// If the lease was not confirmed recently, another host may have the run. The append then fails, so this host starts
+	// nothing new.
+	if t.needsStartRecord() || !x.handle.LeaseConfirmed() {
 		return t.store(begin)
 	}
 	if begin = x.withHost(begin); !x.writer.startRecords.add(begin.event()) {
@@ -83,11 +85,15 @@ func (t stepCall) start(begin record) error {
 	return nil
 }
 
-// needsStartRecord reports whether a crash without the start record could repeat an effect. If a run that resumes an
-// interrupt fails, the next run finds the keys of steps in these records, and learns from them which tools have begun.
+// needsStartRecord reports whether the step must wait until its start record is stored. That is so in four cases:
+//
+//   - The step has NoRepeat. Without the record, a new host would run it again.
+//   - The run resumes an interrupt. If it fails, the next run learns from these records which steps have begun.
+//   - A crash test serves the run.
+//   - The step is the tool for a call that this run is not known to have made, such as an approved call of an earlier run.
 func (t stepCall) needsStartRecord() bool {
 	x := t.outer.execution
-	return !t.repeat || x.resumesInterrupt || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
+	return !t.mayRepeat || x.resumesInterrupt || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
 }
 
 // withHost adds the name of the host to its first start record.

@@ -88,6 +88,8 @@ func (s *Step) Emit(events ...event.Event) {
 	}
 }
 
+// add keeps events for the step's record. A fault that is not nil makes the step fail when its function returns. After the
+// first fault, add ignores all calls.
 func (s *Step) add(fault error, events ...event.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

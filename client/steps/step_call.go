@@ -10,22 +10,22 @@ import (
 
 // stepCall is one call of a step by the agent. It returns the stored outcome if there is one, and otherwise runs the step.
 type stepCall struct {
-	outer   *scope
-	local   string // the numbered name inside the outer scope
-	callID  string // empty, unless it is a tool
-	repeat  bool
-	waits   bool          // it is a sleep, an inbox or a call
-	timeout time.Duration // of each attempt, or of a child. 0: none
+	outer     *scope
+	local     string        // the numbered name inside the outer scope, such as "model#2"
+	callID    string        // empty, unless it is a tool
+	mayRepeat bool          // it may run again after a crash. It is false with NoRepeat
+	waits     bool          // it is a sleep, an inbox or a call
+	timeout   time.Duration // of each attempt, or of a child. 0: none
 
-	resumed        func()         // see [openSteps.resume]
-	cancelledAfter func() *string // see [scope.watchCancel]. It is nil before the first attempt
+	resumed        func()         // says that a wait that continues one of an earlier host is parked; see [openSteps.resume]
+	cancelledAfter func() *string // for the record of a failure; see [scope.watchCancel]. It is nil before the first attempt
 
-	// The following are set by inherit.
-	history        stepHistory
-	source         source
-	key            string
-	earlierOutcome *record // of this step in an earlier run
-	hasResult      bool    // an earlier run has given the call a result
+	// The following are set by inherit. An "earlier run" has resumed the same interrupt as this run, and has then failed.
+	history        stepHistory // what is stored about the step
+	source         source      // the run and the name under which it first began
+	key            string      // the idempotency key
+	earlierOutcome *record     // of this step in an earlier run
+	hasResult      bool        // an earlier run has given the call a result
 }
 
 // nextStepCall returns the next step with a user's name in the scope of ctx.
@@ -37,7 +37,7 @@ func nextStepCall(ctx context.Context, name string) (stepCall, error) {
 	if err != nil {
 		return stepCall{}, err
 	}
-	return stepCall{outer: s, local: s.number(name), repeat: true}, nil
+	return stepCall{outer: s, local: s.number(name), mayRepeat: true}, nil
 }
 
 func (t stepCall) name() string { return t.outer.prefix + t.local }
@@ -45,51 +45,62 @@ func (t stepCall) name() string { return t.outer.prefix + t.local }
 // body is what a step does if it has no outcome yet. It returns the stored record with the outcome, or an error.
 type body func(ctx context.Context, t stepCall, begin record) (record, error)
 
-// finish returns the record with the outcome of the step. After an error, the step has none.
+// finish returns the record with the outcome of the step. It takes a stored outcome if there is one, and otherwise calls do.
+// After an error, the step has no outcome.
 func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	x := t.outer.execution
 	if err := x.openSteps.enter(t.outer, t.name()); err != nil {
 		return record{}, err
 	}
 	x.uncountAgent()
-	begin := record{Begin: t.name(), Late: t.outer.failed.Load(), Once: !t.repeat}
+	// Prepare the start record. Ms tells later hosts how long to wait for this call before they report a divergence.
+	begin := record{Begin: t.name(), Late: t.outer.failed.Load(), Once: !t.mayRepeat}
 	if waited := time.Since(t.outer.began); t.outer.continued && waited >= time.Second {
 		begin.Ms = waited.Milliseconds()
 	}
 	t.inherit()
 	t.resumed = func() {}
+	// resumes is true for a wait that an earlier host has begun, and that has neither ended nor been cancelled.
 	resumes := t.waits && t.history.cutOff() && t.history.outcome == nil && !t.history.cancelled
 	if resumes {
 		t.resumed = x.openSteps.resume(t.outer)
 		defer t.resumed()
 	}
+	// Tick the step off among the calls of earlier hosts that this host must repeat.
 	t.outer.order.call(t.local)
 	if t.history.cancelled {
+		// An earlier host has cancelled this wait, so it must not return a result now.
 		x.openSteps.exit(t.outer, t.name()) // the end of the run does not wait for this step
 		return record{}, t.awaitCancel(ctx)
 	}
 	defer x.openSteps.exit(t.outer, t.name())
 	switch {
 	case t.history.outcome != nil:
+		// The step has finished before. Restore the interrupts that its function has raised, and return its outcome.
 		t.outer.addNotes(t.history.outcome.Notes...)
 		return *t.history.outcome, nil
-	case t.earlierOutcome != nil: // this has no effect, so it waits for nothing
+	case t.earlierOutcome != nil:
+		// The step has finished in an earlier run. A copy of its outcome has no effect, so it need not wait for anything.
 		return t.adopt(begin, *t.earlierOutcome)
 	}
+	// The step has no outcome, so this is new work. It waits until the agent has repeated the calls of earlier hosts.
 	err := t.checkTimeout()
 	if err == nil {
 		err = t.catchUp(ctx)
 	}
-	if err == nil && !t.repeat && (t.history.cutOff() || t.history.cutOffEarlier) {
+	if err == nil && !t.mayRepeat && (t.history.cutOff() || t.history.cutOffEarlier) {
+		// An attempt of a step with NoRepeat has begun and never ended. It may have had its effect.
 		return t.interrupt(begin)
 	}
 	if err == nil && !resumes {
+		// A drain holds a new step back, and a run that has given up its slots takes them back.
 		err = t.outer.admit()
 	}
 	switch {
 	case err != nil:
 		return record{}, err
-	case x.isCheck: // a wait can still lose its race, and the agent then goes on
+	case x.isCheck:
+		// A check starts no new work. But the agent can cancel this step, as the loser of a race, and then go on.
 		return record{}, t.awaitCancel(ctx)
 	case x.probe != nil:
 		return t.probed(ctx, begin, do)
@@ -106,8 +117,8 @@ func (t stepCall) catchUp(ctx context.Context) error {
 	return t.outer.catchUp()
 }
 
-// awaitCancel is a step that must not run, for example because an earlier host has cancelled it. It returns when this host
-// cancels it.
+// awaitCancel blocks instead of running the step. It returns when the agent cancels ctx, when the work stops, or when the
+// step around this one times out.
 func (t stepCall) awaitCancel(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -128,6 +139,7 @@ func (t stepCall) store(r record, before ...event.Event) error {
 
 // adopt stores the outcome that the step has had in an earlier run. The call of a tool has its result already.
 func (t stepCall) adopt(begin, r record) (record, error) {
+	// The copy has the value itself, and no reference to a result event. It has no tokens, which the earlier run has counted.
 	r.Step, r.Result, r.TookMs, r.Usage = t.name(), "", nil, nil
 	t.outer.addNotes(r.Notes...)
 	err := t.outer.execution.store(nil, begin, r)
@@ -142,7 +154,8 @@ func (t stepCall) interrupt(begin record) (record, error) {
 	x := t.outer.execution
 	r := record{Step: t.name(), Interrupted: true}
 	var before []event.Event
-	if !x.journal.history(t.name()).called() { // an earlier run has begun it
+	// If only an earlier run has begun the step, this run still needs a start record for it.
+	if !x.journal.history(t.name()).called() {
 		before = append(before, begin.event())
 	}
 	if t.hasResult {
@@ -151,7 +164,8 @@ func (t stepCall) interrupt(begin record) (record, error) {
 	return t.storeFailure(r, before)
 }
 
-// storeFailure stores the first events of a failure, the result of its call, and its record.
+// storeFailure stores a failure in one append: the events in before, such as withdrawals, then the result event if the step
+// is a tool, and then the record.
 func (t stepCall) storeFailure(r record, before []event.Event) (record, error) {
 	if r.Error != nil && t.cancelledAfter != nil {
 		r.CancelledAfter = t.cancelledAfter()

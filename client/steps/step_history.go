@@ -7,16 +7,19 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file folds step records into the state of each step, and into the list of steps that each scope has called. A scope
+// is the agent, or the function of a step. An attempt is "cut off" if it has begun and never ended, as after a crash.
+
 // stepHistory is what earlier hosts and earlier attempts have stored about one step.
 type stepHistory struct {
-	begins              int
+	begins              int           // the number of start records
 	betweenAttempts     bool          // no attempt is open: the last one has failed, and another one follows
 	cutOffEarlier       bool          // its last attempt was cut off, and then the step around it has tried again
 	failures            int           // of the attempts after which another one followed
 	failuresBeforeRetry int           // those failures that were before a retry of the run. They use up no attempts
 	lastError           *record       // the last of those failures
 	until               event.Time    // the end of its wait, or the time of its next attempt
-	stamp               *clockStamp   // of the record with until
+	stamp               *clockStamp   // converts until to the clock of another host
 	outcome             *record       // nil if the step has not finished. The record of a tool also has its Value
 	cancelled           bool          // the agent has cancelled the step
 	first               event.Offset  // of the first record
@@ -31,7 +34,8 @@ func (p stepHistory) called() bool { return p.begins > 0 || p.outcome != nil }
 // cutOff reports whether a step without an outcome has an attempt, or a wait, that has begun and not ended.
 func (p stepHistory) cutOff() bool { return p.begins > 0 && !p.betweenAttempts }
 
-// following returns p with the attempts that the step has had in an earlier run.
+// following returns p with the attempts that the step has had in an earlier run. Until this run begins an attempt of its own,
+// the step is in the state in which that run has left it.
 func (p stepHistory) following(before stepHistory) stepHistory {
 	if p.begins == 0 {
 		p.betweenAttempts, p.cutOffEarlier, p.lastError = before.betweenAttempts, before.cutOffEarlier, before.lastError
@@ -41,6 +45,7 @@ func (p stepHistory) following(before stepHistory) stepHistory {
 	return p
 }
 
+// add applies one record of the step: its outcome, the start of an attempt, a failed attempt, or a cancel.
 func (p *stepHistory) add(r *record) {
 	switch {
 	case r.Step != "":
@@ -63,17 +68,20 @@ func (p *stepHistory) add(r *record) {
 type stepHistories struct {
 	steps  map[string]stepHistory
 	scopes map[string][]string // the names of the steps, by the prefix of their scope
-	listed map[string]bool     // the names in scopes. It is true if the agent must call the step
+	// listed has an entry for each name in scopes. The entry is true if a new host must call the step. It is false if the
+	// step has only a cancel record, or records that a retry of the run has marked as optional.
+	listed map[string]bool
 }
 
 func newStepHistories() stepHistories {
 	return stepHistories{map[string]stepHistory{}, map[string][]string{}, map[string]bool{}}
 }
 
-// prefixOf returns the part of a step's name that names its scope.
+// prefixOf returns the part of a step's name that names its scope: "outer#1/" for "outer#1/model#2", and "" for "model#2".
 func prefixOf(name string) string { return name[:strings.LastIndex(name, "/")+1] }
 
-// add adds a record of a step. after is its time since the first record that its host has stored in the scope.
+// add adds a record of a step. at is its offset. after is its time since the first record that its host has stored in the
+// scope. Both are 0 for a record of this host or of another run.
 func (hs stepHistories) add(r *record, at event.Offset, after time.Duration) {
 	name := r.name()
 	p := hs.steps[name]
@@ -81,26 +89,33 @@ func (hs stepHistories) add(r *record, at event.Offset, after time.Duration) {
 		p.first = at
 	}
 	expected, listed := hs.listed[name]
+	// The first record of a step adds it to the list of its scope.
 	if !listed {
 		hs.listed[name], hs.scopes[prefixOf(name)] = false, append(hs.scopes[prefixOf(name)], name)
 	}
+	// The first record that is neither a cancel nor optional obliges new hosts to call the step.
 	if !expected && r.Cancelled == "" && !r.optional {
 		p.after, hs.listed[name] = after, true
 	}
 	if r.Begin != "" {
+		// Keep the longest time that any host has needed to reach the step.
 		p.after = max(p.after, after, time.Duration(r.Ms)*time.Millisecond)
 	}
 	p.add(r)
 	hs.steps[name] = p
 	if r.Retry != "" {
+		// An attempt has failed, so the steps inside it begin anew.
 		hs.reopen(name)
 	}
 }
 
-// reopen prepares the steps inside a step for its next attempt. That attempt may take another path. Steps that have
-// succeeded keep their result, and those that have failed or were cancelled run again. A failed tool does
-// not, because the conversation has its result. Neither does a step whose function has returned.
-// A step that was cut off runs again, unless it has [NoRepeat].
+// reopen prepares the steps inside a step for its next attempt. That attempt may take another path, so it need not call any
+// of them. If it calls one:
+//
+//   - A step that has succeeded keeps its result.
+//   - A step that has failed or was cancelled runs again. A failed tool does not, because the conversation has its result.
+//     Neither does a step whose function has returned a result that could not be stored (record.final).
+//   - A step that was cut off runs again, unless it has [NoRepeat].
 func (hs stepHistories) reopen(outer string) {
 	prefix := innerPrefix(outer)
 	for _, name := range hs.scopes[prefix] {
@@ -109,6 +124,7 @@ func (hs stepHistories) reopen(outer string) {
 		isTool := strings.HasPrefix(name[len(prefix):], toolPrefix)
 		mayRunAgain := p.outcome == nil || p.outcome.Error != nil && !p.outcome.final() && !isTool
 		if mayRunAgain {
+			// Forget the step's state, except how often it has begun, and whether an attempt was cut off.
 			cutOffEarlier := p.outcome == nil && !p.cancelled && (p.cutOffEarlier || p.cutOff())
 			hs.steps[name] = stepHistory{begins: p.begins, betweenAttempts: true, cutOffEarlier: cutOffEarlier, first: p.first}
 			hs.reopen(name)
@@ -117,7 +133,7 @@ func (hs stepHistories) reopen(outer string) {
 	delete(hs.scopes, prefix)
 }
 
-// expected returns the calls of one scope.
+// expected returns the steps of one scope that a new host must call, in the order of their first records.
 func (hs stepHistories) expected(prefix string) (calls []expectedCall) {
 	for _, name := range hs.scopes[prefix] {
 		if hs.listed[name] {

@@ -9,10 +9,18 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// record is the content of a step record. docs/internals/storage.md describes it. Its JSON must stay stable.
+// record is the content of a step record: the RAW event in which a host stores what has happened to a step. One struct has
+// the fields of all kinds of record. These four kinds have the step's name in the field that tells their kind:
+//
+//	{"begin":"model#1"}                         an attempt or a wait starts
+//	{"retry":"model#1","until":T,"error":"…"}   an attempt has failed, and the next one starts at T
+//	{"step":"model#1","value":V}                the outcome: a value, a tool's result, an error, or "interrupted"
+//	{"cancelled":"sleep#1"}                     the agent has cancelled a wait
+//
+// Other kinds are about the run. docs/internals/storage.md describes them all. The JSON must stay stable.
 type record struct {
 	Begin string         `json:"begin,omitempty"`
-	Ms    int64          `json:"ms,omitempty"`   // how long a later host had been in the scope at the call, from 1000
+	Ms    int64          `json:"ms,omitempty"`   // how long a replaying host has needed to reach the call, if 1 s or more
 	Host  event.HolderID `json:"host,omitempty"` // in the first begin of each host
 	Late  bool           `json:"late,omitempty"` // the function of its scope had failed before the call
 	Once  bool           `json:"once,omitempty"` // the step must not run again
@@ -22,15 +30,15 @@ type record struct {
 	Clock *clockStamp `json:"clock,omitempty"` // of the host that has written Until
 
 	Cancelled string          `json:"cancelled,omitempty"`
-	Released  bool            `json:"released,omitempty"`
-	Returned  json.RawMessage `json:"returned,omitempty"`
-	Failure   *agentFailure   `json:"failure,omitempty"`
+	Released  bool            `json:"released,omitempty"` // the host gives the run up, and has not died
+	Returned  json.RawMessage `json:"returned,omitempty"` // the result of a child, for its caller
+	Failure   *agentFailure   `json:"failure,omitempty"`  // the error with which the agent has ended
 
 	Step        string          `json:"step,omitempty"`
 	Value       json.RawMessage `json:"value,omitempty"`
 	Result      string          `json:"result,omitempty"` // of a tool: textResult or jsonResult
 	Error       *string         `json:"error,omitempty"`
-	Interrupted bool            `json:"interrupted,omitempty"`
+	Interrupted bool            `json:"interrupted,omitempty"` // it was cut off, and must not run again
 	Notes       []note          `json:"notes,omitempty"`
 
 	// The following describe an error.
@@ -46,7 +54,7 @@ type record struct {
 	TookMs *float64        `json:"tookMs,omitempty"`
 	Usage  json.RawMessage `json:"usage,omitempty"` // without the steps inside it
 
-	optional bool // see [event.RetriedRecord]
+	optional bool // a retry of the run need not call this step; see [event.RetriedRecord]
 }
 
 // How the value of a tool is encoded in the content of its TOOL_CALL_RESULT.
@@ -88,7 +96,8 @@ func withCode(err error) error {
 	return err
 }
 
-// parseRecord reads the content of a step record. A record of an unknown kind can have any form.
+// parseRecord reads the content of a step record. It reports a decoding error only for an outcome, because a record of an
+// unknown kind can have any form.
 func parseRecord(content []byte) (*record, error) {
 	var r record
 	if err := json.Unmarshal(content, &r); err != nil && r.Step != "" {
@@ -106,7 +115,7 @@ func parseRecordEvent(raw []byte) (*record, error) {
 	return &e.Event, nil
 }
 
-// parseCopied reads a record of another run. events are those to which it refers.
+// parseCopied reads a record of another run. events are those directly before it. For a tool, the last one has the value.
 func parseCopied(content []byte, events []json.RawMessage) (*record, error) {
 	r, err := parseRecord(content)
 	if err == nil && r.Result != "" && len(events) > 0 {
@@ -118,7 +127,8 @@ func parseCopied(content []byte, events []json.RawMessage) (*record, error) {
 // name returns the name of the record's step. It is empty if the record is about something else.
 func (r record) name() string { return cmp.Or(r.Step, r.Begin, r.Retry, r.Cancelled) }
 
-// final reports whether the step has failed after its own function had returned.
+// final reports whether the step's own function has succeeded, but its result could not be stored. Such a step must not run
+// again. With By or RunID, the code was only passed on from an inner step or a child.
 func (r record) final() bool {
 	return r.Code == event.CodeResultNotStored && len(r.By) == 0 && r.RunID == ""
 }

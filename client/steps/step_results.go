@@ -40,6 +40,7 @@ func decodeResult(value json.RawMessage, into any) error {
 		return json.Unmarshal(value, into)
 	}
 	d := json.NewDecoder(bytes.NewReader(value))
+	// Decode all numbers in interfaces as json.Number, and then convert each to the type that keeps its value.
 	d.UseNumber()
 	if err := d.Decode(into); err != nil {
 		return err
@@ -86,10 +87,12 @@ func convertNumbers(v reflect.Value) {
 			}
 		}
 	case reflect.Slice, reflect.Array:
+		// A slice of bytes has no interface, so skip it.
 		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
 			convertNumbers(v.Index(i))
 		}
 	case reflect.Map:
+		// reflect cannot change the value of a map in place, so convert a copy, and store that.
 		for entries := v.MapRange(); v.CanSet() && entries.Next(); {
 			element := reflect.New(v.Type().Elem()).Elem()
 			element.Set(entries.Value())
@@ -116,7 +119,8 @@ func withNumbers(value any) any {
 	return value
 }
 
-// numberOf returns a float64, unless that would change an integer or its JSON.
+// numberOf returns a float64, unless that would change an integer or its JSON. For example, 9007199254740993 becomes an
+// int64, because a float64 would round it. An integer beyond 64 bits stays a json.Number if a float64 would change its JSON.
 func numberOf(n json.Number) any {
 	text := n.String()
 	f, err := n.Float64()
@@ -126,6 +130,7 @@ func numberOf(n json.Number) any {
 	if len(text) <= exactDigits || strings.ContainsAny(text, ".eE") {
 		return f
 	}
+	// sameJSON: the float is encoded with the same digits. exact: the float also has exactly this value.
 	sameJSON, exact := strconv.FormatFloat(f, 'f', -1, 64) == text, big.NewFloat(f).Text('f', 0) == text
 	if sameJSON && exact {
 		return f

@@ -38,7 +38,8 @@ func WithTimeout(d time.Duration) Option {
 	return Option(d)
 }
 
-// tooShort is the option for each timeout below minTimeout. The options from minTimeout on are their own durations.
+// An [Option] is a number. NoRepeat is 1, and the option of a timeout is its duration in nanoseconds. tooShort stands for
+// each timeout below minTimeout, so that none is mistaken for NoRepeat or for no timeout. checkTimeout rejects it later.
 const tooShort = Option(minTimeout - 1)
 
 // timeoutOf returns the last timeout among options, or 0.
@@ -51,8 +52,8 @@ func timeoutOf(options []Option) (d time.Duration) {
 	return d
 }
 
-// checkTimeout refuses a timeout outside the range, unless an earlier host has begun the step. A later host can get such a
-// time from time.Until, and must still continue the step.
+// checkTimeout rejects a timeout outside the range, unless an earlier host has begun the step. If the agent computes the
+// timeout with time.Until, it can be negative on a later host, which must still continue the step.
 func (t stepCall) checkTimeout() error {
 	if t.timeout != 0 && !t.history.called() && (t.timeout < minTimeout || t.timeout > maxTimeout) {
 		return fmt.Errorf("steps: the timeout of %s must be from 1 ms to 400 days", t.name())

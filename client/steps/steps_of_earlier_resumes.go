@@ -13,6 +13,9 @@ import (
 
 // If a run resumes an interrupt and then fails, is cancelled or is lost, the interrupt opens again. The next run must not
 // repeat the effects of that run. This file lets its steps continue those of the earlier run.
+//
+// For example, the user approves a refund. Run 2 pays it in a tool, and then fails. The user approves again, and run 3 calls
+// the same tool. It gets the stored result of run 2. If run 2 was cut off in the tool, it gets the same idempotency key.
 
 // earlierStep is a step that such an earlier run has begun. The node decides which steps these are, and what their
 // records say.
@@ -21,7 +24,7 @@ type earlierStep struct {
 	histories stepHistories // the names begin with Name
 }
 
-// isCall reports whether o is a tool for a call with this id.
+// isCall reports whether o is a tool for a call with this id. A transcript can rename a call, so both of its ids count.
 func (o *earlierStep) isCall(id string) bool { return id == o.ToolCallID || id == o.OriginalID }
 
 // earlierRuns has the steps of earlier runs that count for this run.
@@ -30,7 +33,7 @@ type earlierRuns struct {
 	steps map[string]*earlierStep // the steps outside tools, by their names
 
 	mu   sync.Mutex
-	used map[*earlierStep]bool // the id of its call now means another call
+	used map[*earlierStep]bool // a step has taken this tool, or this run has made a new call with its id
 }
 
 // checkNoEarlierRuns is for a node that is too old to tell what earlier runs have done. It returns
@@ -44,6 +47,8 @@ func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) er
 	if err != nil {
 		return err
 	}
+	// The runs come newest first. No other run can have resumed the interrupts if this run is the newest, and the run directly
+	// before it has raised all the interrupts that it decides on.
 	if len(thread.Runs) < 2 || thread.Runs[0].RunID != run.RunID || slices.ContainsFunc(thread.Interrupts, func(i event.Interrupt) bool {
 		return i.ByRunID == run.RunID && i.RunID != thread.Runs[1].RunID
 	}) {
@@ -81,10 +86,11 @@ func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
 	return e, nil
 }
 
-// results returns the results that the branch lacks, without those of the calls that have a result in this run.
+// results returns the TOOL_CALL_RESULT events of the earlier tools that this run's branch lacks. hasResult has the ids of the
+// calls that have a result in this run already.
 func (e *earlierRuns) results(hasResult map[string]bool) (events []event.Event) {
 	for _, o := range e.tools {
-		// The node has made the event. If the tool has no result, the parser fails.
+		// o.Result is empty, and the parser fails, if the tool has not finished or the branch has its result.
 		if result, err := event.ParseEvent(o.Result); err == nil && !hasResult[result.Header.ID] {
 			events = append(events, result)
 		}
@@ -92,7 +98,8 @@ func (e *earlierRuns) results(hasResult map[string]bool) (events []event.Event) 
 	return events
 }
 
-// take returns the earlier tool of a call, or nil. Only the first step that asks for it gets it.
+// take returns the earlier tool of a call, or nil. Only the first step that asks for it gets it. A match of the id in the
+// transcript wins over a match of the original id.
 func (e *earlierRuns) take(callID string) *earlierStep {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -119,15 +126,17 @@ func (e *earlierRuns) recordCalls(events []event.Event) {
 	}
 }
 
-// inherit finds what earlier hosts and earlier runs know of a step.
+// inherit sets the history, the source and the idempotency key of a step, from what earlier hosts and earlier runs have stored.
 func (t *stepCall) inherit() {
 	t.history, t.source = t.outer.history(t.local), t.outer.source.inner(t.local)
 	t.key = event.StepKey(t.source.runID, t.source.name)
 	if t.callID != "" {
 		t.inheritTool()
 	} else if o := t.outer.execution.earlier.steps[t.name()]; o != nil && !t.outer.inTool {
+		// An earlier run has begun this step outside tools, so the step keeps its key. Usually it runs again. With NoRepeat, it
+		// gets the earlier outcome instead. If it was cut off there, the added begin makes it count as cut off here.
 		t.key = event.StepKey(o.RunID, o.Name)
-		if before := o.histories.steps[o.Name]; !t.repeat && (before.outcome != nil || !before.betweenAttempts || before.cutOffEarlier) {
+		if before := o.histories.steps[o.Name]; !t.mayRepeat && (before.outcome != nil || !before.betweenAttempts || before.cutOffEarlier) {
 			t.history.begins, t.earlierOutcome = max(t.history.begins, 1), before.outcome
 		}
 	}
@@ -138,10 +147,12 @@ func (t *stepCall) inheritTool() {
 	x := t.outer.execution
 	own := x.journal.history(t.name())
 	o := x.earlier.take(t.callID)
+	// Some models use the id of a call again. The call is a new one if this run has made it before the tool's first record,
+	// or if a failed run that this one retries has made it. It then has nothing to do with the earlier tool.
 	at, made := x.journal.calls[t.callID]
 	isNewCall := made && (!own.called() || at < own.first) || x.journal.retriedCalls[t.callID]
 	if o == nil || isNewCall {
-		return // some models use the id of a call again
+		return
 	}
 	before := o.histories.steps[o.Name]
 	t.source, t.hasResult, t.earlierOutcome = source{o.RunID, o.Name, o.histories}, o.Answered, before.outcome

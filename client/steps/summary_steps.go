@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Before the agent starts, a host can shorten a long conversation with summaries. This file writes each summary in a step of
+// its own ("%summary#1", "%summary#2", …), so that all hosts of a run give the agent the same conversation.
+
 // Summarize replaces the older turns of a long conversation with a summary, for [History] and [Prompt]. Readers of the thread
 // keep all messages. Below level 13, the error of [Host.Serve] and [Config.Run] is [client.ErrUpgradePending].
 type Summarize struct {
@@ -27,7 +30,7 @@ type Summarize struct {
 // summaryPrefix is the beginning of the names of a summary's step, and of the steps inside it.
 const summaryPrefix = "%summary#"
 
-// check accepts nil.
+// check returns an error if the options are not valid. o can be nil.
 func (o *Summarize) check() error {
 	if o != nil && (o.Write == nil || o.KeepChars < 0 || o.KeepChars >= o.AboveChars) {
 		return errors.New("steps: Summarize needs Write, and an AboveChars that is above KeepChars")
@@ -58,11 +61,13 @@ func summarize(ctx context.Context, root *scope) error {
 		return err
 	}
 	s := summaries{Summarize: x.config.Summarize, x: x}
+	// No new summary begins in a run that resumes an interrupt, or once the agent has stored a step of its own.
 	mayBegin := !x.resumesInterrupt && x.journal.hasOnly(summaryPrefix)
 	for n := 1; ; n++ {
-		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), repeat: true}
+		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), mayRepeat: true}
 		var due *client.NextSummary
 		if !root.history(t.local).called() {
+			// No earlier host has begun summary n, so ask the node whether one is due. If not, the conversation is final.
 			branch, err := s.read(mayBegin)
 			if due = branch.NextSummary; due == nil {
 				x.summarized = &branch.Transcript
@@ -77,11 +82,12 @@ func summarize(ctx context.Context, root *scope) error {
 	}
 }
 
-// store is the function of a step. due is nil if an earlier host has begun it.
+// store is the function of a summary's step. It writes the summary, and emits it as an event. due is what the summary must
+// cover. It is nil if an earlier host has begun the step, and store then asks the node again.
 func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSummary) (*storedSummary, error) {
 	if due == nil {
 		branch, err := s.read(true)
-		if due = branch.NextSummary; due == nil { // that host can have had a lower limit
+		if due = branch.NextSummary; due == nil { // none is due: the earlier host can have had a lower AboveChars
 			return nil, err
 		}
 	}
@@ -97,16 +103,20 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 	return &storedSummary{s.x.handle.Run().RunID, id}, nil
 }
 
-// read returns the short conversation after the newest summary. A claim has it if no summary is due.
+// read returns the conversation in which the newest summary replaces the messages that it covers. If withLimits is true, the
+// node also says whether a further summary is due.
 func (s *summaries) read(withLimits bool) (branch client.SummarizedBranch, err error) {
 	run, q := firstRun(s.x.handle.Run()), client.SummaryQuery{View: client.View{Read: client.Read{Linearizable: true}}}
 	switch claimed := s.x.claimed; {
 	case s.newest != nil:
+		// This run has stored a summary, so the conversation ends after that event.
 		run, q.AtSummary = s.newest.RunID, s.newest.MessageID
 	case claimed != nil && claimed.Messages != nil:
+		// A claim has the messages only if no summary is due.
 		branch.Transcript = client.Transcript{RunID: run, Offset: 1, Messages: claimed.Messages}
 		return branch, nil
 	default:
+		// The offset 1 includes only RUN_STARTED, which has the user's message.
 		q.At = new(event.Offset(1))
 	}
 	if withLimits {

@@ -31,6 +31,7 @@ func (x *execution) followSkips(h *client.Handle, p *slot) (end func()) {
 	}
 	x.clock.skipped = new(atomic.Int64)
 	if p != nil {
+		// The claim has told the cluster's time, which includes the skips so far. The run's clock adds only later ones.
 		x.clock.skippedBefore = total
 		return p.testClock.join(x)
 	}
@@ -48,7 +49,7 @@ func (s *testClock) join(x *execution) (leave func()) {
 		s.goroutines.Go(func() { s.follow(ctx) })
 	}
 	s.runs[x] = true
-	x.skipTo(s.total) // the response to its claim can be older
+	x.skipTo(s.total) // the host may know of a skip that came after the run's claim
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -91,12 +92,14 @@ func (x *execution) skipTo(total int64) {
 	}
 }
 
-// idleState reports whether nothing happens in the run until one of its waits is over. It returns what they wait for.
+// idleState reports whether nothing happens in the run until one of its waits is over. It returns what they wait for, and the
+// earliest of their times.
 func (x *execution) idleState() (awaited client.Awaited, until event.Time, ok bool) {
 	a, now := x.openSteps, x.clock.now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	awaited, until = a.parked.awaited()
+	// All open steps wait, no wait is over, and the agent has had a moment to call further steps.
 	ok = len(a.parked) > 0 && a.onlyWaits() && a.parked.firstOver(now) == nil && time.Since(a.last) >= settleFor
 	return awaited, until, ok && x.writer.stopped() == nil
 }

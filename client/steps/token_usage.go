@@ -12,6 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file counts the tokens of model calls: for an attempt's record, for the end of the run, and for an agent's budget.
+
 // Usage is the number of tokens that one call of a model has used. Its JSON has the names of AG-UI.
 type Usage struct {
 	Provider     string `json:"provider,omitempty"`
@@ -75,6 +77,7 @@ func (t *tokens) addList(list json.RawMessage) {
 	}
 }
 
+// add adds the usage of model calls to the sums with the same provider and model. It adds up all numbers, and copies the texts.
 func (t *tokens) add(calls ...fields) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,7 +114,8 @@ func (t *tokens) list() json.RawMessage {
 	return encode(t.sums).Raw
 }
 
-// total returns the usage for the run's terminal event, or nil. The records of older packages have tokens only in notes.
+// total returns the usage for the run's terminal event, or nil. It includes the tokens in notes, which is where the step
+// records of older packages have them.
 func (t *tokens) total(notes []note) json.RawMessage {
 	var all tokens
 	all.addList(t.list())

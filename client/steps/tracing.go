@@ -7,9 +7,10 @@ import (
 	"github.com/runlog/runlog/internal/traceparent"
 )
 
-// spans names the spans that the cluster will export for a run, so that the program's own spans get them as parents. It is nil
-// if the cluster exports no runs.
-type spans struct {
+// traceSpans connects the program's OpenTelemetry spans with the trace that the cluster exports for a run. The ids of the cluster's
+// spans follow from the run and its steps. So the host computes them, and puts them into the contexts of the agent and of each
+// attempt as parents. A nil pointer does nothing: the run's metadata has no trace if the cluster exports no runs.
+type traceSpans struct {
 	handle heldRun
 	trace  traceparent.Parent
 
@@ -17,16 +18,16 @@ type spans struct {
 	begun map[string]int // the attempts of this host, by step
 }
 
-func newSpans(h heldRun) *spans {
+func newTraceSpans(h heldRun) *traceSpans {
 	trace, ok := traceparent.In(h.Run().Metadata)
 	if !ok {
 		return nil
 	}
-	return &spans{handle: h, trace: trace, begun: map[string]int{}}
+	return &traceSpans{handle: h, trace: trace, begun: map[string]int{}}
 }
 
 // ofRun returns a context in the span of the run.
-func (s *spans) ofRun(ctx context.Context) context.Context {
+func (s *traceSpans) ofRun(ctx context.Context) context.Context {
 	if s == nil {
 		return ctx
 	}
@@ -34,7 +35,7 @@ func (s *spans) ofRun(ctx context.Context) context.Context {
 }
 
 // ofAttempt returns a context in the span of a step's next attempt.
-func (s *spans) ofAttempt(ctx context.Context, step string) context.Context {
+func (s *traceSpans) ofAttempt(ctx context.Context, step string) context.Context {
 	if s == nil {
 		return ctx
 	}
@@ -45,6 +46,6 @@ func (s *spans) ofAttempt(ctx context.Context, step string) context.Context {
 	return s.below(ctx, traceparent.OfAttempt(string(s.handle.Run().RunID), uint64(s.handle.Epoch()), step, number))
 }
 
-func (s *spans) below(ctx context.Context, span traceparent.SpanID) context.Context {
+func (s *traceSpans) below(ctx context.Context, span traceparent.SpanID) context.Context {
 	return s.handle.Client().WithTraceparent(ctx, s.trace.Below(span).String())
 }

@@ -111,7 +111,8 @@ func (a TypedAgent[In, Out]) Defer(ctx context.Context, name string, input In, c
 	return Defer(ctx, name, child, on...)
 }
 
-// setName puts the name into options, unless they have a value that would be ignored.
+// setName writes the agent's name into the field Agent of some options. It returns an error if the options name another agent,
+// or have an input of their own (hasInput), because these values would be ignored.
 func (a TypedAgent[In, Out]) setName(name *event.AgentName, hasInput bool) error {
 	switch {
 	case *name != "" && *name != event.AgentName(a):
@@ -123,7 +124,7 @@ func (a TypedAgent[In, Out]) setName(name *event.AgentName, hasInput bool) error
 	return nil
 }
 
-// fill is setName for options that have the input as JSON.
+// fill is like setName, and also encodes input into raw, which is the field Input of the options.
 func (a TypedAgent[In, Out]) fill(name *event.AgentName, raw *json.RawMessage, input In) (err error) {
 	if err = a.setName(name, *raw != nil); err == nil {
 		*raw, err = objectOf(input, "the input of "+string(a))
@@ -131,7 +132,7 @@ func (a TypedAgent[In, Out]) fill(name *event.AgentName, raw *json.RawMessage, i
 	return err
 }
 
-// decode leaves the zero value if there is no JSON.
+// decode decodes an input or a result. It leaves the zero value if raw is nil. what is for the error's text.
 func (a TypedAgent[In, Out]) decode(what string, raw json.RawMessage, into any) error {
 	if raw == nil {
 		return nil

@@ -15,22 +15,23 @@ import (
 var errAbandoned = errors.New("steps: the function that has begun this wait has returned")
 
 // wait is a step that waits for a time, a message or a child. The step parks it, which blocks the step. The execution's
-// [waiter] ends the parked waits one after another.
+// [waiter] ends the parked waits one after another: it closes over, the step stores its result and calls settle, and then the
+// next wait follows. So the results are stored in the order in which the waits have ended.
 type wait struct {
 	until   event.Time // on the clock of the execution. 0: none
-	message bool
-	key     string // of a call
-	retries bool   // it is a step between two attempts. Such a step goes on when the function around it returns
+	message bool       // it waits for a message in the run's inbox
+	key     string     // the key of the call whose child it waits for, or empty
+	retries bool       // it is a step between two attempts. Such a step goes on when the function around it returns
 
 	// The following are set by park.
 	ctx       context.Context
 	scope     *scope
-	needsHost bool          // the wait needs this host
+	needsHost bool          // the run must not be released during this wait
 	over      chan struct{} // closed when the step may store its result
 	settled   chan struct{} // gets a token when it has done so, or has given up
 
 	// The following are protected by the mutex of the openSteps while the wait is parked.
-	call      event.Call
+	call      event.Call // the state of the child
 	messageAt event.Time // when this host has learned of a message
 }
 
@@ -45,7 +46,8 @@ func (w *wait) overSince(now time.Time) event.Time {
 	return w.messageAt
 }
 
-// settle lets the waiter hand over the next result.
+// settle tells the waiter that the step has stored its result, or has given up. It never blocks, also for a wait that was
+// not parked.
 func (w *wait) settle() {
 	select {
 	case w.settled <- struct{}{}:
@@ -53,7 +55,8 @@ func (w *wait) settle() {
 	}
 }
 
-// unwanted reports whether the step is about to give up.
+// unwanted reports whether the step is about to give up: its context has ended, or the function that has called it has timed
+// out or returned.
 func (w *wait) unwanted() bool {
 	return w.ctx.Err() != nil || w.scope.expired() || w.scope.done && !w.retries
 }
@@ -65,11 +68,14 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	deadline, _ := ctx.Deadline()
 	ofHost, _ := x.writer.ctx.Deadline()
 	w.ctx, w.scope, w.over, w.settled = ctx, t.outer, make(chan struct{}), make(chan struct{}, 1)
-	w.needsHost = t.outer.parent != nil || !deadline.Equal(ofHost) // a deadline would begin again on the next host
-	// In a crash test, a second call of the agent would show its mistakes without a crash.
+	// The run must stay if the wait is inside another step, whose function would have to run again. It must also stay if the
+	// agent has given ctx a deadline of its own, which would begin again on the next host.
+	w.needsHost = t.outer.parent != nil || !deadline.Equal(ofHost)
+	// In a crash test, the run always stays. A release would call the agent again, and show its mistakes without a crash.
 	w.needsHost = w.needsHost || x.probe != nil
 	t.reach(probe.Waits)
 	x.openSteps.park(w)
+	// If this continues a wait of an earlier host, the other waits of the scope may now get their results.
 	t.resumed()
 	x.startWaiter()
 
@@ -87,10 +93,12 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	case <-t.outer.expiry():
 	case <-x.writer.ctx.Done():
 	}
+	// The wait is given up.
 	x.openSteps.unpark(w)
 	w.settle()
 	if ctx.Err() != nil && !t.outer.expired() {
-		_ = x.yielding.reacquire() // the caller goes on. An error is that of the writer
+		// The agent goes on working, so the run needs its concurrency slots back. If that fails, stopped reports it below.
+		_ = x.yielding.reacquire()
 	}
 	return cmp.Or(t.outer.stopped(), t.outer.abandoned(ctx))
 }
@@ -108,7 +116,7 @@ func (s *scope) abandoned(ctx context.Context) error {
 // waits are those of one run, in the order in which they have begun.
 type waits []*wait
 
-// awaited returns what the cluster must watch for, and the first of the times.
+// awaited returns the messages and children that the cluster must watch for, and the earliest time of the waits, or 0.
 func (ws waits) awaited() (a client.Awaited, until event.Time) {
 	for _, w := range ws {
 		a.Message = a.Message || w.message && w.messageAt == 0
@@ -125,8 +133,8 @@ func (ws waits) awaited() (a client.Awaited, until event.Time) {
 	return a, until
 }
 
-// competitors returns the other waits about which the host must ask the cluster before w ends because of its time. They
-// can have ended earlier, although the open request has no response yet.
+// competitors is for a wait w whose time is over. It returns what the other waits wait for. A message or a child may have come
+// before that time, although the host's long poll has not reported it yet. The result is empty if w has not ended by its time.
 func (ws waits) competitors(w *wait) (a client.Awaited) {
 	if !w.call.Ended && w.messageAt == 0 {
 		a, _ = slices.DeleteFunc(slices.Clone(ws), func(other *wait) bool { return other == w || other.unwanted() }).awaited()
@@ -134,8 +142,8 @@ func (ws waits) competitors(w *wait) (a client.Awaited) {
 	return a
 }
 
-// firstOver returns the wait that has been over for the longest time, or nil. It leaves out a scope in which some waits
-// of earlier hosts do not know their state yet.
+// firstOver returns the wait that has been over for the longest time, or nil. It skips the waits of a scope in which a wait
+// of an earlier host is not parked yet (resuming), because that one may have ended first.
 func (ws waits) firstOver(now time.Time) (first *wait) {
 	for _, w := range ws {
 		if at := w.overSince(now); at != 0 && w.scope.resuming == 0 && !w.unwanted() && (first == nil || at < first.overSince(now)) {
@@ -161,7 +169,8 @@ func (ws waits) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 	}
 }
 
-// finishInDrain reports whether a drain should let one of the waits finish, so that the step around it can finish, too.
+// finishInDrain reports whether a drain should let one of the waits finish, so that the step around it can finish, too. That is
+// so inside a step with NoRepeat, which could not run again. Inside any other step, the wait must be over, or end within keepFor.
 func (ws waits) finishInDrain() bool {
 	return slices.ContainsFunc(ws, func(w *wait) bool {
 		soon := w.scope.execution.clock.after(keepFor)

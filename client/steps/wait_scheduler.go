@@ -13,11 +13,15 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file has the waiter: one goroutine for each run, which looks after the steps that wait (the parked waits of wait.go).
+// It polls the cluster for messages and for the ends of children, and gives each wait its result. If the run does nothing but
+// wait, the waiter gives up its concurrency slots, or releases the run until the wait is over.
+
 // ErrWaiting is the cause of the agent's ended context when the run leaves its host because it only waits. This is no
 // failure. A host calls the agent again when the wait is over.
 var ErrWaiting = errors.New("the run waits without a host")
 
-// departure is what a run waits for when it leaves its host.
+// departure is the cause with which the waiter stops the work, so that the run leaves its host. It has what the run waits for.
 type departure struct {
 	awaited client.Awaited
 	until   event.Time // on the clock of the execution
@@ -33,7 +37,8 @@ const (
 	settleFor = 20 * time.Millisecond
 	// lingerFor replaces settleFor if a goroutine has got a result and has called no step since.
 	lingerFor = time.Second
-	// fewSteps is the largest replay that each child may cost. After a larger one, a caller stays on its host.
+	// fewSteps is the longest replay that is cheap enough to repeat after each child. A run that has replayed more steps
+	// stays on its host for a while (ClaimedRun.Stay) when it waits for children.
 	fewSteps = 50
 	// watchFor is how long a node may hold one request for messages and calls. A node that hangs delays them by this time.
 	watchFor = 10 * time.Second
@@ -46,11 +51,12 @@ const (
 type waiter struct {
 	x *execution
 
+	// The following describe the long poll for messages and children.
 	watches   sync.WaitGroup
 	watched   []string // the keys in the open request, in the order of their waits. "" stands for a message
 	unwatch   context.CancelFunc
 	responded chan struct{} // closed when that request has ended
-	unwatched time.Time     // since when the request lacks something
+	unwatched time.Time     // since when a wait is not covered by that request. Zero if all are
 
 	checkedAt event.Time // when it last asked for the competitors of a wait
 }
@@ -68,6 +74,7 @@ func (wr *waiter) run() {
 	for drain := x.config.Drain; x.writer.stopped() == nil; {
 		v := x.review()
 		if v.over != nil && (v.awaited.Message || len(v.awaited.Calls) > 0) && wr.checkedAt < v.over.until {
+			// A timer is over, but a message or a child may have come before it. Ask the cluster once, and review again.
 			wr.checkCompetitors(v.awaited, v.over.until)
 			continue
 		}
@@ -76,16 +83,19 @@ func (wr *waiter) run() {
 			continue
 		}
 		if v.yields && !x.yielding.yielded.Load() {
+			// The run waits for children, which may need its slots.
 			x.yielding.yield()
 			continue
 		}
-		timer.Reset(min(v.again, wr.watch(v.awaited)))
+		// Nothing is due. Keep the long poll open, and sleep until something changes.
+		timer.Reset(min(v.reviewAfter, wr.watch(v.awaited)))
 		select {
 		case <-x.openSteps.changed:
 		case <-timer.C:
 		case <-wr.responded:
 			wr.watched, wr.responded = nil, nil
 		case <-drain:
+			// A closed channel is always ready, so react to the drain only once.
 			drain = nil
 		case <-x.writer.ctx.Done():
 		}
@@ -94,10 +104,10 @@ func (wr *waiter) run() {
 
 // waiterAction is what the waiter must do next.
 type waiterAction struct {
-	over    *wait          // end this wait
-	yields  bool           // the run only waits, and at least for one call
-	awaited client.Awaited // with over, only its competitors
-	again   time.Duration  // review again after this time
+	over        *wait          // end this wait
+	yields      bool           // give up the slots: the run only waits, and at least for one child
+	awaited     client.Awaited // the messages and children to ask for. If over is set, only those of the other waits
+	reviewAfter time.Duration  // review again after this time
 }
 
 // review checks the waits. If the run should leave this host, it stops the work.
@@ -109,45 +119,56 @@ func (x *execution) review() waiterAction {
 		return waiterAction{over: w, awaited: a.parked.competitors(w)}
 	}
 	awaited, until := a.parked.awaited()
-	v, left := waiterAction{awaited: awaited, again: clockCheck}, time.UnixMilli(int64(until)).Sub(now)
-	if until != 0 && left > 0 { // otherwise a change follows when its scope has resumed
-		v.again = min(v.again, left)
+	v, left := waiterAction{awaited: awaited, reviewAfter: clockCheck}, time.UnixMilli(int64(until)).Sub(now)
+	// Review again when the next timer is due. If it is due already, firstOver has skipped its scope, and a change will wake
+	// the waiter.
+	if until != 0 && left > 0 {
+		v.reviewAfter = min(v.reviewAfter, left)
 	}
 	if len(a.parked) == 0 || !a.onlyWaits() {
 		return v
 	}
+	// The run only waits. But the host cannot see goroutines that work outside steps. So the run leaves only after maxQuiet
+	// without a step that begins or ends.
 	quiet, maxQuiet := time.Since(a.last), settleFor
 	if a.unusedResults > 0 {
 		maxQuiet = lingerFor
 	}
+	// Only a run from a claim can move, because a claim brings it back.
 	movable, draining := x.claimed != nil && !a.parked.needHost(), x.config.draining()
 	if movable && !draining && len(awaited.Calls) > 0 && x.journal.replayed > fewSteps {
 		maxQuiet = max(maxQuiet, x.claimed.Stay)
 	}
 	switch {
 	case quiet < settleFor:
-		v.again = min(v.again, settleFor-quiet)
+		// Other goroutines may be about to call their steps.
+		v.reviewAfter = min(v.reviewAfter, settleFor-quiet)
 		return v
 	case draining && a.parked.finishInDrain(): // keep the run until that wait is over
 	case draining && (!movable || quiet < maxQuiet):
-		x.writer.stop(ErrDrained) // the run is ready at once, so a goroutine that still works loses no time
+		// The host must stop, but the run cannot wait without a host, or a goroutine may still work. A plain release lets
+		// another host continue at once.
+		x.writer.stop(ErrDrained)
 	case !draining && (!movable || until != 0 && left <= keepFor): // keep the run: it cannot move, or the wait is short
 	case quiet < maxQuiet:
-		v.again = min(v.again, maxQuiet-quiet)
+		// The run could leave, but has not been quiet for long enough.
+		v.reviewAfter = min(v.reviewAfter, maxQuiet-quiet)
 	default:
+		// Release the run until its wait is over.
 		x.writer.stop(&departure{awaited, until})
 	}
 	v.yields = len(awaited.Calls) > 0
 	return v
 }
 
-// checkCompetitors asks the cluster about the competitors of a wait that has ended at until. So a time does not win a race only because
-// the open request is at a silent node. Nobody knows when a message has come, so it wins, as it does on a new host.
+// checkCompetitors asks the cluster for the messages and children of other waits, before a timer that was due at until wins.
+// Otherwise the timer could win a race only because the long poll is at a node that hangs.
 func (wr *waiter) checkCompetitors(competitors client.Awaited, until event.Time) {
 	x := wr.x
 	wr.checkedAt = max(until, event.Time(x.clock.now().UnixMilli()))
 	err := x.writer.retry(func(ctx context.Context) error {
 		arrived, err := x.handle.Await(ctx, competitors, 0)
+		// Nobody knows when a message has come. It gets the earliest time, 1, so it wins, as it does on a new host.
 		x.openSteps.recordArrivals(arrived, 1)
 		return err
 	})
@@ -159,8 +180,10 @@ func (wr *waiter) checkCompetitors(competitors client.Awaited, until event.Time)
 // handOver lets the step of a wait store its result, and waits for that. So the results have the order of their times.
 func (wr *waiter) handOver(w *wait) {
 	x := wr.x
+	// If the previous wait was of another kind (a timer, an inbox or a child), the two may be in a race. Give the agent a moment
+	// to cancel the loser.
 	if p := x.openSteps.ended.Swap(w); p != nil && (p.message != w.message || (p.key == "") != (w.key == "")) {
-		_ = sleep.For(x.writer.ctx, settleFor) // the winner of a race can cancel this wait
+		_ = sleep.For(x.writer.ctx, settleFor)
 	}
 	if x.yielding.reacquire() != nil || !x.openSteps.unpark(w) {
 		return
@@ -169,8 +192,8 @@ func (wr *waiter) handOver(w *wait) {
 	<-w.settled
 }
 
-// watch keeps one request open that covers all awaited things. It returns when it wants to be called again. It waits a
-// moment before a new request, because more calls or the release often follow.
+// watch keeps one long poll open that covers all awaited messages and children. It returns the time after which it must be
+// called again. It waits a moment before a new request, because more calls or the release often follow.
 func (wr *waiter) watch(a client.Awaited) time.Duration {
 	keys := a.Calls
 	if a.Message {
@@ -180,6 +203,7 @@ func (wr *waiter) watch(a client.Awaited) time.Duration {
 		wr.unwatch()
 	}
 	if isSubsequence(keys, wr.watched) {
+		// The open request covers everything that is awaited.
 		wr.unwatched = time.Time{}
 		return clockCheck
 	}
@@ -201,7 +225,7 @@ func (wr *waiter) watch(a client.Awaited) time.Duration {
 	return clockCheck
 }
 
-// isSubsequence reports whether all has each of some, in the same order.
+// isSubsequence reports whether all contains each element of some, in the same order.
 func isSubsequence(some, all []string) bool {
 	for _, one := range all {
 		if len(some) > 0 && some[0] == one {
@@ -229,16 +253,19 @@ func (x *execution) await(ctx context.Context, a client.Awaited) {
 func (x *execution) depart(ctx context.Context, d *departure) error {
 	until := d.until
 	if until != 0 {
-		until = x.clock.toLog(min(until, x.clock.after(-time.Hour)+event.MaxStartMs)) // the next host sleeps again
+		// The cluster accepts a time of at most 400 days ahead, here with an hour of margin. After that, the next host sleeps again.
+		until = x.clock.toLog(min(until, x.clock.after(-time.Hour)+event.MaxStartMs))
 	}
 	for unknown := false; ; {
 		err := x.handle.ReleaseUntil(ctx, until, d.awaited)
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
-		woken := unknown && (isLost(err) || isLost(context.Cause(x.host))) // before the response came
+		// An attempt without a response may have released the run, and a claim may have got it since. The retry then finds the
+		// run lost. If this host has claimed it again, it has ended the context of this work with the same error.
+		woken := unknown && (isLost(err) || isLost(context.Cause(x.hostCtx)))
 		if err == nil || woken {
 			return fmt.Errorf("%w: %w", client.ErrReleased, d)
 		}
-		if !isTransient(err) || x.config.draining() || sleep.For(x.host, retryPause) != nil {
+		if !isTransient(err) || x.config.draining() || sleep.For(x.hostCtx, retryPause) != nil {
 			return err
 		}
 	}

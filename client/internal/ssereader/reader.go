@@ -63,6 +63,7 @@ func (r *Reader) Next() (id string, raw []byte, err error) {
 		value = bytes.TrimPrefix(value, []byte(" "))
 		switch string(name) {
 		case "":
+			// A line that begins with a colon is a comment.
 			r.commented = true
 		case "id":
 			id = string(value)

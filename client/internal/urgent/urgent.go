@@ -1,4 +1,5 @@
-// Package urgent marks the requests of a host that look like those of any program, but must not wait for a connection.
+// Package urgent marks requests that must be sent at once. The client limits its concurrent requests, and queues the others.
+// It exempts most requests of a host by their route or their headers. This mark is for the rest, such as a host's read of its run.
 package urgent
 
 import "context"

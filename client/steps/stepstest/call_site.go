@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file describes the points at which a host can die, and finds the line of the user's code for each of them.
+// This file describes the points at which a host can die, and finds the line of the user's code for each of them. A trial is
+// one execution of the agent in a crash test, with at most one crash.
 
 // site is what a point has in common with the same point of another trial.
 type site struct {
@@ -28,6 +29,7 @@ type point struct {
 	line line // of the call of the step
 }
 
+// moments has the words for each kind of point. NAME stands for the name of the step.
 var moments = map[probe.Point]string{
 	probe.Before: "before the function of the step NAME",
 	probe.InText: "inside the text of the step NAME",
@@ -62,6 +64,7 @@ type caller struct {
 
 var stepsPath = reflect.TypeFor[steps.Step]().PkgPath()
 
+// findCaller inspects the stack of the calling goroutine. The line is that of the innermost frame outside runlog and the runtime.
 func findCaller() (c caller) {
 	stack := make([]uintptr, 1024)
 	frames := runtime.CallersFrames(stack[:runtime.Callers(2, stack)])
@@ -69,6 +72,7 @@ func findCaller() (c caller) {
 		var f runtime.Frame
 		f, more = frames.Next()
 		name, inSteps := strings.CutPrefix(f.Function, stepsPath+".")
+		// In package steps, callAgent calls the agent, and probedWork wraps the function of a step.
 		c.inAgent = c.inAgent || inSteps && strings.Contains(name, "callAgent")
 		c.inStep = c.inStep || inSteps && strings.Contains(name, "probedWork")
 		if ours := inSteps || strings.HasPrefix(f.Function, stepsPath+"/stepstest.") || strings.HasPrefix(f.Function, "runtime."); !ours && c.line == "" {

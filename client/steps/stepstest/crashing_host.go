@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A trial is one execution of the agent in a crash test. This file has the hosts of a trial. Through a probe, a host records
+// each step, each effect, and each point at which it could die. At the trial's chosen point, it dies.
+
 // longLeaseMs is the lease and the takeover window of all runs. The test frees the runs of a dead host itself.
 const longLeaseMs = 600_000
 
@@ -27,7 +30,7 @@ type host struct {
 	end    context.CancelCauseFunc
 	served sync.WaitGroup
 
-	works map[event.RunID]*work
+	works map[event.RunID]*work // the runs on which it works now
 }
 
 // startHost calls the user's functions for new agents, and serves them.
@@ -37,6 +40,7 @@ func (t *trial) startHost() (*host, error) {
 	if t.test.Agents != nil {
 		maps.Copy(h.agents, t.test.Agents(h.effect))
 	}
+	// The empty name belongs to the tested agent.
 	if _, ok := h.agents[""]; ok {
 		return nil, errors.New("stepstest: each of the Agents needs a name")
 	}
@@ -71,6 +75,7 @@ func (h *host) stop() {
 	h.served.Wait()
 }
 
+// ended keeps the error of an agent for the test's report, because readers of the run do not get it.
 func (h *host) ended(run event.Run, err error) {
 	h.trial.change(func() {
 		if err != nil && !errors.Is(err, probe.ErrCrash) {
@@ -90,6 +95,7 @@ func (h *host) effect(name, key string) {
 	}
 	e := effect{name: name, key: key, host: h, line: from.line}
 	if !from.inAgent {
+		// An effect has no context that names its step. So record all steps whose functions run now.
 		e.during = h.calls(func(c *call) bool { return c.running > 0 })
 	}
 	t.effects = append(t.effects, e)
@@ -125,6 +131,7 @@ type work struct {
 	calls map[string]*call // the newest with each name
 }
 
+// attach makes the probe for a run on which the host begins to work.
 func (h *host) attach(run event.Run, state probe.Run) probe.Probe {
 	w := &work{host: h, run: run, state: state, calls: map[string]*call{}}
 	h.trial.change(func() { h.works[run.RunID] = w })
@@ -136,12 +143,14 @@ func (w *work) Called(s probe.Step) {
 	t.change(func() {
 		w.calls[s.Name] = &call{Step: s, line: from.line, number: t.changes, open: true}
 		t.keys = append(t.keys, s.Key)
+		// A goroutine of the user has called the step, so the run's messages have no fixed order.
 		t.parallel[w.run.RunID] = t.parallel[w.run.RunID] || !from.inAgent && !from.inStep
 	})
 }
 
 func (w *work) Returned(s probe.Step) { w.host.trial.change(func() { w.calls[s.Name].open = false }) }
 
+// Reached records a point, and lets the host die if the trial has chosen that point.
 func (w *work) Reached(kind probe.Point, s probe.Step) {
 	h, t := w.host, w.host.trial
 	t.change(func() {
@@ -155,6 +164,7 @@ func (w *work) Reached(kind probe.Point, s probe.Step) {
 			}
 		}
 		if t.crash != nil || h.isDead() {
+			// A trial has only one crash, and records no points after it.
 			return
 		}
 		if t.points = append(t.points, p); t.diesAt(p) {

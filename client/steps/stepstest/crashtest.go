@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has [CrashTest]. It executes the agent many times, and each execution is a trial. Two trials without a crash give
+// the expected result, and the list of points at which a host can die. Each further trial crashes at one of these points.
+
 // Effect reports something that the agent does to the world, such as a payment. key is its idempotency key, or empty. Within
 // one run, calls with the same name and key count once. Each call without a key counts. Any goroutine may call it.
 type Effect func(name, key string)
@@ -74,6 +77,7 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	if err := c.runUndisturbed(); err != nil {
 		return 0, err
 	}
+	// Log it if an agent fails even without a crash, except where the test expects that status of its last run.
 	unexpected := func(r runReport) bool {
 		return r.code == "agent_failed" && (r.who != c.first.last.who || r.status != o.Status)
 	}
@@ -93,14 +97,16 @@ type crashTest struct {
 	first, second *report // without a crash
 }
 
-// finding is an error for people, in whole sentences.
+// finding makes an error that describes a fault of the tested agent. It is for people, so it has whole sentences.
 func finding(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
+// unscripted is the error for an agent that behaves differently each time, even without a crash.
 func unscripted(d *difference) error {
 	return finding("Two runs without a crash differ.\n%s\n"+
 		"The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.", d.text)
 }
 
+// runUndisturbed makes the two trials without a crash, and checks that they agree.
 func (c *crashTest) runUndisturbed() (err error) {
 	never := func(point) bool { return false }
 	if c.first, err = newTrial(c, never).run(); err != nil {
@@ -143,6 +149,7 @@ func (c *crashTest) tryPoints() (points int, err error) {
 	for range min(c.Concurrency, len(ids)) {
 		workers.Go(func() {
 			for !failed.Load() {
+				// Take the next point. Each trial counts its own points, and dies at the one with this id.
 				at, identify := int(next.Add(1)-1), counter()
 				if at >= len(ids) {
 					return
@@ -160,7 +167,8 @@ func (c *crashTest) tryPoints() (points int, err error) {
 	return int(crashes.Load()), cmp.Or(errs...)
 }
 
-// try compares one trial with the first. A trial can miss its point, for example that of a step that has lost a race.
+// try makes one trial with a crash, and compares it with the first trial. A trial can miss its point, for example that of a
+// step that has lost a race. crashed is then false.
 func (c *crashTest) try(diesAt func(point) bool) (crashed bool, err error) {
 	got, err := newTrial(c, diesAt).run()
 	if err != nil {
@@ -183,14 +191,17 @@ func (c *crashTest) try(diesAt func(point) bool) (crashed bool, err error) {
 const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that " +
 	"later code reads? Does code outside steps use the clock, a random number, or an order that changes?"
 
-// pointID identifies a point in each trial, also if parallel steps end in another order.
+// pointID identifies a point in each trial, also if parallel steps end in another order. It is the nth time that the trial
+// reaches a site, which is a kind of point in a certain step.
 type pointID struct {
 	site
 	nth int
 }
 
-// counter returns a function that begins to count the points of a trial. The name of a step counts only if both undisturbed
-// runs have it, because it can contain a new id.
+// counter returns a factory. Each call of the factory gives the function that numbers the points of one trial.
+//
+// The name of a step can contain an id that is new in each trial. So a name is part of a point's id only if both undisturbed
+// trials have it. All other steps share the name "?".
 func (c *crashTest) counter() func() func(point) pointID {
 	inSecond := map[site]bool{}
 	for _, p := range c.second.points {

@@ -5,12 +5,15 @@ import (
 	"slices"
 )
 
+// An agent in a crash test reports its effects, such as payments. This file counts them, and explains why one has happened
+// twice. A trial is one execution of the agent, and its history has the effects, the crash, and the steps that were open then.
+
 // effect is one call of an [Effect].
 type effect struct {
 	name, key string
 	host      *host
 	line      line
-	// during has the steps whose functions ran at that time, the oldest first. An effect has no context that could say more.
+	// during has the steps whose functions ran at that time, the oldest first. One of them has probably made the effect.
 	during []*call
 }
 
@@ -21,7 +24,8 @@ func (es effects) named(name string) effects {
 	return slices.DeleteFunc(slices.Clone(es), func(e effect) bool { return e.name != name })
 }
 
-// keys has one entry for each time that an effect has happened. The entry is empty for an effect without a key.
+// keys has one entry for each time that an effect has happened. Calls with the same idempotency key count once. The entry is
+// empty for an effect without a key.
 func (es effects) keys() (keys []string) {
 	for _, e := range es {
 		if e.key == "" || !slices.Contains(keys, e.key) {
@@ -43,9 +47,11 @@ func (es effects) line() line {
 func (h history) explainRepeat(name string) (_ line, advice string) {
 	es := h.effects.named(name)
 	for _, first := range slices.Backward(es) {
+		// A repeat is from the same line on another host, and no shared key makes it harmless.
 		repeats := func(later effect) bool {
 			return later.host != first.host && later.line == first.line && (first.key == "" || later.key != first.key)
 		}
+		// Only an effect of the first host, which has died, can have been repeated.
 		if first.host != es[0].host || !slices.ContainsFunc(es, repeats) {
 			continue
 		}
@@ -55,6 +61,7 @@ func (h history) explainRepeat(name string) (_ line, advice string) {
 		step := h.culprit(first.during)
 		switch {
 		case step == "":
+			// The crash has cut off none of these steps, so this effect explains nothing.
 		case first.key == "":
 			return first.line, fmt.Sprintf("It has no key, so the step %s repeats it. Pass the step's Key, or use steps.NoRepeat.", step)
 		default:
@@ -64,8 +71,8 @@ func (h history) explainRepeat(name string) (_ line, advice string) {
 	return es.line(), ""
 }
 
-// culprit returns the name of the step that the crash has cut off, and that most likely had an effect. It is empty if all of
-// them had finished.
+// culprit guesses which of the steps in during has made an effect. It chooses among those that the crash has cut off: the step
+// at which the host has died, or else the newest. The name is empty if all of them had finished.
 func (h history) culprit(during []*call) (name string) {
 	for _, c := range during {
 		if slices.Contains(h.cutOff, c) {

@@ -6,10 +6,12 @@ import (
 	"strings"
 )
 
-// shortestID is the length of the shortest id that is masked. A script has chosen a shorter one, and it can be part of any text.
+// shortestID is the length of the shortest id that is masked. A shorter one, such as "c1", comes from the test's scripted
+// model, and could be part of any text.
 const shortestID = 8
 
-// mask replaces the ids of one trial with "<id>", so that two trials can be compared.
+// mask replaces the ids of one trial with "<id>". A trial is one execution of the agent in a crash test. Its runs, messages and
+// calls get new ids, so two trials can be compared only without them.
 type mask struct{ *strings.Replacer }
 
 func newMask(ids []string) mask {
@@ -22,7 +24,7 @@ func newMask(ids []string) mask {
 	return mask{strings.NewReplacer(pairs...)}
 }
 
-// text returns a value as JSON without the ids.
+// text returns a value as JSON without the ids. It first converts v to plain maps and slices, by way of its JSON (show).
 func (m mask) text(v any) string { return show(m.value(decoded([]byte(show(v))))) }
 
 // value copies a decoded JSON value without the ids.

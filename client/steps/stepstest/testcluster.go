@@ -52,6 +52,7 @@ func NewCluster(t testing.TB) *Cluster {
 		t.Fatalf("stepstest: %v", err)
 	}
 	if time.Since(began) == 0 {
+		// No time has passed during the start of a process, so the clock is a fake one.
 		endNode()
 		t.Fatal("stepstest: the clock is frozen, as in testing/synctest. Hosts need real timers. Move the time with Cluster.Skip")
 	}
@@ -96,6 +97,7 @@ func startNode(binary string) (url string, end func(), err error) {
 		_ = cmd.Wait() // it reports the interrupt
 	}
 	defer time.AfterFunc(nodeWithin, interrupt).Stop()
+	// The node prints "ready URL" when it accepts requests.
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if url, ok := strings.CutPrefix(lines.Text(), "ready "); ok {
 			return url, end, nil

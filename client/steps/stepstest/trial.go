@@ -25,7 +25,8 @@ const (
 	stuckAfter = 500 * time.Millisecond
 )
 
-// trial is one run of the agent with its resuming runs and children, and with at most one crash.
+// trial is one run of the agent with its resuming runs and children, and with at most one crash. This file drives a trial to
+// its end. It replaces a host that has died, decides on interrupts, and lets the test clock skip when all runs only wait.
 type trial struct {
 	test   *crashTest
 	client *client.Client
@@ -39,7 +40,7 @@ type trial struct {
 	changed chan struct{} // gets a token with each change
 
 	mu       sync.Mutex
-	changes  int
+	changes  int                   // counts what has happened, so that a poll can tell whether its view is still current
 	broken   error                 // of Serve
 	failures map[event.RunID]error // the errors of agents, which readers do not get
 	parallel map[event.RunID]bool  // the runs with steps in goroutines
@@ -47,7 +48,7 @@ type trial struct {
 	history
 }
 
-// history is what the hosts of a trial have done, beside that in the log.
+// history is what the hosts of a trial have done, apart from the events in the log.
 type history struct {
 	points  []point // up to the crash
 	crash   *point  // nil if there was none
@@ -129,6 +130,7 @@ func (t *trial) cancelOpenRuns(ctx context.Context) error {
 
 // drive replaces a dead host, resumes interrupts and lets time pass. It returns the runs when all that can end have ended.
 func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
+	// stuck is the trial's number of changes when it was first seen idle with nothing due, or -1.
 	deadline, stuck, stuckSince := time.Now().Add(t.test.Timeout), -1, time.Time{}
 	for time.Now().Before(deadline) {
 		r, err := t.poll(ctx)
@@ -136,15 +138,19 @@ func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
 		case err != nil:
 			return nil, err
 		case r == nil:
+			// A run works. Poll again.
 		case r.due != 0:
+			// All runs wait, and a timer is pending. Wait for the skip. The wait for other trials does not count against the timeout.
 			waited, err := t.test.scheduler.await(t, *r)
 			if deadline = deadline.Add(waited); err != nil {
 				return nil, fmt.Errorf("stepstest: skip: %w", err)
 			}
 			continue
 		case !slices.ContainsFunc(r.runs, isOpen) || r.changes == stuck && time.Since(stuckSince) >= stuckAfter:
+			// All runs have ended, or nothing has happened for stuckAfter.
 			return r.runs, t.obstacle(r.runs)
 		case r.changes != stuck:
+			// Nothing is due, but a run is open. Start the time for stuckAfter.
 			stuck, stuckSince = r.changes, time.Now()
 		}
 		select {
@@ -184,6 +190,8 @@ func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	if moved, err := t.move(ctx, r.runs, works); moved || err != nil {
 		return nil, err
 	}
+	// The trial is idle if each run on the host only waits, and no message or child has ended its wait. Find the earliest
+	// timer among these waits and the timeouts of the runs.
 	for _, w := range works {
 		due, ok := w.state.Rests()
 		if !ok || w.state.HasNews(ctx) {
@@ -215,6 +223,7 @@ func (t *trial) replaceHost(ctx context.Context) error {
 	return err
 }
 
+// expect records a time at which something is due, if it is the earliest so far. 0 means no time.
 func (r *idleState) expect(due event.Time) {
 	if due != 0 && (r.due == 0 || due < r.due) {
 		r.due = due
@@ -243,23 +252,27 @@ func (t *trial) runs(ctx context.Context) (all []event.Run, _ error) {
 	return all, nil
 }
 
-// move resumes interrupts, and frees a run that a late claim has given to the dead host.
-// It reports whether a run is about to change.
+// move does what the runs need from outside, and reports whether one of them is about to change. works has the runs on which
+// the host works. In the loop, "continue" means that a run will not change by itself.
 func (t *trial) move(ctx context.Context, runs []event.Run, works map[event.RunID]*work) (moved bool, err error) {
 	for _, run := range runs {
 		switch {
 		case run.Ended:
+			// The test resumes the interrupts of an ended run, if it has decisions for them.
 			if !t.hasPendingInterrupts(run) || t.test.Answer == nil {
 				continue
 			}
 			err = t.resumeInterrupts(ctx, run)
 		case run.Lease != nil && run.Lease.State == event.LeaseStateHeld && run.Lease.Holder != t.host.holder:
+			// A late claim has given the run to the dead host.
 			err = t.free(ctx, run)
 		case works[run.RunID] != nil:
+			// The host has the run. If it was cancelled, the host is about to end it.
 			if !run.CancelRequested {
 				continue
 			}
 		case !t.getsHost(run):
+			// The run cannot get a host. Any other run is about to be claimed.
 			continue
 		}
 		if moved = true; err != nil {
@@ -278,6 +291,7 @@ func (t *trial) free(ctx context.Context, run event.Run) error {
 	return err
 }
 
+// getsHost reports whether the host will claim a run: it has its agent, and no other run holds it back.
 func (t *trial) getsHost(run event.Run) bool {
 	heldBack := run.Wait != nil && slices.Contains([]event.WaitReason{event.WaitThread, event.WaitCaller, event.WaitLimit}, run.Wait.For)
 	return t.host.agents[run.Agent] != nil && !heldBack
@@ -307,7 +321,8 @@ func (t *trial) resumeInterrupts(ctx context.Context, run event.Run) error {
 	return t.createRun(ctx, client.NewRun{RunID: id, ThreadID: run.ThreadID, Agent: run.Agent}, map[string]any{"resume": resume})
 }
 
-// obstacle says why a trial in which nothing will happen is not over, or returns nil. A deferred child needs no agent.
+// obstacle is for a trial in which nothing more will happen. It returns nil if the runs of the tested thread have ended.
+// Otherwise the error says what they wait for. A deferred child (DeferOn) may lack an agent, because nobody waits for it.
 func (t *trial) obstacle(runs []event.Run) error {
 	if !slices.ContainsFunc(runs, func(run event.Run) bool { return isOpen(run) && run.ThreadID == t.thread() }) {
 		return nil
@@ -323,6 +338,7 @@ func (t *trial) obstacle(runs []event.Run) error {
 	return t.endless("It waits for a child that cannot begin.")
 }
 
+// endless makes the error for a trial that does not end.
 func (t *trial) endless(format string, args ...any) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

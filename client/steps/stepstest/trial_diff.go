@@ -9,11 +9,12 @@ import (
 	"strings"
 )
 
-// comparison finds the first difference between two trials.
+// comparison finds the first difference between two trials, and puts it into words. A trial is one execution of the agent in a
+// crash test. got is usually a trial with a crash, and want is one without. It compares their runs first, and then their effects.
 type comparison struct {
 	got, want *report
 	again     *report // a second trial like want, or nil
-	there     string  // says where want is from
+	there     string  // names want in a message, such as "without a crash"
 }
 
 // difference is in plain words. advice can be empty.
@@ -22,6 +23,7 @@ type difference struct{ text, advice string }
 // difference returns nil if there is none.
 func (c comparison) difference() *difference {
 	if slices.ContainsFunc(c.got.cutOff, c.got.interrupts) {
+		// The crash has cut off a step with NoRepeat. That step fails, so the runs may differ.
 		return c.afterInterruption()
 	}
 	if text := c.inRuns(); text != "" {
@@ -41,6 +43,7 @@ func (c comparison) afterInterruption() *difference {
 	return nil
 }
 
+// inRuns pairs the runs of both trials by their names (who), and describes the first difference. It returns "" if there is none.
 func (c comparison) inRuns() string {
 	left := slices.Clone(c.got.runs)
 	for _, want := range c.want.runs {
@@ -90,6 +93,7 @@ func (r runReport) ending() string {
 	return fmt.Sprintf("%s (%s)", r.status, r.failure)
 }
 
+// inTranscript compares the messages first without their order. The order matters only if anyOrder is false.
 func (c comparison) inTranscript(got, want []string, anyOrder bool) string {
 	changed := func(at int, message string) string {
 		return c.but(fmt.Sprintf("Message %d of the transcript is", at+1), got[at], message)
@@ -120,11 +124,13 @@ func (c comparison) inEffects() *difference {
 		got, want := c.got.keysOf(e.name), c.want.keysOf(e.name)
 		switch {
 		case len(got) > len(want) && c.got.crash != nil:
+			// The effect has happened more often after the crash, so the new host has repeated it.
 			line, advice := c.got.explainRepeat(e.name)
 			return &difference{c.counts(e.name, line), advice}
 		case len(got) != len(want):
 			return &difference{text: c.counts(e.name, e.line)}
-		case !slices.Equal(got, want) && c.again != nil && slices.Equal(want, c.again.keysOf(e.name)): // otherwise the keys are random
+		case !slices.Equal(got, want) && c.again != nil && slices.Equal(want, c.again.keysOf(e.name)):
+			// Only the keys differ. That counts if both trials without a crash agree on them, because they are random otherwise.
 			subject := fmt.Sprintf("The effect %q%s has the key", e.name, cmp.Or(c.got.effects.named(e.name).line(), e.line))
 			return &difference{text: c.but(subject, show(without(got, want)[0]), show(without(want, got)[0]))}
 		}
@@ -142,6 +148,7 @@ func (r *report) keysOf(name string) []string {
 	return keys
 }
 
+// counts says how often an effect has happened in each trial.
 func (c comparison) counts(name string, at line) string {
 	times := func(r *report) string {
 		if n := len(r.keysOf(name)); n != 1 {
@@ -152,6 +159,7 @@ func (c comparison) counts(name string, at line) string {
 	return c.but(fmt.Sprintf("The effect %q%s happens", name, at), times(c.got), times(c.want))
 }
 
+// but makes a sentence such as "The status is failed, but completed without a crash."
 func (c comparison) but(subject, got, want string) string {
 	return fmt.Sprintf("%s %s, but %s %s.", subject, cut(got), cut(want), c.there)
 }
@@ -181,7 +189,7 @@ func firstChange(got, want any) (path string, value, other any) {
 	return "", got, want
 }
 
-// without removes one equal value for each of the others.
+// without returns values minus others, as multisets: [a a b] without [a] is [a b].
 func without(values, others []string) (left []string) {
 	counts := map[string]int{}
 	for _, other := range others {

@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// report is what a trial has left behind, without the ids that are new in each trial.
+// report is what a trial has left behind. A trial is one execution of the agent in a crash test. This file reads its runs from
+// the log, and reduces them to what two trials must have in common. So it masks the ids, which are new in each trial.
 type report struct {
 	history
 	runs []runReport // the first run, and then the others in an order that each trial has
@@ -23,11 +24,12 @@ type report struct {
 	mask mask
 }
 
+// runReport is the comparable form of one run.
 type runReport struct {
 	who        string // names the run in messages. It is empty for the first one
 	status     event.Status
 	code       string // of its error
-	failure    string // is only shown
+	failure    string // the text of its error, for messages. It is not compared
 	result     any
 	transcript []string // as JSON
 	interrupts []string // as sorted JSON
@@ -53,6 +55,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// Collect the ids to mask, and the name and the arguments of each tool call.
 	ids, calls := slices.Clone(t.keys), map[string]any{}
 	for _, s := range all {
 		ids = append(ids, string(s.RunID), string(s.ThreadID))
@@ -78,6 +81,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 			r.last = one
 		}
 	}
+	// Children can be created in any order. So sort the runs by their names, and those with the same name by their content.
 	order := func(r runReport) string {
 		return show([]any{r.status, r.result, slices.Sorted(slices.Values(r.transcript)), r.interrupts})
 	}
@@ -85,6 +89,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 	return r, nil
 }
 
+// read reads a run with its messages. It adds the interrupts of a run that waits, and the input of a child.
 func (t *trial) read(ctx context.Context, listed event.Run) (s stored, err error) {
 	if s.Run, err = t.client.Run(ctx, listed.RunID, client.View{}); err != nil {
 		return s, err
@@ -107,8 +112,10 @@ func (t *trial) read(ctx context.Context, listed event.Run) (s stored, err error
 	return s, err
 }
 
-// nameOf returns a name that a run has in each trial.
+// nameOf returns a name for the run all[at] that is the same in each trial, such as "the run after decision 1" or "the child
+// research with the input {…}". It is empty for the first run.
 func (t *trial) nameOf(all []stored, at int, m mask) string {
+	// thread has the runs of the same thread up to this one. Each run after the first has resumed an interrupt.
 	thread := slices.DeleteFunc(slices.Clone(all[:at+1]), func(s stored) bool { return s.ThreadID != all[at].ThreadID })
 	after := ""
 	if len(thread) > 1 {
@@ -133,7 +140,7 @@ func (r *report) describe(s stored, calls map[string]any) runReport {
 		one.code, one.failure = s.Error.Code, s.Error.Message
 	}
 	if s.Status == event.StatusCancelled || one.code == event.CodeRunTimeout {
-		return one // how far it came is a matter of time
+		return one // its messages depend on when it was stopped, so they are not compared
 	}
 	for _, m := range s.messages {
 		all := fieldsOf(m.Raw)
@@ -145,6 +152,7 @@ func (r *report) describe(s stored, calls map[string]any) runReport {
 			seen["calls"] = append(made, c.Function)
 		}
 		if function := calls[m.ToolCallID]; function != nil {
+			// A tool's result names its call by an id, which is masked. So compare the call's name and arguments instead.
 			seen["answers"] = function
 		}
 		one.transcript = append(one.transcript, r.mask.text(seen))

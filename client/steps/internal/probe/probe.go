@@ -1,4 +1,5 @@
-// Package probe connects the crash test of package stepstest with the inside of package steps.
+// Package probe connects the crash test of package stepstest with the inside of package steps. Through a [Probe], a host reports
+// each point at which it could die. Through a [Run], the test asks whether a run only waits, so that it can skip the time.
 package probe
 
 import (
