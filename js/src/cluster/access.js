@@ -34,8 +34,8 @@ export async function explainClaimError(nodes, error, prefix) {
 }
 
 /**
- * Throws if the `runs` of a grant contain `undefined`. JSON would leave it out, and the frontend could then choose the
- * value.
+ * Checks the values that a ticket fixes for the runs that a frontend creates with it (the `runs` of its grant). It
+ * throws if one is `undefined`. JSON would leave that field out, and the frontend could then choose the value.
  * @param {string} name
  * @param {unknown} value
  */

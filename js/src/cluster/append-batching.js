@@ -71,7 +71,8 @@ export class AppendBatcher {
    * @param {AppendHead} head
    * @param {string} events a JSON array without line breaks
    * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number, onFence?: (tail: number) => void }} init
-   * `onFence` is called if the append fails, but its producer number is used up
+   *   `onFence` is called if a proxy has rejected the append, and a small placeholder event (a fence) was stored with
+   *   its producer number instead. See rejections.js
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
@@ -85,6 +86,7 @@ export class AppendBatcher {
         body: events,
         headers,
         isUnknown,
+        // If a proxy rejects the request, this asks a node whether an earlier attempt was stored.
         lookUp: lookUpAppend(post, headers, init.onFence),
       });
       // A new stream must not be much slower than this. See append-stream.js.
@@ -108,6 +110,7 @@ export class AppendBatcher {
       if (stream) stream.send(fields, settle);
       else this.#waiting.push({ fields, signal, settle });
     });
+    // Without a result, the shared request or the stream has not confirmed the append. It is then sent again, alone.
     if (shared) return shared;
     signal.throwIfAborted();
     return sendAlone(true);
@@ -166,10 +169,13 @@ export class AppendBatcher {
   async #sendTogether(appends) {
     const body = appends.map(({ fields }, id) => `{"id":${id},${fields}}\n`).join("");
     try {
+      // `once`: no retries here, because each append is retried alone. `polls`: the request is aborted when another
+      // request finds that its node does not respond.
       await this.#nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
         for await (const lines of response.body ? lineGroups(response.body) : []) {
           for (const line of lines) {
             const result = JSON.parse(line || "{}"); // an empty line is a heartbeat
+            // A line without `tail` is an error, so its append stays unconfirmed.
             appends[result.id]?.settle(result.tail === undefined ? undefined : result);
           }
         }
@@ -180,6 +186,7 @@ export class AppendBatcher {
         error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error);
       this.#noSharingUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
     }
+    // All appends without a response line stay unconfirmed. For the others, a second `settle` does nothing.
     for (const { settle } of appends) settle();
   }
 }

@@ -67,6 +67,7 @@ export class AppendPacer {
     }
     if (this.#waiting.size === 0) return this.#stopTimer();
     if (this.#timer !== undefined) return;
+    // Appends still wait, so all permits are taken. The first ticket in flight is the oldest.
     const [{ sentAt = 0 }] = this.#inFlight;
     const untilSlowMs = Math.ceil(sentAt + this.#slowMs - performance.now());
     this.#timer = setTimeout(() => this.#forgetSlow(), Math.max(untilSlowMs, 1));

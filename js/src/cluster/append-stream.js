@@ -40,7 +40,10 @@ export class AppendStream {
   #unsent = "";
   #usedAt = performance.now();
   #singleMs;
-  /** When the last probe was sent. The first one waits for the connection, so it does not count. */
+  /**
+   * When the last probe was sent. The first probe also waits for the connection, so its time says nothing. It keeps the
+   * initial -Infinity, and so never passes. That value therefore also means that no echo has come.
+   */
   #probedAt = -Infinity;
   /** Whether the stream has passed its probe. */
   #works = false;
@@ -68,6 +71,7 @@ export class AppendStream {
    * @param {(result?: Appended) => void} settle
    */
   send(fields, settle) {
+    // The socket keeps the process alive only while an append waits for its response.
     if (this.#pending.size === 0) this.#request?.socket?.ref();
     // All appends of one turn of the event loop share a write.
     if (this.#unsent === "") void turn().then(() => this.#write());
@@ -96,6 +100,7 @@ export class AppendStream {
       method: "POST",
       headers: { "Content-Type": "application/x-ndjson" },
       upload,
+      // One attempt without retries: if the stream fails, its appends are sent as single requests.
       once: true,
       signal: this.#stop.signal,
       repeat: () => false,
@@ -107,6 +112,7 @@ export class AppendStream {
     this.#stop.abort();
     this.#request?.destroy();
     for (const { settle } of this.#pending.values()) settle();
+    // A stream that has worked can be replaced at once.
     if (this.#works) return 0;
     const hasResponded = this.#probedAt !== -Infinity;
     return hasResponded ? pauseAfterSlowMs : pauseAfterRejectionMs;

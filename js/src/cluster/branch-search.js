@@ -71,7 +71,8 @@ export async function findBranch(nodes, thread, newest, test) {
 export async function branchPointFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
   const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
-  // A page is enough if the run that was found has all the messages before the page.
+  // `branch` is a page if it has a `nextCursor`, and `messagesOmitted` then counts the messages before it. The page is
+  // enough if the run that was found has all of those.
   if (!nextCursor || found.older === messagesOmitted) return found;
   const { messages } = await readBranch(nodes, thread, { runId: runIds.at(-1) });
   return lastRunWithin(nodes, thread, branch, [...messages.slice(0, messagesOmitted), ...kept]);
@@ -105,6 +106,8 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
     });
     // If the run has only kept messages, it is a candidate, and a newer run may be a better one. Otherwise look at
     // older runs.
+    // With `from`, the node returns the run's messages from that cursor on. If the run's branch reaches the cursor,
+    // `nextCursor` equals it. Without `from`, both are undefined.
     if (nextCursor !== from) {
       low = i + 1; // the run has ended before that cursor
     } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {

@@ -72,6 +72,7 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
   await log._level.need(changesLevel, "sync", signal, Infinity);
   const filter = String(await filterQuery(log, { prefix, threadPrefix }));
   for (;;) {
+    // There is no saved offset, or the cluster no longer has it. Tell the caller to reset, and list all runs.
     if (next === undefined) {
       // The tail is read before the list, so that no change is lost between the two.
       next = await tailOf(nodes, signal);
@@ -86,8 +87,10 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
       fallback(undefined, "changes_gone", "offset_out_of_range"),
     );
     if (!page) {
+      // The cluster lacks the changes at this offset, so the next round lists the runs again.
       next = undefined;
     } else if (page.changes.length === 0 && page.next > next) {
+      // The node has only passed over changes that do not match. The caller can still save the new offset.
       next = page.next;
       yield { change: "progress", next };
     } else {

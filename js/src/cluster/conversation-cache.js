@@ -128,6 +128,7 @@ class ConversationCache {
       const withAttachments = this.#hasMark(event)
         ? await this.of(threadId).withAttachments(event, { signal, patienceMs: Infinity })
         : event;
+      // If an attachment cannot be loaded, the read continues after the last yielded event, without marks.
       if (!withAttachments) return yield* follow(this.#nodes, threadId, { after, signal });
       after = cursor;
       yield { cursor, event: withAttachments };
@@ -147,6 +148,7 @@ class ConversationCache {
     return new TransformStream({
       transform: async (bytes, out) => {
         const text = decoder.decode(bytes, { stream: true });
+        // A mark can be split over two chunks, so only whole lines are handled. `end` is 0 if this chunk ends no line.
         const end = text.lastIndexOf("\n") + 1;
         if (end === 0) {
           partialLine += text;
@@ -217,7 +219,7 @@ class ThreadCache {
    * @param {string} path with a query
    * @param {Init | undefined} init
    * @param {"thread" | "branch" | "page" | "short" | "prompt"} [scope] selects the cached messages, if the route
-   *   returns messages
+   *   returns messages. "short" is a summarized branch
    * @param {unknown[]} [callerMessages] messages of the thread that the caller has. Their attachments are not loaded
    * @returns {Promise<any>}
    */

@@ -5,7 +5,8 @@ import { follow } from "./tail.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
 /**
- * Returns the ordinal of a cursor's run: its number in the thread. Deleted runs keep their numbers.
+ * Returns the ordinal of a cursor's run: its number in the thread. A cursor is a position in the events of a thread,
+ * such as `c3.17`, whose ordinal is 3. Deleted runs keep their numbers.
  * @param {string} cursor
  */
 export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
@@ -19,7 +20,8 @@ export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
  */
 export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
   if (ordinalOf(cursor) === 0) return false;
-  // Read the first event after the start of the thread, or of its last run if no run is left.
+  // A node skips deleted runs when it sends a thread's events. So read one event from inside the first run, or from
+  // inside the last one if no run is left. If that event belongs to a later run, the run was deleted.
   let ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1;
   for (;;) {
     const events = follow(nodes, threadId, {
@@ -30,10 +32,13 @@ export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
     });
     try {
       const { value } = await events.next();
+      // No event follows. If the thread has no runs either, they were deleted.
       if (!value) return runs.length === 0;
       return ordinalOf(value.cursor) > ordinal; // the node skips deleted runs
     } catch (error) {
       if (!hasCode(error, "thread_purged")) throw error;
+      // Retention has purged this run, and `next` is the cursor at which the thread continues. Try again at the last
+      // run before that cursor. If that is the run just tried, only a purge has removed runs.
       const lastGone = ordinalOf(error.problem?.next) - 1; // a deletion can have followed the purge
       if (lastGone <= ordinal) return false;
       ordinal = lastGone;

@@ -1,5 +1,9 @@
 // Reads the history of a branch, which is a run and the runs before it: their messages and interrupts. Frontends read
 // it to show a chat, and hosts to give it to an agent. All ids are those of the cluster.
+//
+// This file also reads a thread's state, a run's input, and the summarized form of a long conversation. In a query,
+// `at` limits the last run to its events before that offset. So `at=1` includes only RUN_STARTED, with the user
+// message. A transcript adds a suffix to a reused tool call id, and `asSent` removes that suffix.
 import { asSent } from "../conversation/call-ids.js";
 import { decisionsIn, isApprovedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
@@ -35,6 +39,7 @@ export function withoutOverruledDenials({ messages, interrupts }, runId) {
   const ids = new Set(approved.map(({ interrupt }) => asSent(interrupt.toolCallId ?? "")));
   const lastNonResult = messages.findLastIndex(({ role }) => role !== "tool");
   const remaining = messages.filter(({ toolCallId, metadata }, index) => {
+    // A result after the last other message is at the very end, so the conversation has not gone on after it.
     const isOverruled = index > lastNonResult && metadata?.denied && ids.has(asSent(toolCallId));
     return !isOverruled;
   });
@@ -81,6 +86,7 @@ export async function readThread(nodes, threadId, init) {
   const thread = await read("limit=1");
   let page = thread;
   for (;;) {
+    // A skipped run has left the queue without starting, and a run that waits for "thread" is still in the queue.
     const started = page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread");
     const run = started ?? thread.activeRun;
     if (run || !page.nextCursor)
@@ -117,6 +123,7 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   const scope = page ? "page" : unpagedScope;
   const { messages, runIds, nextCursor, messagesOmitted } = await copy.read(
     path,
+    // During an upgrade, an old node can reject the query. The retry goes to the next node.
     { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) },
     scope,
   );
@@ -127,6 +134,8 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
     runIds,
     nextCursor,
     messagesOmitted,
+    // With older messages before it (`nextCursor`) or newer ones after it (`before`), this is only a part of the
+    // branch.
     interrupts: nextCursor || page?.before ? interruptsOfPage(interrupts, messages, !page?.before) : interrupts,
   };
 }
@@ -182,6 +191,7 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
     ? { ...deepCopy(initial), interrupts: interruptsOf(thread, initial.runIds.slice(0, -1)) }
     : await readBranch(nodes, thread, { ...init, runId: firstRunOf(heldRun), at: Math.min(tail, 1), ...heldRun.view });
   const { messages } = branch;
+  // This throws if the run approves a tool call of another branch.
   checkBranch(thread.interrupts, [...branch.runIds, runId], run);
   if (heldRun.view && hasSummary(messages)) {
     // Drop the interrupts of the summarized turns, unless this run resumes them.

@@ -51,6 +51,7 @@ export function withInterruptCalls(nodes, interrupts, run, init) {
       if (!resolutionOf(entry, run)) return entry;
       const call = toolCall ?? (await readInterruptCall(nodes, entry, init));
       if (!call) return entry;
+      // A call without arguments can have an empty text. It gets "{}", so that the arguments are always JSON.
       return { ...entry, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } };
     }),
   );
@@ -64,6 +65,7 @@ export function withInterruptCalls(nodes, interrupts, run, init) {
  * @param {Init} init
  */
 async function readInterruptCall(nodes, { runId, interrupt }, init) {
+  // The call is usually in the interrupted run itself. Otherwise an earlier run of its branch has made it.
   for (const scope of ["run", "branch"]) {
     const { messages } = await nodes
       .json(runPath(runId, `/transcript?scope=${scope}&consistency=linearizable`), init)

@@ -68,6 +68,7 @@ export class Level {
           "upgrade_pending",
           `${what} needs a cluster with level ${wanted}. Upgrade all nodes of runlog, and run them without --hold-level`,
         );
+      // Ask the next node, because this one may not know the new level yet.
       this.#nodes.next();
       await pause(pollMs, signal);
     }

@@ -23,6 +23,7 @@ export async function* lineGroups(body) {
       const { done, value } = await reader.read();
       if (done) return;
       const pieces = decoder.decode(value, { stream: true }).split("\n");
+      // The last piece has no line break yet, so it waits. The first piece completes the line that has waited so far.
       const rest = /** @type {string} */ (pieces.pop());
       if (pieces.length > 0) pieces[0] = parts.splice(0).join("") + pieces[0];
       parts.push(rest);

@@ -62,6 +62,8 @@ function isDefaultDispatcher(dispatcher) {
     Object.hasOwn(dispatcher, "dispatch")
   )
     return false;
+  // undici keeps an Agent's settings under private symbols, so find them by their descriptions. The default Agent has
+  // the default factory, and no option with a real value.
   const { options, factory } = Object.fromEntries(
     Object.getOwnPropertySymbols(dispatcher).map((key) => [key.description, dispatcher[key]]),
   );
@@ -87,6 +89,7 @@ export class NodeHttp {
     this.#module = /** @type {typeof import("node:http")} */ (builtin(scheme));
     agents[scheme] ??= new this.#module.Agent({ keepAlive: true, timeout: idleMs, maxFreeSockets: 1024 });
     this.#agent = agents[scheme];
+    // A URL has an IPv6 address in brackets, and node:http wants it without them.
     this.#hostname = url.hostname.replace(/^\[|\]$/g, "");
     this.#port = url.port;
     this.#prefix = url.pathname.replace(/\/$/, "");
@@ -112,7 +115,10 @@ export class NodeHttp {
         path: target,
         headers: requestHeaders,
       });
-      /** @type {Body | undefined} */
+      /**
+       * Set when the headers have arrived. From then on, a failure goes to the reader of the body.
+       * @type {Body | undefined}
+       */
       let received;
       const fail = (/** @type {unknown} */ why) => {
         if (received) {
@@ -219,6 +225,7 @@ class Body {
     return /** @type {string} */ ((chunks.length === 1 ? chunks[0] : runtime.Buffer.concat(chunks)).toString());
   }
 
+  /** Stops reading. It discards the rest, and closes the connection only if the response does not end soon. */
   async cancel() {
     if (!this.#finish({ failed: false })) return;
     this.#source.resume();

@@ -1,6 +1,10 @@
 // The transport of the package. All requests go through `Nodes.send`, which adds the credential, fails over between the
 // nodes, and retries with backoff. A proxy can stand in front of the nodes, so it also tells proxy responses from those
-// of runlog.
+// of runlog. A proxy response is one that a proxy has made itself, such as an error page, and ForeignAnswer is its
+// error.
+//
+// A request consists of attempts, and each `Attempt` goes to one address. A poll is a request on which the node may be
+// silent for long. The end of this file has helpers that build the paths of runs and threads.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
@@ -150,6 +154,7 @@ export class Nodes {
   async send(path, init, use) {
     const { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs } = init;
     const { lookUp, once, polls, signal, headers, method, upload, web } = init;
+    // `slots` limits how many short requests run at once. It is undefined for a request that must not wait.
     const bodySize = body?.length ?? 0;
     const slots = this.#requestSlots.slotsFor(path, init);
     let { isUnknown = false } = init;
@@ -214,6 +219,8 @@ export class Nodes {
         isProxyResponse = error instanceof ForeignAnswer;
         // The polls at this address would notice a dead node only late, so this failure moves them, too. Behind a
         // single address, they can be at other nodes. Then only a timeout moves them.
+        // `attempt.late`: the attempt has timed out. `movedError`: another request has aborted it, to move it
+        // elsewhere.
         const isTimeout = failure.status === 504 || attempt.late;
         const isConnectionFailure = !isProxyResponse && error !== movedError;
         if (isTimeout || (isConnectionFailure && this.#urls.length > 1)) this.#abortAttempts(at, ({ polls }) => polls);
@@ -229,9 +236,11 @@ export class Nodes {
         this.#forgetCredential(access);
         continue;
       }
+      // A node has responded with an error that is not worth a retry.
       if (failure.code !== "unreachable" && !repeat(failure)) throw failure;
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
+      // From now on, this attempt may have been carried out, whatever later attempts say.
       isUnknown ||= hasUnknownOutcome(failure);
 
       // If a proxy has responded at every address with a lasting status, further retries may be useless.
@@ -243,6 +252,7 @@ export class Nodes {
       }
       if (proxyResponses && proxyResponses.count >= this.#urls.length) {
         const rejection = this.#classifyProxyResponses(failure, Date.now() - proxyResponses.since, bodySize, polls);
+        // A proxy rejects the request for good. An earlier attempt may still have succeeded, which `lookUp` finds out.
         if (rejection) return resolveRejection(rejection, isUnknown, lookUp);
       }
 
@@ -270,6 +280,7 @@ export class Nodes {
    */
   #classifyProxyResponses(failure, ms, bytes, polls) {
     const { status = 0, problem, message } = failure;
+    // The proxy says that the body is too large, and its size makes that plausible.
     if (status === 413 && bytes > smallBodyBytes)
       return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
     // A firewall blocks this body if runlog has served other requests all the while. See `blockedMs`.
@@ -305,6 +316,7 @@ export class Nodes {
     const isSilent = () =>
       this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true }).then(
         () => false,
+        // An error with a status is a response, even if it is only that of a proxy.
         (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined,
       );
     const probeCount = this.#urls.length > 1 ? 1 : 3;
@@ -478,6 +490,7 @@ class Attempt {
   /** Keeps the attempt open after `send` has returned, for a stream. The caller then ends it with `release`. */
   keep() {
     clearTimeout(this.#timer);
+    // `send` calls `answered` when it returns. That must not stop the listener of an attempt that stays open.
     this.answered = () => {};
     return this;
   }

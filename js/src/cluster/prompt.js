@@ -7,9 +7,12 @@ import { isTransient, threadPath } from "./nodes.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */
 
 /**
+ * The query of a prompt. With `resultsHead` and `resultsAt`, tool calls get only the results that the run
+ * `resultsHead` has before the offset `resultsAt`. `leftOut` names the attachments that a placeholder replaces.
  * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?:
  *   string, allFiles?: boolean }} PromptQuery
- * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt
+ * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt `omitted` counts the
+ *   messages that did not fit. `pictures` has the ids of the activities whose images appear in a user message
  */
 
 /** An old node lacks the route. After this many such responses, the search for a newer node ends. */
@@ -27,6 +30,8 @@ export const mayNotReadStepsWarning =
  * @returns {Promise<Prompt>}
  */
 export async function readPrompt(nodes, heldRun, query, conversation) {
+  // `head` is the last run of the branch. If the agent has read a summarized conversation, `view` has the run and the
+  // offset of that read, and the prompt must end at the same point.
   const { runId: head = firstRunOf(heldRun), ...view } = heldRun.view ?? {};
   const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
   const queryString = Object.entries(parameters)

@@ -21,6 +21,7 @@ export async function followRedirects(response, url, { method = "GET", headers, 
     const to = new URL(location, from);
     const losesCredential = hasCredential(headers) && to.origin !== from.origin;
     if (!/^https?:$/.test(to.protocol) || losesCredential) break;
+    // Discard the body of the redirect, which frees its connection.
     response.body
       ?.getReader()
       .cancel()

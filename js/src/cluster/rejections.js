@@ -12,7 +12,10 @@ import { RunlogError, hasCode } from "../errors.js";
 
 /** No run has this tail, so an append that expects it writes nothing. */
 const impossibleTail = String(Number.MAX_SAFE_INTEGER);
-/** A small append that is sent instead of the rejected one. */
+/**
+ * A small append that is sent instead of the rejected one, with the same producer number. If it is stored, it acts as a
+ * fence: the number is used up, so a delayed attempt of the rejected append can no longer be stored.
+ */
 const fence = '[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]';
 
 /**
@@ -34,6 +37,7 @@ export async function resolveRejection(rejection, isUnknown, lookUp) {
   const errorWithoutLookUp = isUnknown ? unknownOutcomeError(rejection) : rejection;
   if (!lookUp) throw errorWithoutLookUp;
   const response = await lookUp(rejection, isUnknown).catch((error) => {
+    // The proxy can reject the look-up, too. Then nothing more is known than without it.
     const isLookUpRejected = !(error instanceof CallInDoubt) && hasCode(error, "too_large");
     return Promise.reject(isLookUpRejected ? errorWithoutLookUp : error);
   });
@@ -53,7 +57,8 @@ export async function resolveRejection(rejection, isUnknown, lookUp) {
  */
 export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnknown) => {
   /**
-   * Resolves with the response, or with the problem of an expected conflict.
+   * Sends the small event, and resolves with the response, or with the problem of an expected conflict. Unless `writes`
+   * is set, the request expects an impossible offset, so it only probes, and stores nothing.
    * @param {Record<string, string>} headers
    */
   const sendFence = (headers, writes = false) =>
@@ -64,11 +69,13 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
         throw hasCode(error, "invalid_event") ? unknownOutcomeError(rejection) : error;
       },
     );
+  // Store the fence only if an attempt has an unknown outcome, and so can still arrive. Only a problem has a `code`.
   const response = await sendFence(headers, isUnknown);
   const isFenceStored = !response.code;
   if (isFenceStored) onFence?.(response.tail);
   if (response.code !== "producer_conflict") return undefined;
-  // The append was carried out. Without a producer, the next conflict reveals the tail.
+  // The append was carried out, and its response needs the run's tail. Probe again without the producer headers. The
+  // node then reports `offset_conflict` with the tail, or `run_ended` with the offset of the last event.
   const { tail, terminalOffset } = await sendFence({ "Run-Epoch": headers["Run-Epoch"] });
   return { tail: tail ?? terminalOffset + 1 };
 };
@@ -84,12 +91,16 @@ export const lookUpCalls =
   (post, keys) =>
   async ({ code, message }, isUnknown) => {
     const unknownOutcome = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);
+    // `false` is the invalid input.
     const { calls } = await post({ json: { calls: keys.map((key) => ({ key, input: false })) } }).catch((error) =>
       Promise.reject(isUnknown && hasCode(error, "too_large") ? unknownOutcome : error),
     );
+    // The node reports a child that it could not create as ended, but without the time of an end.
     const exists = (/** @type {typeof calls[0]} */ { ended, endedAt }) => !ended || endedAt !== undefined;
+    // A child is missing, but an attempt with an unknown outcome can still create it.
     if (isUnknown && !calls.every(exists)) throw unknownOutcome;
     if (!calls.some(exists)) return undefined;
+    // Some children exist. The others get the proxy's rejection as their error.
     return { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) };
   };
 

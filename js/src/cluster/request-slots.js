@@ -26,6 +26,7 @@ export class RequestSlots {
     // A Cloudflare Worker limits its connections itself. It also drops requests without an error, and their slots would
     // never be released.
     if (isBoundToRequests()) return undefined;
+    // A request with Run-Epoch is a write of the run's host. Polls and event streams would keep a slot for long.
     if (urgent || polls || headers?.["Run-Epoch"] || headers?.Accept === "text/event-stream") return undefined;
     if (method === "GET") return this.#reads;
     if (hostRoutes.test(path)) return undefined;
@@ -72,9 +73,11 @@ class Slots {
         reject(why);
       });
     });
+    // If other requests have got responses during the wait, the cluster was working, so that time does not count.
     deadline += Math.max(0, this.#lastResponseAt - since);
     const cause = this.#outage;
     if (!cause || Date.now() < deadline) return deadline;
+    // The deadline has passed during an outage. Pass the slot on, and fail without an attempt.
     this.release(cause);
     throw new RunlogError("unreachable", `the requests before this one keep failing: ${cause.message}`, { cause });
   }

@@ -122,6 +122,7 @@ async function* readWithReconnects(nodes, path, isComplete, signal) {
     };
     const unlisten = onVisibilityChange(closeIfHidden);
     let isEmpty = true;
+    // A comment is a line of the stream that begins with ":". It is no event, but the response is then not empty.
     let hasEndedNormally = false;
     const onComment = () => {
       isEmpty = false;

@@ -48,10 +48,14 @@ export async function connectBranch(nodes, input, signal) {
   const pending = interrupts.filter(({ status }) => status === "pending").map(({ interrupt }) => interrupt);
   let clientMessages = input.messages ?? [];
 
-  /** @param {Json} event */
+  /**
+   * Returns the events that the client gets instead of one event of the route.
+   * @param {Json} event
+   */
   function correct(event) {
     if (event.type === "MESSAGES_SNAPSHOT") {
       const reset = resetSnapshotFor(clientMessages, event.messages);
+      // Only the first snapshot can need a reset. After it, the client has the messages of the branch.
       clientMessages = [];
       return [...reset, event];
     }

@@ -12,6 +12,7 @@ import { readRun, runPath } from "./nodes.js";
  * @param {HeldRun} heldRun
  */
 export async function hasTrustedEdits(nodes, heldRun) {
+  // The mark is in the run's first event, and this run has no events yet.
   if (heldRun.tail === 0) return false;
   const runId = firstRunOf(heldRun);
   const init = { signal: heldRun.signal, patienceMs: Infinity };

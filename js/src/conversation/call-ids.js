@@ -26,8 +26,8 @@ export const shortIdOf = (id) =>
     : undefined;
 
 /**
- * Returns the ids of the calls without a result, also as their events have them. A new call with such an id would
- * replace the earlier one in the transcript.
+ * Returns the ids of the calls without a result, each with and without the suffix of the transcript. A new call with
+ * such an id would replace the earlier one in the transcript.
  * @param {import("../types.js").History["messages"]} messages
  * @param {string[]} [settled] the calls that get their results before the model is called
  * @returns {string[]}
@@ -74,6 +74,7 @@ export function numberedCalls() {
       const use = (uses.get(sent) ?? 0) + 1;
       const numbered = use > 1 ? `${sent}--${use}` : sent;
       uses.set(sent, use);
+      // A short id is `call_` and a hash of 32 characters. Put the long id back, and keep the number after it.
       newest.set(id, typeof original === "string" ? numbered.replace(/^call_\w{32}/, () => original) : numbered);
       return newest.get(id);
     },

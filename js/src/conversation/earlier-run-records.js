@@ -36,6 +36,7 @@ export class EarlierRecords {
    * @returns {Promise<string[]>}
    */
   async runIds() {
+    // `branchRuns` caches the ids. With `at=0&messages=0`, the node returns them without any messages.
     const runIds =
       branchRuns.get(this.#heldRun) ??
       (await this.read(this.#heldRun.runId, "/transcript?scope=branch&at=0&messages=0")).runIds ??
@@ -96,6 +97,8 @@ export class EarlierRecords {
  * @param {Set<unknown>} runIds
  */
 export function writerOf(id, runIds) {
+  // A run's id can begin at the start or after a hyphen, and ends before two numbers. For `x-job-7-1-2`, the candidates
+  // include `job-7`, which is followed by the epoch 1 and the number 2.
   const hyphens = [...id.matchAll(/-/g)].map(({ index }) => index);
   const starts = [0, ...hyphens.map((index) => index + 1)];
   const ends = [...id.matchAll(/(?=-\d+-\d+)/g)].map(({ index }) => index).reverse();

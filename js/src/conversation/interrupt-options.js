@@ -108,12 +108,14 @@ export const closesOtherBranch = (interrupts, { interruptId, status, payload }) 
 
 /**
  * Reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still
- * waits.
+ * waits. Example: turns 1 and 2 each wait for an approval, and the run cancels only that of turn 1. The agent then has
+ * nothing to do.
  * @param {import("../../index.js").History} history
  * @param {string} runId
  * @param {Array<Record<string, any>>} resume
  */
 export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
+  // `interrupts` has only those of this branch. `byRunId` is the run that has brought the decision.
   const newest = interrupts.at(-1);
   const resumedByRun = interrupts.filter(({ byRunId }) => byRunId === runId);
   const closesOlder = (/** @type {InterruptEntry} */ entry) =>
@@ -121,6 +123,8 @@ export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
   const closesOnlyOtherBranches = () =>
     resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision));
+  // The run has decided nothing on this branch. It qualifies only if it closes interrupts of other branches.
   if (resumedByRun.length === 0 && !closesOnlyOtherBranches()) return false;
+  // All its decisions close older interrupts, and the call of the newest interrupt still has no result.
   return resumedByRun.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId);
 }

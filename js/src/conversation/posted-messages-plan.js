@@ -123,6 +123,7 @@ export function planOf(list, state, rules) {
     before,
     results,
     added,
+    // The newest branch loses turns if the run continues another branch, or if one of its messages does not stay.
     replaces: parent !== newest || newest.logged.some((message, i) => message !== before[i]),
     dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
     repeats: results.length === 0 ? runWithResult(list, state) : undefined,
@@ -149,6 +150,7 @@ function planQueue(list, state) {
   // An unchanged message is a retry. A resent message needs another id for its reply, so only its own run is replaced.
   if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
   if (change === "resent") return { unqueued: [queued[at]] };
+  // The user has edited or removed a queued message. Its run is cancelled, and so are the later runs with messages.
   return { unqueued: queued.slice(at).filter(({ messages }) => messages.length > 0) };
 }
 
@@ -197,8 +199,11 @@ function cutOf(list, state, rules) {
 }
 
 /**
- * Returns the index of the logged message that the user has reworded, or whose reply is to be regenerated. A list that
- * ends with an unchanged logged message means a regeneration, unless it only cancels an interrupt and has no reply yet.
+ * Returns the index of the logged message that the user has reworded, or whose reply is to be regenerated. The
+ * conversation is cut there. It returns undefined if the list changes no logged message.
+ *
+ * A list that ends with an unchanged logged message means a regeneration. The exception is a list with decisions
+ * (`resume`) whose message has no reply yet: it only cancels an interrupt.
  * @param {Json[]} messages
  * @param {List} list
  */
@@ -226,12 +231,15 @@ function returnPointOf(list, state, { removesTurns }) {
   const { newest, followed } = state;
   const { sending, earlier } = list;
   if (removesTurns === "never") return undefined;
+  // With "always", the end of the list decides, and all later turns are removed.
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
-  // With "ifShown", the list removes only turns that this frontend has loaded.
+  // With "ifShown", the list removes only turns that this frontend has loaded. If its last run is still queued, that
+  // run has no branch. The newest branch then counts as loaded if the user has removed one of its messages.
   const shown = state.shown ?? (hasMessage(newest.logged, firstRemovedMessageId(list, state)) ? newest : undefined);
   // If the log has a message that is being sent, `editIndexIn` finds the position by its id, and no guess is needed.
   const isLocatedById = hasMessage(newest.logged, sending.at(-1)?.id) || editIndexIn(newest.logged, list) !== undefined;
+  // Nothing is removed if the frontend has loaded no turn, or if it has only missed the last reply.
   if (!shown?.logged.some(isUser) || isLocatedById || hasMissedReply(list, shown, state)) return undefined;
   const lastUserMessage = earlier.findLast(isUser);
   // Without an earlier user message, the user has gone back to the start.
@@ -253,8 +261,9 @@ function returnPointOf(list, state, { removesTurns }) {
  */
 function hasMissedReply({ sending }, shown, { thread, newest }) {
   const [userMessage, ...reply] = lastTurnOf(shown.logged);
-  // Without a reply between them, two user messages are adjacent, and both are in `sending`. So the last reply is
-  // absent from the list only if the user message before it is among them.
+  // If the list lacks the last reply, it ends with [..., old user message, new user message]. Both are then in
+  // `sending`. So a reply is absent only if the last loaded or the newest logged user message precedes the new one
+  // there.
   const resendsUserMessage = hasMessage(sending.slice(0, -1), userMessage.id);
   const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === sending.at(-2)?.id;
   if (!resendsUserMessage && !followsNewestUserMessage) return false;
@@ -270,6 +279,7 @@ function hasMissedReply({ sending }, shown, { thread, newest }) {
  * @param {Json} userMessage
  */
 export function turnIn(messages, userMessage) {
+  // `start` is the index after the user message. It is 0 if that message is missing, and the result is then undefined.
   const start = messages.findIndex(({ id }) => id === userMessage.id) + 1;
   const next = messages.findIndex((message, i) => i >= start && isUser(message));
   const end = next < 0 ? messages.length : next;
@@ -328,5 +338,6 @@ function runWithResult({ sending, earlier, resume, shownRunId }, { thread, newes
   const turn = lastTurnOf(newest.logged);
   const isLogged =
     hasMessage(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
+  // After a run that has failed, was cancelled or was lost, the result starts a new run.
   return isLogged && ["running", "waiting", "completed"].includes(run.status) ? run.runId : undefined;
 }

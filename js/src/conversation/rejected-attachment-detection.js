@@ -62,6 +62,7 @@ const repliesBeforeLastTry = 2;
  * @type {Array<[string, RegExp]>}
  */
 const blamePatterns = [
+  // A bad key, no credit, an invalid tool definition or tool result, or a wrong token limit.
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i],
   ["unknown", /timeout while|timed out/i], // OpenAI and Gemini respond with 400 if a good link is slow
   [
@@ -70,6 +71,7 @@ const blamePatterns = [
     /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i,
   ],
   ["size", /too (long|large)|context.(length|window)|token count|payload size/i],
+  // A word for any other part of the request or of the account.
   [
     "setting",
     /key|billing|quota|usage|model|tool|function|schema|parameter|temperature|top_|_tokens|thinking|location/i,
@@ -112,6 +114,7 @@ function blameOf(status, text) {
   const [blames] = blamePatterns.find(([, words]) => words.test(text)) ?? [byStatus];
   // If a library cannot send an attachment, it makes no request, so there is no status.
   if (!status) return /unsupported|not support|only .{1,80} supported/i.test(text) ? blames : "";
+  // 403 and 404 usually concern the key or the model. They count only if the text names an attachment.
   const rejectsPrompt = rejectionStatuses.includes(status) || ([403, 404].includes(status) && blames === "attachment");
   return rejectsPrompt ? blames : "";
 }
@@ -160,6 +163,7 @@ export class AttachmentVerdicts {
     const failed = [];
     for (const file of sent) {
       const hasReply = this.#hasReply(file.at, end);
+      // `isOther` is a failure outside model steps. It does not count against a file after which the model has replied.
       const callsWithFile = calls.filter((call) => callHadFile(call, file) && !(call.isOther && hasReply));
       // If the conversation has a reply after the file, only the last call can count against it.
       const candidates = hasReply ? callsWithFile.slice(-1) : callsWithFile;
@@ -218,6 +222,7 @@ export class AttachmentVerdicts {
    * @param {Call} call
    */
   #isAtNamedIndex({ at, part }, { text }) {
+    // Without an index in the text, -1 matches no part.
     const index = /content[.[](\d+)/.exec(text)?.[1] ?? -1;
     return this.#messages[at].content[index] === part;
   }
@@ -323,6 +328,7 @@ function isQuoted(file, { text }) {
 function matcherOf(calls, files) {
   const lists = calls.map(({ names = [] }) => names);
   const named = new Set(lists.flat());
+  // `unknown` has the names in the longest recorded list that belong to no file of the conversation.
   const longest = lists.reduce((a, b) => (b.length > a.length ? b : a), []);
   const unknown = longest.filter((name) => !files.some((file) => file.name === name));
   /**

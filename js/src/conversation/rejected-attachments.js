@@ -27,7 +27,10 @@ const contentFields =
 /** Matches the names of the steps that call a model. */
 const modelStep = /(^|\/)model[#:][^/]*$/;
 
-/** A node exports a text file to a prompt as this line, followed by the file's text. */
+/**
+ * A node exports a text file to a prompt as a line such as `[document text/plain …]`, followed by the file's text. This
+ * matches that line, unless the note for a rejected attachment follows it.
+ */
 const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
 
 /**
@@ -39,6 +42,7 @@ const partsOf = ({ role = "user", parts, content = parts }) => (role === "user" 
 
 /** @param {any} part */
 function isAttachment(part) {
+  // Each typed part is an attachment, except texts such as `input_text`, and tool parts such as `tool_result`.
   if (part?.type) return !/text$|^tool_/.test(part.type);
   return typeof part === "object" && contentOf(part); // the parts of Gemini have no type
 }
@@ -71,6 +75,7 @@ export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
  */
 function contentOf(part) {
   if (typeof part === "string" || part instanceof URL) return String(part);
+  // The part is binary data. Without Node's Buffer, only its length identifies it.
   if (part?.byteLength >= 0)
     return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
   const field = contentFields.find((name) => part?.[name]);
@@ -84,6 +89,7 @@ function contentOf(part) {
  */
 function sampleOf(part) {
   let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
+  // A link begins with a scheme such as `https:` or `gs:`, or is a provider's id such as `file-abc` or `files/abc`.
   const isLink = /^(\w{2,5}:|file)/.test(text);
   if (isLink) return URL.canParse(text) ? new URL(text).href : text;
   if (text.includes("\n") || text.includes(" ")) text = text.replace(/\s/g, "");
@@ -136,6 +142,7 @@ export async function readRejected({ earlierRecords, runId }, messages, model) {
   }
   if (verdicts.files.length > 0) await judgeEarlierRuns(earlierRecords, messages, newest, verdicts, model);
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
+  // Warn only about a new rejection: no run has got a reply since the attachment was left out.
   if (rejected.some(({ rejection }) => rejection?.replies === 0))
     console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
   return new Set(rejected.map(({ part }) => part));
@@ -173,6 +180,7 @@ async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
     const allCalls = await callsOf(earlier, runId);
     const calls = allCalls.filter(({ models }) => !model || models.length === 0 || models.includes(model));
     const allReplied = calls.every(({ isAnswered }) => isAnswered);
+    // -1 means that the conversation has no message of this run.
     let end = lastReplyIndexes.get(runId) ?? -1;
     // `end` is the index of the run's last message. Its last reply is not enough if the run has failed: an attachment
     // can have come from the inbox after that reply. `earlier.once` caches the read.
@@ -263,6 +271,7 @@ function findOriginals(prompt, messages, rejected) {
   /** @type {Map<Json, Json | undefined>} */
   const originals = new Map();
   for (const part of prompt.flatMap(attachmentsOf).reverse()) {
+    // Without a match, the index is -1, and the part gets undefined as its original.
     const index = unmatchedSamples.lastIndexOf(sampleOf(part));
     unmatchedSamples[index] = "";
     originals.set(part, attachments[index]);
@@ -296,6 +305,7 @@ function findInPrompt(message, conversation, prompt) {
 
   // Messages with equal texts are paired from the end, because a host can have dropped older ones.
   const namesakes = inConversation.filter(hasSameText);
+  // The index is negative: -1 for the last message with this text, -2 for the one before it.
   let copy = inPrompt.filter(hasSameText).at(namesakes.indexOf(message) - namesakes.length);
   if (!copy && inPrompt.length === inConversation.length) copy = inPrompt[inConversation.indexOf(message)];
   return copy && copy !== inPrompt.at(-1) ? copy : {};

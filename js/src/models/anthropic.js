@@ -23,12 +23,17 @@ export const anthropic = {
   provider: "anthropic",
   // Anthropic's path, Vertex AI's `:rawPredict` and `:streamRawPredict`, and Bedrock's `/model/…/invoke`.
   path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict|\/model\/.+\/invoke)$/,
+  // On Vertex AI and Bedrock, the model is in the URL, and the body has `anthropic_version` instead.
   accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
   inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
   joiner: () => new EventJoiner(),
+  // The original stream is stored, too, and stream-compaction.js joins its neighbouring deltas. The patterns match the
+  // paths of fields. `grows`: the fields whose texts are concatenated. `says`: all fields with output of the model. An
+  // event with other output, such as a signature, is not joined.
   deltas: { grows: /^\.delta\.(text|thinking|partial_json)$/, says: /^\.delta\./ },
   eventsOf: (stream) => stream.map(namedEvent),
 
+  // Generates a stream from the stored frames: each block frame becomes its start, its deltas and its stop again.
   *streamOf(frames) {
     for (const { deltas, ...frame } of frames) {
       if (frame.type) {
@@ -41,7 +46,9 @@ export const anthropic = {
     }
   },
 
+  // Converts the stored frames into the body of a reply without a stream. The functions below read such a body.
   bodyOf(frames) {
+    // The first event and a later one both report tokens. For each field, the newer value counts.
     const usage = emptyObject();
     for (const frame of frames) overlay(usage, frame.message?.usage ?? frame.usage ?? {});
     // The first event has content of its own if code that runs at the provider calls a tool.
@@ -62,6 +69,7 @@ export const anthropic = {
       model: pass.model ?? model,
       inputTokens: sum(pass.input_tokens, pass.cache_read_input_tokens, pass.cache_creation_input_tokens),
       outputTokens: pass.output_tokens,
+      // Only the whole reply has a count of thinking tokens. It goes to the last pass, so that it counts once.
       reasoningTokens: index === passes.length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
       cachedInputTokens: pass.cache_read_input_tokens,
       cacheWriteInputTokens: pass.cache_creation_input_tokens,
@@ -84,6 +92,7 @@ function inputsIn({ role, content }) {
     content: block.content,
     failed: block.is_error,
   }));
+  // A message without tool results is a real user message. `asks` marks it as one, and has its text.
   return results.length > 0 ? results : [{ asks: textIn(content) }];
 }
 
@@ -102,6 +111,7 @@ function blockOf({ content_block, deltas }) {
     } else if (delta.citation) {
       block.citations = [...objectsIn(block.citations), delta.citation];
     } else {
+      // Any other delta, such as a signature, sets fields of the block.
       for (const [name, value] of Object.entries(delta)) if (value !== null) block[name] = value;
     }
   }
@@ -133,6 +143,7 @@ class EventJoiner {
    * @type {Map<number, Json[]>}
    */
   #deltas = new Map();
+  /** Whether the last event, `message_stop`, has come. */
   isOver = false;
 
   /**
@@ -150,6 +161,7 @@ class EventJoiner {
     }
     if (type && type !== "ping" && type !== "content_block_stop") this.frames.push(event);
     this.isOver = type === "message_stop";
+    // `message_start` can have content blocks of its own.
     return objectsIn(event.message?.content).flatMap(piecesIn);
   }
 

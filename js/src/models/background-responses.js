@@ -49,6 +49,8 @@ export function readRetrieval(steps, input, init) {
   if (!url || !id) return undefined;
   const method = init?.method ?? input.method ?? "GET";
   if (method.toUpperCase() !== "GET") return undefined;
+  // Find the response among those that earlier hosts have stored and those that this host has begun. The newest entry
+  // counts, because a later one can have `hasEnded`. The id in the URL can be percent-encoded.
   const ofEarlierHosts = earlierReplies(steps).map(({ background }) => background);
   const retrieves = [...ofEarlierHosts, ...backgroundsOf(steps).values()].findLast(
     (background) => background && [background.id, encodeURIComponent(background.id)].includes(id),

@@ -4,6 +4,8 @@
 // Small extras go into the same append as the step record that stores the reply. But an append has room for only one
 // large event, and that is the record. So large extras, such as images, are "late": each follows in its own append. The
 // record lists them, so that after a crash the next host can append the missing ones.
+//
+// The program runs some built-in tools itself, such as a shell. This file also finds their results in the next request.
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
@@ -27,7 +29,10 @@ const maxInlineEvents = 300;
 /** A provider's id is kept if it has 1 to 200 visible ASCII characters. */
 const validCallId = /^[!-~]{1,200}$/;
 
-/** The item types with which a request completes a built-in tool call: `shell_call_output`, `mcp_approval_response`. */
+/**
+ * The item types with which a request completes a built-in tool call, such as `shell_call_output` and
+ * `mcp_approval_response`. The lookbehind excludes the results of the program's own tools.
+ */
 const builtInResultType = /(?<!(function|custom_tool)_call)_(output|response)$/;
 
 /**
@@ -55,8 +60,11 @@ export function emitExtras({ steps, attempt, liveEvents }, request, body, callId
   let count = 0;
   for (const [at, extra] of extrasOf(request, body).entries()) {
     const { activity, id, name } = extra;
+    // Choose the ids. An extra with a `name` is a tool call, one with an `activity` is a source or a file, and any
+    // other is the result of a tool call.
     const ids = /** @type {ExtraIds} */ ({ at });
     if (name) {
+      // Keep the provider's id if it is valid and unused. Otherwise derive one from the step's key and the position.
       const isFree = typeof id === "string" && validCallId.test(id) && !takenCallIds.has(id) && !steps.hasCall(id);
       ids.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`;
       takenCallIds.add(ids.callId);
@@ -75,6 +83,7 @@ export function emitExtras({ steps, attempt, liveEvents }, request, body, callId
     else attempt.emit(...events);
   }
   return {
+    // `places` has the ids of the late extras, and `runId` the run that must append them.
     ...(late.length > 0 && { late: { runId: steps.runId, places: late } }),
     ...(openCalls.length > 0 && { openCalls }),
   };
@@ -89,6 +98,7 @@ export function emitExtras({ steps, attempt, liveEvents }, request, body, callId
  */
 export async function finishExtras(steps, request, reply) {
   for (const [sentId, id] of reply.openCalls ?? []) openCallsOf(steps).set(sentId, id);
+  // The reply has no late extras, or another run has stored it.
   if (reply.late?.runId !== steps.runId) return;
   const extras = extrasOf(request, bodyOf(request, reply));
   for (const ids of reply.late.places)

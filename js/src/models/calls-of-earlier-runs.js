@@ -1,6 +1,9 @@
 // A run can end before the tool of a tool call has run, usually to ask a person for an approval. A later run of the
 // thread then gives that call its result. This file finds these "earlier calls" in the conversation, works out from the
 // interrupts whether each is approved, and stores the results of the denied ones.
+//
+// `steps` is the step machinery of the current run, and `steps.past` has the records of its earlier hosts. A scope is
+// the agent, or the function of one step. A full step name is the scope's prefix, a name, and a number such as `#1`.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { denies } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
@@ -62,6 +65,7 @@ async function readCalls(steps) {
   const messages = await conversationOf(steps);
   // The calls whose tool has begun in an earlier run that did not finish.
   const begun = steps.earlier.callIds;
+  // The map has an entry for each call with a result. So `get` returns undefined for a call without one.
   const resultIsDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
   const callsByReply = messages
     .filter(({ role }) => role === "assistant")
@@ -76,6 +80,7 @@ async function readCalls(steps) {
   const decisions = objectsIn(resume);
   const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
   restoreToolScopes(steps, open);
+  // Keep the decision of an earlier host that has misread a denial. See `wasMisread`.
   for (const entry of interruptStates) {
     if (entry.call && entry.state === "denied" && wasMisread(steps, entry.call.id, entry.payload))
       entry.state = "approved";
@@ -122,6 +127,7 @@ function restoreToolScopes(steps, calls) {
 function wasMisread({ past }, id, payload) {
   const hasBegun = (/** @type {string} */ kind) =>
     past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
+  // The older version knew only `false` and `{ approved: false }` as denials.
   return payload !== false && payload.approved !== false && hasBegun("tool") && !hasBegun("denial");
 }
 
@@ -145,10 +151,13 @@ export async function undecidedInterruptAbout(steps, id) {
  * @param {Json[]} calls the newest first, because a provider can use an id again
  */
 function statesOf(interrupts, decisions, calls) {
+  // Several runs can raise an interrupt with the same id. A decision applies only to the newest of them.
   const newest = new Map(interrupts.map((entry) => [entry.interruptId, entry]));
   return Promise.all(
     interrupts.map(async (entry) => {
       const { toolCallId } = entry.interrupt;
+      // The two ids of a call can differ: the log shortens a very long id (`shortIdOf`), and the transcript adds a
+      // suffix to a reused one, which `asSent` removes.
       const id = (await shortIdOf(toolCallId)) ?? toolCallId;
       const decision = decisions.find(({ interruptId }) => newest.get(interruptId) === entry);
       return {
@@ -165,6 +174,7 @@ function statesOf(interrupts, decisions, calls) {
  * @param {Json} [decision] of this run
  */
 function stateOf(status, decision) {
+  // This run has no decision for the interrupt. Unless it is still undecided, another run has resumed it.
   if (!decision) return status === "pending" || status === "expired" ? status : "closed";
   if (decision.status !== "resolved") return "cancelled";
   return denies(decision.payload) ? "denied" : "approved";

@@ -3,6 +3,9 @@
 //
 // A stream sends many chunks, each with a small `delta` of the reply. They are merged into one chunk, which is stored.
 // Servers differ in how they split a reply, so much of this file deals with their habits.
+//
+// A frame is one JSON event of a stream, which this API calls a chunk. A choice is one of several alternative replies,
+// and usually there is only one. Readers are the clients that follow the run live.
 import { isObject, tryParseJson } from "../json.js";
 import { emptyObject, objectsIn, outputTokensOf, overlay, textIn } from "./wire.js";
 import { dataEvent, done } from "./sse.js";
@@ -32,27 +35,45 @@ const continuableTypes = new Set(["reasoning.text", "reasoning.summary", "text",
 export const chat = {
   name: "chat",
   provider: "openai",
+  // A request has this format if its URL matches `path`, and `accepts` is true for its body.
   path: /\/chat\/completions$/,
   accepts: ({ messages }) => Array.isArray(messages),
   inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
+  // The original stream is stored beside the merged chunk, so that the provider's library gets the same events on each
+  // host. To save space, stream-compaction.js joins neighbouring deltas in it: "Hel" and "lo" become "Hello". These
+  // patterns tell it how. Each matches the path of a field in a chunk, without list indexes.
   deltas: {
-    // Paths such as `.choices.delta.content`, `.choices.delta.reasoning` and
-    // `.choices.delta.tool_calls.function.arguments`.
+    // The fields whose values are concatenated. All paths begin with `.choices`, and continue with:
+    //   .logprobs.*                                              the lists of token probabilities
+    //   .delta.content, .content.text, .content.thinking.text    the text, as a string or as a list of parts
+    //   .delta.refusal                                           the text of a refusal
+    //   .delta.reasoning, .reasoning_content, .reasoning_text    reasoning, under each server's name for it
+    //   .delta.reasoning_details.text or .summary                reasoning as a list
+    //   .delta.tool_calls.function.arguments or .custom.input    the arguments of a tool call
     grows:
       /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
+    // The fields that can change in each chunk, such as padding and the time. Only their newest value is kept.
     counts: /^\.(obfuscation|p|created|usage)$/,
+    // The indexes of choices and of tool calls. Their deltas can alternate, so each index is joined separately.
     lanes: /^\.choices(\.delta\.tool_calls)?\.index$/,
+    // The fields with output of the model: all of a choice, except finish reasons and the results of content filters.
+    // A chunk with output that `grows` does not list, such as audio, is never joined.
     says: /^\.choices\.(?!\w*(finish_reason|filter_results))/,
   },
+  // Encodes chunks as server-sent events, and adds the final `[DONE]`.
   eventsOf: (stream) => [...stream, done].map(dataEvent),
 
+  // Generates a stream from the one merged chunk. That is needed if the original stream is not stored. A reply with a
+  // text and a tool call becomes three chunks: the text, the call, and an empty delta with the `finish_reason`.
+  // `head` has the fields that each chunk repeats, such as `id` and `model`.
   *streamOf([{ choices, usage, ...head }], request) {
     // With `include_usage`, the usage has a last chunk without choices. Other programs do not expect such a chunk.
     const hasUsageChunk = Boolean(request.stream_options?.include_usage);
     // Each choice becomes some chunks with its content, and a closing chunk with its `finish_reason`. Without a usage
     // chunk, the closing chunk of the last choice has the usage.
     for (const [at, { index, delta, logprobs, ...end }] of choices.entries()) {
+      // Only the first chunk of a choice gets its `logprobs`, or a program would count them several times.
       for (const [n, part] of splitDelta(delta).entries())
         yield { ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] };
       yield {
@@ -64,6 +85,7 @@ export const chat = {
     if (usage && hasUsageChunk) yield { ...head, choices: [], usage };
   },
 
+  // Converts the merged chunk into the body of a reply without a stream. The functions below read such a body.
   bodyOf: ([chunk]) => ({ ...chunk, choices: objectsIn(chunk.choices).map(({ delta }) => ({ message: delta })) }),
   isReply: ({ choices }) => Array.isArray(choices),
   piecesOf: ({ choices }) => piecesIn(choices[0]?.message),
@@ -80,6 +102,7 @@ export const chat = {
         outputTokens: outputTokensOf(input, output, total),
         totalTokens: total,
         reasoningTokens: used.completion_tokens_details?.reasoning_tokens,
+        // Each server has its own field for the tokens that came from its cache.
         cachedInputTokens:
           details?.cached_tokens ?? used.prompt_cache_hit_tokens ?? used.cached_tokens ?? used.num_cached_tokens,
         cacheWriteInputTokens: details?.cache_write_tokens,
@@ -104,6 +127,7 @@ const callOf = ({ id, type, function: called, custom }) =>
  * @returns {import("./wire.js").Input[]}
  */
 function inputsIn({ role, content, tool_calls, tool_call_id }) {
+  // `asks` marks a user message, and has its text. An entry with `calls` is a reply, and any other is a tool result.
   if (role === "user") return [{ asks: textIn(content) }];
   if (role === "assistant") return [{ calls: objectsIn(tool_calls).map(callOf) }];
   return role === "tool" || role === "function" ? [{ id: tool_call_id, content }] : [];
@@ -136,6 +160,7 @@ function piecesIn(message) {
     .join("");
   return [
     { kind: "REASONING", text: reasoning_content || reasoning || reasoning_text || details || thinking },
+    // `executed_tools` are tools that the provider has run itself. A TOOL piece marks their position in the reply.
     ...objectsIn(executed_tools).map(({ index }) => /** @type {Piece} */ ({ kind: "TOOL", block: index })),
     { kind: "TEXT", text: textIn(content) + textIn(refusal) + textIn(audio?.transcript) },
   ];
@@ -172,6 +197,7 @@ class ChunkJoiner {
     });
   }
 
+  /** The frames to store. That is one chunk, with all deltas so far merged into it. */
   get frames() {
     const choices = [...this.#choices]
       .sort(([a], [b]) => a - b)
@@ -179,6 +205,7 @@ class ChunkJoiner {
         ...choice,
         delta: {
           ...delta,
+          // The calls are numbered anew, because some servers give all calls the same index, or none.
           tool_calls: calls.length > 0 ? calls.map((call, index) => ({ ...call, index })) : undefined,
         },
       }));
@@ -232,13 +259,16 @@ function mergeDelta(into, delta) {
       // A null never erases a value of an earlier delta.
       if (before === undefined) into[name] = value;
     } else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before))) {
+      // A list continues a list. A string after a list becomes one more text part of it.
       into[name] = mergeLists(listOf(before), listOf(value));
     } else if (isObject(value)) {
       if (!isObject(before)) into[name] = emptyObject();
       mergeDelta(into[name], value);
     } else if (typeof value !== "string" || typeof before !== "string") {
+      // This is the first value of the field, or it is not a string, so it cannot be concatenated.
       into[name] = value;
     } else if (labelFields.has(name)) {
+      // A label such as `role` is repeated, and not continued. An empty one does not erase it.
       into[name] = value || before;
     } else if (textFields.has(name) || value !== before) {
       into[name] = before + value; // an unknown field counts as a text unless it repeats

@@ -35,6 +35,7 @@ const originalFetch = globalThis.fetch;
 export function fetchFor(owner, options) {
   const marks = marksOf("the first argument of fetchFor", owner);
   const durable = bindToMarks(marks, buildFetch("fetchFor", options));
+  // A mark identifies a run and a scope in it. It refers to the run's steps weakly, so they can be gone.
   const steps = marks[0]?.run.steps.deref();
   if (steps) fetchUseOf(steps); // from now on, the run warns if it ends without a model request
   return durable;
@@ -72,6 +73,7 @@ function buildFetch(functionName, options) {
     storeInstructions: flagOf("storeInstructions", storeInstructions),
   };
   const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, ...flags };
+  // `checked.retry` can have the default delay of steps, which must not replace that of model requests.
   if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
 
   return async (input, given) => {
@@ -82,20 +84,25 @@ function buildFetch(functionName, options) {
       warnOnce(
         "durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)",
       );
-    // Outside a live run, nothing can be stored.
+    // `caller` has the steps and the scope of the running code. It is undefined outside all runs, and "ended" if the
+    // run or the step is over. Nothing can be stored then, so a model request gets an error, and any other request
+    // passes.
     const caller = callerOf();
     if (caller === "ended")
       return readRequest(input, given).then(({ request, init }) =>
         request ? turn().then(() => usageErrorResponse(endedText)) : send(init),
       );
+    // `format` is set if the URL is that of a model API. The flag prevents the warning about an unused fetch.
     if (caller && addressOf(input).format) fetchUseOf(caller.steps).hasRequest = true;
-    // An adapter of a framework has made a step of this model call already.
+    // `scope.outer` is the step around this code. Here an adapter of a framework has made it for this very model call.
     if (caller?.scope.outer?.isModelCall) return send(given);
     if (addressOf(input).format) warnIfUnbound(caller);
     if (!caller) return send(given);
-    // Only a request in a known format can become a step.
+    // Only a request in a known format, or a poll for a background response of OpenAI, can become a step.
     const { steps, scope } = caller;
     const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
+    // `isUnread`: a model request in a format that runlog cannot read. It may pass only inside a step of the program,
+    // because that step stores the outcome.
     if (isUnread && !scope.outer)
       return usageErrorResponse(
         "the durable fetch cannot store this API of Bedrock, so a new host would get another reply. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream",
@@ -104,12 +111,14 @@ function buildFetch(functionName, options) {
     if (!request) return send(init);
     // The agent can have imported p-queue since it began, so patch that again.
     if (steps.globalHooks && functionName !== "fetchFor") patchQueues();
+    // The agent has returned, and this request comes too late, for example from a queue.
     if (steps.isClosed && !scope.isStopped) return runEndedResponse(scope);
     // A poll for a background response is stored only when that response has finished.
     if (isPlainPoll(scope, request)) {
       const response = await send(init);
       if (!response.ok || isUnfinished(request, await response.clone().json())) return response;
     }
+    // Anthropic rejects thinking that was signed with another system prompt or other tools, so remove that.
     const { body, changes } = await withoutStaleThinking(steps, request);
     return new ModelCall(
       caller,

@@ -8,6 +8,7 @@
 //
 // Without a match, the invocation is a standalone step, whose result is not part of the conversation. A scope is the
 // agent, or the function of one step. `steps.toolPlaces` maps each matched tool call to the scope that runs its tool.
+// A "silent" reply is stored as a step, but stays out of the conversation. The result of its tool call does so, too.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { approves, denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
@@ -118,7 +119,9 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     // Match the invocation to a tool call, in the order that the top of this file gives.
     const runner = caller.scope.forUsers();
     const id = context.map(idIn).find((found) => typeof found === "string");
+    // `ownStep` has a hash of the arguments, so parallel invocations find their records again in any order.
     const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonicalJson(args))).slice(0, 8)}` };
+    // Only an id that this run does not know can be that of a call of an earlier run.
     const mayBeOfThisRun =
       id === undefined ||
       caller.steps.hasCall(id) ||
@@ -204,6 +207,7 @@ function matchCallOfThisRun({ steps, scope }, { name, args, id, ownStep }) {
   const wasUnsure = isRecorded(scope, step);
   // An older version of this package found no match here, and ran a standalone step. The replay must do the same.
   if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined;
+  // With records of both kinds, or of neither, the records do not show a choice, and `isSure` decides.
   const earlierHostHasChosen = wasSure !== wasUnsure;
   const isUnsure = earlierHostHasChosen ? wasUnsure : !isSure;
   if (isUnsure) {
@@ -241,8 +245,8 @@ const earlierCallsFor = async ({ steps, scope }) =>
   isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
- * Reports whether no invocation has been matched to a call of an earlier run, also in a scope that this host has
- * skipped.
+ * Reports whether a call of an earlier run is still free for an invocation. It is taken if another scope runs its tool,
+ * also on an earlier host, or if this scope has matched it or has run a step for it.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
@@ -284,6 +288,7 @@ async function matchEarlierByArguments(caller, { name, args: given, ownStep }) {
     calls.filter((one) => one.name === name && isUnmatched(caller, one)),
     given,
   );
+  // Equally good calls remain, and the tool of only some has begun. A wrong guess could run that tool twice.
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
     throw failRun(
       caller.scope,
@@ -308,6 +313,7 @@ async function matchEarlierByArguments(caller, { name, args: given, ownStep }) {
 function assignEarlierCall({ steps, scope }, { id, hasBegun, payloads, interruptState = "approved" }, ownStep, isTied) {
   // A call is new if neither an earlier run nor this one has begun its tool.
   const isNew = !hasBegun && !steps.toolPlaces.has(id);
+  // An older version has run this invocation as a standalone step, in this run or an earlier one. See `ownStep` above.
   if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
   if (!hasBegun && interruptState !== "approved") throw notApprovedError(id, interruptState);
   // An ambiguous invocation becomes a standalone step, so that no call gets a wrong result.
@@ -338,6 +344,7 @@ const notApprovedError = (id, state) =>
  * @param {unknown} given
  */
 function likeliestCalls(calls, given) {
+  // A call fits if the invocation has each of its argument values. The invocation may have more.
   const fitting = calls.filter(({ args }) => countEqualValues(args, argumentsOf(given)) === countValues(args));
   const approved = fitting.filter(({ interruptState }) => interruptState === "approved");
   const withoutInterrupt = fitting.filter(

@@ -73,6 +73,7 @@ export async function errorOfResponse(response) {
   const shouldRetry = headers.get("x-should-retry");
   const looksTransient = isTransient(status) && error?.code !== "insufficient_quota";
   return new ModelError(body, {
+    // A status outside the range of errors, such as that of a redirect, is reported as 502.
     status: status >= 400 && status <= 599 ? status : 502,
     transient: shouldRetry === "true" || (shouldRetry !== "false" && looksTransient),
     retryAfterMs: delayOf(headers, error),
@@ -194,6 +195,7 @@ export const usageErrorResponse = (text) =>
  * @param {Scope} scope
  */
 export const runEndedResponse = (scope) =>
+  // `refuse` slows a loop of late calls down, and then rejects. After too many such calls, it never settles.
   scope.refusals.refuse(undefined, true).catch(() => usageErrorResponse(endedText));
 
 /**
@@ -204,6 +206,7 @@ export const runEndedResponse = (scope) =>
  */
 export function failRun(scope, code, message) {
   const error = new RunlogError(code, message);
+  // Walk from the caller's scope, through the steps around it, up to the scope of the agent.
   let root = scope;
   while (root.outer) root = root.outer.parent;
   root.crash(error);

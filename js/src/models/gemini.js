@@ -19,13 +19,20 @@ export const gemini = {
   accepts: (request) => "contents" in request,
   inputsOf: ({ contents }) => objectsIn([contents].flat()).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
+  // The original stream is stored, too, and stream-compaction.js joins its neighbouring deltas. These patterns tell it
+  // how. Each matches the path of a field in a chunk, without list indexes.
   deltas: {
+    // The field whose texts are concatenated.
     grows: /^\.candidates\.content\.parts\.text$/,
+    // The fields that can change in each chunk. Only their newest value is kept.
     counts: /^\.(usageMetadata|createTime)$/,
+    // The index of a candidate. The deltas of each candidate are joined separately.
     lanes: /^\.candidates\.index$/,
+    // The fields with output of the model. A chunk with output other than text, such as a tool call, is not joined.
     says: /^\.candidates\.(?!safetyRatings)/,
   },
   eventsOf: (stream) => stream.map(dataEvent),
+  // Only one merged response is stored. `streamOf` splits it into a stream again, and `bodyOf` takes it as it is.
   streamOf: ([response]) => chunksOf(response),
   bodyOf: ([response]) => response,
   isReply: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
@@ -65,6 +72,7 @@ function inputsIn({ role, parts }) {
   const results = objectsIn(parts)
     .flatMap((part) => part.functionResponse ?? part.function_response ?? [])
     .map(resultOf);
+  // A message without tool results is a real user message. `asks` marks it as one, and has its text.
   return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
 }
 
@@ -106,6 +114,8 @@ function chunksOf(response) {
   const [candidate] = response.candidates;
   const { content, index } = candidate;
   const parts = partsOf(candidate);
+  // The last chunk begins at the first tool call, or else at the last part. Only that chunk has the usage and the
+  // finish reason. So [thought, text, call, call] becomes the chunks [thought], [text] and [call, call].
   const lastChunkStart = parts.findIndex((part, at) => part.functionCall || at === parts.length - 1);
   const early = parts.slice(0, lastChunkStart).map((part) => ({
     ...response,
@@ -146,6 +156,7 @@ class ChunkJoiner {
       };
       this.#candidates.set(index, { candidate, parts });
       for (const part of partsOf(next)) addPart(parts, part);
+      // The fields of the chunk replace those of the merged candidate, except lists and parts, which accumulate.
       const changes = { ...next };
       for (const name of fieldsWithLists)
         if (candidate[name] && next[name]) changes[name] = mergeListFields(candidate[name], next[name]);
@@ -163,6 +174,7 @@ class ChunkJoiner {
     return [{ ...(candidates.length > 0 && { candidates }), ...this.#head }];
   }
 
+  /** Reports whether the whole reply has arrived: the prompt was blocked, or each candidate has its finish reason. */
   isComplete() {
     const all = [...this.#candidates.values()];
     return (
@@ -189,6 +201,7 @@ function addPart(parts, part) {
  * @param {string} jsonPath
  */
 function keysOfPath(jsonPath) {
+  // The three forms of a segment are `.name`, `[0]` and `['quoted name']`.
   const segments = jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g);
   return [...segments].map(([, name, index, quoted]) => name ?? quoted ?? Number(index));
 }
@@ -200,12 +213,14 @@ function keysOfPath(jsonPath) {
  */
 function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
   delete given.willContinue;
+  // Only the first fragment of a call has its name. A fragment without a name continues the last call.
   if (given.name) parts.push({ functionCall: given });
   const lastCallPart = parts.findLast(({ functionCall }) => functionCall) ?? { functionCall: {} };
   Object.assign(lastCallPart, rest);
   const call = lastCallPart.functionCall;
   for (const { jsonPath, stringValue, numberValue, boolValue } of objectsIn(partialArgs)) {
     call.args = withValue(call.args, keysOfPath(jsonPath), (before) => {
+      // A string can come in several pieces. Any other value comes as a whole.
       if (typeof stringValue === "string") return (before ?? "") + stringValue;
       return numberValue ?? boolValue ?? before ?? null;
     });

@@ -56,10 +56,13 @@ export async function historyFor(run, api, options) {
   const conversation = await steps.keep(() => conversationOf(steps));
   const query = { format: api, maxChars, model, resultsHead: resultsEnd?.runId, resultsAt: resultsEnd?.at };
   const prompt = await steps.keep(() => promptAsFirstSent(steps, query, conversation));
+  // `omitted` counts the messages that did not fit into `maxChars`. Here only instructions are left.
   if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
     throw optionError("maxChars", "large enough for the newest message", maxChars);
   }
   if (api === "anthropic" && hasThinking(prompt.messages)) {
+    // Keep the thinking if it still follows the messages that it was signed with. `expectThinking` registers it, so
+    // that the durable fetch can also check it against the system prompt and the tools of each request.
     if (withThinking && (await isAsSigned(prompt.messages, conversation)))
       expectThinking(steps, prompt.messages, conversation);
     else prompt.messages = withoutThinking(prompt.messages);
@@ -84,6 +87,7 @@ async function promptAsFirstSent(steps, query, conversation) {
   const canDiffer =
     query.format === "responses" && steps.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
   if (!canDiffer || (await wasRequested(steps, responses, { input: prompt.messages }))) return prompt;
+  // No earlier host has sent the current form. `allFiles: false` requests the older form, to try that one.
   const older = await withoutRejected(steps, { ...query, allFiles: false }, conversation);
   return (await wasRequested(steps, responses, { input: older.messages })) ? older : prompt;
 }
@@ -95,13 +99,16 @@ async function promptAsFirstSent(steps, query, conversation) {
  * @param {Json[]} conversation
  */
 async function withoutRejected(steps, query, conversation) {
+  // `readAhead` prefetches the records of the previous run, which `steps.rejected` needs below.
   const [prompt] = await Promise.all([steps.prompt(query, conversation), readAhead(steps, conversation)]);
   if (prompt.messages.flatMap(filesOf).length === 0) return prompt;
+  // `pictures` has the ids of the messages with generated images that the prompt shows as user attachments.
   const asInPrompt = conversation.map((message) =>
     prompt.pictures.includes(message.id) ? asAttachment(message) : message,
   );
   const rejected = await steps.rejected(asInPrompt, query.model);
   if (rejected.size === 0) return prompt;
+  // Request the prompt again. The node puts placeholders instead of the parts that `leftOut` names.
   const partIds = asInPrompt.flatMap(({ id, content }) =>
     [content].flat().flatMap((part, at) => (rejected.has(part) ? [partIdOf(id, at)] : [])),
   );

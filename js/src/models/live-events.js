@@ -54,6 +54,7 @@ export class LiveEvents {
     if (!delta && !signature && !redacted) return;
 
     const id = this.#messageIdFor(kind, block);
+    // Redacted thinking has no text, only encrypted data. That data goes into the metadata field that the AI SDK uses.
     const metadata = redacted
       ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } }
       : undefined;

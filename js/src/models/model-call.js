@@ -181,8 +181,11 @@ export class ModelCall {
           .step(name, (attempt) => this.#attempt(attempt), {
             retry,
             streams,
+            // `recall` restores the long texts that a stored reply has only as references to its events.
             recall: withTexts,
+            // If the library aborts, the pause before the next attempt ends at once.
             hurriesWith: this.#libraryAbort.signal,
+            // This is called if the step will never return.
             onAbandoned,
           })
           .then(resolve, reject);
@@ -224,7 +227,8 @@ export class ModelCall {
       );
     // A retry emits these results again. That is harmless, because the log drops a second result of a tool call.
     for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result);
-    // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
+    // The mark lists the attachments of the prompt, and goes into the step record. Later runs learn from it which ones
+    // the model accepts. `retrieves` is set if the request only polls for a background response, and so has no prompt.
     if (!request.retrieves)
       attempt.mark = await markOf(
         request.body.messages ?? request.body.input ?? request.body.contents,
@@ -305,6 +309,8 @@ export class ModelCall {
       ...extras,
       model,
       messageId: attempt.id,
+      // `askedAt` is the digest of this request's tool results. A later request with the same digest is a retry, and so
+      // cannot have the results of this reply's calls.
       askedAt: calls.length > 0 ? this.#resultsDigest : undefined,
     };
   }
@@ -319,8 +325,10 @@ export class ModelCall {
   async #retrieve(attempt, response, background) {
     const isInProgress =
       !isEventStream(this.#request, response) && isUnfinished(this.#request, await response.clone().json());
+    // This poll brings no new reply. Read it without live events, and with a `usage` that counts nothing.
     if (isInProgress || background.hasEnded)
       return readReply(this.#request, response, { key: attempt.step.key, usage: () => {} });
+    // Set the flag before the await, so that a parallel poll does not emit the reply, too.
     background.hasEnded = true;
     try {
       return { ...(await this.#recordReply(attempt, response)), background };
@@ -366,6 +374,7 @@ export class ModelCall {
       args: tryParseJson(call.args),
       isSilent: this.#isSilent,
     }));
+    // The next request has the results of these tool calls. Register the calls, so that each result finds its call.
     if (isNewReply)
       pairingOf(this.#steps).expect(this.#request, reply, {
         askedAt: this.#resultsDigest,
@@ -406,6 +415,8 @@ export class ModelCall {
    */
   async #fail(error) {
     if (!(error instanceof StepFailed)) {
+      // The request comes from a job of a queue, and its run is over. A response frees the queue, while an exception
+      // would make the library retry.
       if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended))
         return this.#respond(await runEndedResponse(this.#scope));
       throw error;
@@ -413,6 +424,7 @@ export class ModelCall {
     // The library gets the failure in the form in which it happened: as an abort, as an error inside the stream, or as
     // an error response.
     const cause = /** @type {Cause} */ (error.cause);
+    // A cause other than a ModelError means that the step itself has failed. The library gets that as a 500.
     const failure =
       cause.name === "ModelError"
         ? cause
@@ -433,6 +445,7 @@ export class ModelCall {
     const scope = this.#scope;
     const { signal } = this.#libraryAbort;
     if (hadHeaders) this.#openStream();
+    // If an earlier host has begun another step with the same name, the library has retried there. Then skip the wait.
     if (hadHeaders || scope.past.attemptsOf(scope.nextName(this.#stepName)) === 0) {
       const unfollow = abortWith(scope.signal, this.#libraryAbort);
       await pause(this.#tookMs + abortGraceMs, signal).finally(unfollow);

@@ -36,7 +36,9 @@ export const responses = {
   provider: "openai",
   path: /\/responses$/,
   accepts: (request) => "model" in request || "input" in request || "prompt" in request,
+  // `input` is a list of items, or only a text. In the result, `asks` marks a user message, and has its text.
   inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).flatMap(inputsIn)),
+  // The reply repeats these fields of the request. They are not stored, but filled in again from the request.
   echoes: [
     "instructions",
     "tools",
@@ -50,14 +52,22 @@ export const responses = {
     "input",
   ],
   joiner: () => new EventJoiner(),
+  // The original stream is stored, too, and stream-compaction.js joins its neighbouring deltas. These patterns tell it
+  // how. The first three match the path of a field in an event.
   deltas: {
+    // The fields whose values are concatenated.
     grows: /^\.(delta|logprobs)$/,
+    // The fields that change in each event. Only their newest value is kept.
     counts: /^\.(obfuscation|sequence_number)$/,
+    // The fields with output of the model: all except `item_id` and indexes such as `output_index`. An event with
+    // output that `grows` does not list is not joined.
     says: /^\.(?!item_id$|\w+_index$)/,
+    // The types of the events that can be joined at all, such as `response.output_text.delta`.
     types: /(text|refusal|arguments|input|code|command|diff)\.delta$/,
   },
   eventsOf: (stream) => stream.map(namedEvent),
 
+  // Generates a whole stream from the stored last event. That is needed if the original stream is not stored.
   *streamOf([last]) {
     const begun = { ...last.response, status: "in_progress", output: [], usage: null, incomplete_details: null };
     const events = [
@@ -93,6 +103,7 @@ const isCall = ({ type }) => type === "function_call" || type === "custom_tool_c
 const callOf = (item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) });
 
 /**
+ * Reads an item of a request as a user message (`asks`), a tool result, or a part of a reply with its tool calls.
  * @param {Json} item
  * @returns {import("./wire.js").Input[]}
  */
@@ -104,6 +115,7 @@ function inputsIn(item) {
 }
 
 /**
+ * Returns a piece of text for the readers of the run. Pieces with the same `block` become one message.
  * @param {boolean} isReasoning
  * @param {unknown} text
  * @param {number} item the index of the output item
@@ -192,6 +204,7 @@ class EventJoiner {
  */
 function* itemEvents(item, output_index) {
   const position = { item_id: item.id, output_index };
+  // For a tool call, `field` has its input, and `name` is part of the event types. Other items have neither.
   const [field, name] = streamedInputs.get(item.type) ?? [];
   const hasInput = typeof item[field] === "string";
   const lists = ["summary", "content"].filter(

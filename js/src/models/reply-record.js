@@ -108,6 +108,7 @@ export async function readReply(request, response, step, liveEvents, taken = new
   /** @type {Reply} */
   const reply = { format: format.name, headers: keptHeaders(response) };
   const whole = isEventStream(request, response) ? undefined : await response.json();
+  // `sent` collects the frames as the provider has sent them, while `reply.frames` gets the merged form.
   const sent = new StreamFrames(format.deltas);
   if (isObject(whole)) {
     // A response is unfinished while the provider still works on it in the background.
@@ -132,6 +133,7 @@ export async function readReply(request, response, step, liveEvents, taken = new
   const ids = format.callsOf(body).map(({ id }) => id);
   const short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
   const callIds = short.map((id, at) => {
+    // An id is usable if it is not empty, is the first of its value in this reply, and no open call has it.
     const isUsable = typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id);
     return isUsable ? id : newId(at);
   });
@@ -189,6 +191,7 @@ function replaceRepeatedIds({ body }, reply, newId, earlier) {
   if (providerKeepsConversation || hasSeveralChoices) return false;
   const used = new Set([
     ...findToolCalls(body.messages ?? body.input).map(([call, name]) => call[name]),
+    // `asSent` removes the suffix that the transcript adds to a reused id.
     ...earlier.map(({ id }) => asSent(id)),
   ]);
   let hasChanged = false;
@@ -212,6 +215,7 @@ function findToolCalls(value) {
   if (value.type === "tool_use") return [[value, "id"]];
   if (value.type === "function_call" || value.type === "custom_tool_call") return [[value, "call_id"]];
   if (value.tool_calls) return objectsIn(value.tool_calls).map((call) => [call, "id"]);
+  // These fields lead from a reply, a frame or a message of any of these APIs down to its tool calls.
   return ["choices", "message", "delta", "response", "output", "content", "content_block"].flatMap((name) =>
     findToolCalls(value[name]),
   );

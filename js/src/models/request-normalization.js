@@ -19,7 +19,13 @@ import { Cache } from "../platform/cache.js";
 /** Matches a UUID or any word. Of these matches, the shape drops those that have a digit. */
 const uuidOrWord = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
 
-/** A time of day, also with its ISO date, or the seconds or milliseconds since 1970. */
+/**
+ * Matches the parts of a time. The three alternatives are:
+ *
+ *   - an ISO date that a time follows, such as `2025-03-01T`. A date alone stays
+ *   - a time of day, such as `9:30` or `09:30:15.250`
+ *   - the seconds or milliseconds since 1970: a number with 10 or 13 digits that begins with 1 or 2
+ */
 const timePattern =
   /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
 
@@ -43,6 +49,7 @@ export function formsOf(text) {
   const forms = { shape: "", timeless: "", whole: "" };
   let start = 0;
   while (start < text.length) {
+    // The pattern is sticky, so it begins at `lastIndex`, and a match moves `lastIndex` to the end of the block.
     blockEnd.lastIndex = start + blockChars;
     const end = blockEnd.test(text) ? blockEnd.lastIndex : text.length;
     const block = text.slice(start, end);

@@ -64,6 +64,7 @@ export async function readRequest(input, init) {
   if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
+  // Read the body. It is a string in `init`, or belongs to a Request, or is anything else that `fetch` accepts.
   /** @type {string | ArrayBuffer} */
   let bytes;
   if (typeof given === "string") bytes = given;
@@ -74,12 +75,16 @@ export async function readRequest(input, init) {
   // A Blob and URLSearchParams can be read twice, and they set the content type, so they stay.
   const resendableInit = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
   if (!isObject(body)) return { init: resendableInit };
+  // The URL fits a format, but the body does not. Bedrock's `/invoke` also serves models of other makers. A body with
+  // `messages` or `prompt` is a request to one of those.
   if (!format.accepts(body))
     return {
       init: resendableInit,
       isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body),
     };
 
+  // Gemini asks for a stream by its URL. Without `alt=sse`, the frames come as one JSON list. The other APIs have the
+  // field `stream` in the body.
   const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname);
   const isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
   const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;

@@ -33,6 +33,7 @@ const boundRuns = new WeakSet();
 export function marksOf(what, owner) {
   if (owner?.[markSymbol] === undefined)
     throw optionError(what, "the run that the agent gets, or the step that its function gets", typeof owner);
+  // The stand-in step has null as its mark.
   return owner[markSymbol] ? [owner[markSymbol]] : [];
 }
 
@@ -78,7 +79,9 @@ export function callerOf() {
  */
 export function warnIfUnbound(caller) {
   if (isBound()) return;
+  // This call is unbound, so its run no longer counts as one that binds all its calls.
   if (caller) boundRuns.delete(caller.steps.remains);
+  // `workingAgents` has the steps of each agent that is running in this process.
   for (const other of workingAgents.keys()) {
     if (other === caller?.steps || boundRuns.has(other.remains)) continue;
     if (!caller)

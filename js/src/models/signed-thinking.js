@@ -7,6 +7,9 @@
 //
 // Every later run of the thread would then fail. So digests of both are stored with the thinking. `historyFor` compares
 // the messages (`isAsSigned`). The setup is known only when a request is sent (`withoutStaleThinking`).
+//
+// The field `thread` of a request is not a thread of runlog. It names a conversation that Anthropic keeps on its side.
+// An "export" is the conversation as a node has converted it into Anthropic's messages.
 import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object-cache.js";

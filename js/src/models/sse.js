@@ -27,6 +27,7 @@ export async function* framesOf(body) {
     if (data.trim() === done) return yield done; // the last frame
     if (data.trim() === "" || name === "ping") continue;
     const frame = JSON.parse(data);
+    // An event with the name "error" becomes `{ error }`, unless it has that form already.
     if (name === "error" && !frame?.error) yield { error: frame };
     else if (isObject(frame)) yield frame;
   }
@@ -82,6 +83,7 @@ async function* linesOf(body) {
       const [first, ...others] = unread.split(/\r\n|\r|\n/);
       afterReturn = text.endsWith("\r");
       line += first;
+      // Each further piece follows a line break, which completes the line before it.
       for (const other of others) {
         yield line;
         line = other;

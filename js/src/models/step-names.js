@@ -181,6 +181,7 @@ class StepNames {
       calls.set(numbered, step === undefined ? call : { ...call, ended: index, retried });
     }
     this.#recorded = [...calls.values()];
+    // The agent's own scope, which has no `outer` step, never drops a call.
     this.#droppable = droppableAmong(scope.outer ? steps : []);
   }
 
@@ -193,8 +194,11 @@ class StepNames {
    */
   async start(request, step) {
     const { best } = this.#candidates(request);
+    // `best` is the best fit among the recorded calls that are left. It is 0 if none fits, and the call is then new.
     if (best === exactly) return step(stepNameOf(request));
     if (best > 0) {
+      // The request has changed since an earlier host sent it. Wait, because a parallel request may fit that call
+      // better.
       this.#undecided.add(request);
       if (this.#hasChanged) {
         await pause(laterWaitMs);
@@ -224,13 +228,17 @@ class StepNames {
     if (!first) return stepNameOf(request);
     // The match is ambiguous if a similar call ran in parallel on the earlier host, or does so on this one. That
     // matters only for a call with an outcome. A call without one is sent again, so nobody gets a wrong reply.
+    // `began` and `ended` are positions in the step records. `ended` is Infinity for a call without an outcome. So this
+    // finds another candidate that began before `first` ended, where at least one of the two has an outcome.
     const wasParallel = others.some(
       ({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity,
     );
+    // This finds another waiting request that resembles this one as much as the recorded call does, but is not equal.
     const isParallel =
       first.ended < Infinity &&
       [...this.#undecided].some((other) => fitOf(other, request) >= best && fitOf(other, request) < exactly);
     if (wasParallel || isParallel) {
+      // Nothing has used the recorded reply, so the request can be sent anew under its own name.
       if (this.#droppable.has(first.step)) return stepNameOf(request);
       throw this.#diverge(request);
     }
@@ -248,6 +256,8 @@ class StepNames {
    */
   #checkReassigned(request, best) {
     for (const { taker, owner } of this.#reassigned) {
+      // `owner` is the recorded request, and `taker` the changed request that has got its reply. This request competes
+      // with the taker if it resembles the taker as much as the taker resembles the owner, and has no better call left.
       const takerFit = fitOf(taker, owner);
       const likeness = fitOf(request, taker);
       const competes = best <= takerFit && likeness >= takerFit;
@@ -268,6 +278,7 @@ class StepNames {
     const open = this.#recorded.filter(
       (call) =>
         call.digests[0] === request[0] &&
+        // The steps with one name are numbered. This host has not yet used the name as often as the call's number says.
         call.number > this.#scope.countOf(call.name) &&
         fitOf(request, call.digests) >= this.#leastFit(call),
     );

@@ -83,6 +83,7 @@ function deltaIn(frame, form) {
   if (form.types?.test(frame.type) === false) return undefined;
   const slots = /** @type {Slot[]} */ ([]);
   const kind = /** @type {unknown[]} */ ([]);
+  // The paths of the fields whose values will be concatenated. A frame without any is not a delta.
   const grown = new Set();
   let lane = "";
   /**
@@ -166,6 +167,7 @@ export async function packed(sent, joined) {
 export async function unpacked(stored, joined) {
   const text = await pipeThrough(new DecompressionStream("deflate"), fromBase64(stored)).text();
   return JSON.parse(text, (_, value) => {
+    // A reference looks like `{ "runlog.same": [0, "choices", 0] }`. Follow its path in the merged reply.
     const path = value?.[referenceField];
     const target = path?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined);
     return target ?? value;

@@ -90,6 +90,7 @@ class ResultPairing {
     /** The ids of the calls without a result. The log would take another call with such an id for the same one. */
     this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
     this.#leftOpen = new Set(this.callsWithoutResult);
+    // Other code of the run gets the deduplication key of a call's result through this hook.
     steps.resultKeyOf = (id) => resultKey(this.#newest(id));
   }
 
@@ -106,6 +107,7 @@ class ResultPairing {
       if (isSilentCall(call)) continue;
       this.callsWithoutResult.add(call.id);
       // A new call can reuse the id of a finished one. Forget which scope ran the tool of that one.
+      // `#add` has returned the same object, so the call is new.
       if (known === call) this.#steps.toolPlaces.delete(call.id);
     }
   }
@@ -156,6 +158,7 @@ class ResultPairing {
       key: keyOf({ name, args }),
       reply,
       askedAt,
+      // A replayed call has its result already, unless it is silent or an earlier host has left it open.
       hasResult: isReplayed && reply !== undefined && !this.#leftOpen.has(id),
     }));
   }
@@ -213,6 +216,8 @@ class ResultPairing {
   #callOf({ id, call: sentCall, isNewest }, loggedId, { position, isSilent }) {
     const key = sentCall && keyOf(sentCall);
     const all = [...this.#calls.values()];
+    // A call of an earlier run is known only by its id in the transcript, which can have a suffix that `asSent`
+    // removes.
     const hasId = (/** @type {PairableCall} */ call) =>
       id !== undefined && (call.earlier ? [call.id, asSent(call.id)].includes(String(loggedId)) : call.sentId === id);
     // A result from an older turn of the request must match exactly one call by its id.
@@ -228,6 +233,7 @@ class ResultPairing {
     calls = preferring(calls, (call) => isSilentCall(call) === isSilent);
     // A retry of the request whose reply has made a call cannot have that call's result.
     calls = calls.filter(({ isPaired, askedAt }) => !isPaired && askedAt !== position);
+    // Prefer the calls that the library has got on this host to those from steps that this host has skipped.
     calls = preferring(calls, ({ isDelivered }) => isDelivered === true);
     return calls.every(({ reply }) => reply === calls[0].reply) ? calls[0] : undefined;
   }
@@ -240,8 +246,10 @@ class ResultPairing {
   async #pair(call, { id: sentId, result }) {
     const { id, name, earlier } = call;
     const content = contentOf(result);
+    // The call stays unpaired, so that a later request can still bring its real result.
     if (earlier && (await this.#isFromHistory([id, sentId], content))) return false;
     call.isPaired = true;
+    // No result is stored if the call is not in the conversation, lacks its approval, or gets its result from a step.
     if (isSilentCall(call) || this.#hasOpenInterrupt(call) || this.#hasStep(call)) return false;
 
     // Store the result, unless the log has it already.
@@ -278,7 +286,11 @@ class ResultPairing {
     return String(content).includes(placeholderResultText) || known.some((message) => message.content === content);
   }
 
-  /** @param {PairableCall} call */
+  /**
+   * Reports whether an interrupt about a call has no decision in this run. An earlier run can have raised it, or this
+   * one (`asksAbout`).
+   * @param {PairableCall} call
+   */
   #hasOpenInterrupt({ id, sentId, earlier }) {
     return (
       ["pending", "expired", "closed"].includes(earlier?.interruptState ?? "") ||

@@ -25,8 +25,12 @@ export const keyOf = ({ name, args }) =>
  * @returns {SentResult[]}
  */
 export function resultsIn(inputs) {
+  // An input with `calls` is a reply of the model, and one with `content` is a tool result. Others are user messages.
   const lastReply = inputs.findLastIndex((input) => "calls" in input);
-  /** @type {SentCall[]} */
+  /**
+   * The calls of the latest reply that have no result yet.
+   * @type {SentCall[]}
+   */
   let open = [];
   return inputs.flatMap((input, at) => {
     const continuesReply = at > 0 && "calls" in inputs[at - 1]; // Responses has an item for each call

@@ -34,7 +34,7 @@ import { isObject } from "../json.js";
  * @property {(request: Json) => boolean} accepts whether a request body has this format
  * @property {(request: Json) => Input[]} inputsOf returns the conversation of a request body
  * @property {string[]} [echoes] the fields of a request that the reply repeats
- * @property {() => Joiner} joiner
+ * @property {() => Joiner} joiner returns a new Joiner for one stream
  * @property {import("./stream-compaction.js").DeltaForm} deltas which frames of a stream can be merged
  * @property {(frames: Json[], request: Json) => Iterable<Json>} streamOf generates a stream from joined frames, if the
  *   original stream is not stored

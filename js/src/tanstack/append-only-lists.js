@@ -107,6 +107,7 @@ export class ValueList {
   async addJson(json, index) {
     const headers = {
       "Content-Type": "application/json",
+      // The node accepts a Stream-Seq only if it is higher than the last one, so each index can be used once.
       ...(index !== undefined && { "Stream-Seq": offsetOf(index) }),
     };
     try {
@@ -119,6 +120,7 @@ export class ValueList {
       if (hasCode(error, "stream_seq_conflict")) return false;
       if (!hasCode(error, "stream_not_found")) throw error;
     }
+    // The list does not exist yet. Create it, and append again.
     await this.create([]);
     return this.addJson(json, index);
   }

@@ -52,6 +52,7 @@ export function checkGivenCall(approved, call, messages) {
   if (!first || hasRealResult) return;
   // A model message has the name and the arguments in `function`, and a UI message has them in the part itself.
   const { name, arguments: args } = first.function ?? first;
+  // Two more inputs are allowed: the one that the interrupt has shown, and the approver's edit.
   approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }
 
@@ -90,6 +91,7 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 export function approvalTracker(approved, calls, resumed, given = []) {
   // The calls that `chat` can still settle. Until its first model call, these are all resumed calls.
   let open = resumed;
+  // `approved.expect` records that a call must be executed before the run completes. `settle` records that it was.
   const expect = (/** @type {Json[]} */ tools) => {
     for (const call of calls)
       if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);

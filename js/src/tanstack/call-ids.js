@@ -18,6 +18,7 @@ export function callIdCorrector(takenIds, messages, suffix) {
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
   const taken = new Set([...takenIds, ...providerCalls.flatMap(({ id }) => [id, asSent(id)])]);
+  // The ids of the calls that this reply has started, and the number of its calls without an id.
   const started = new Set();
   let unnamed = 0;
   return async (/** @type {any} */ chunk) => {
@@ -26,6 +27,7 @@ export function callIdCorrector(takenIds, messages, suffix) {
     const sent = chunk[idField];
     const isStart = chunk.type === "TOOL_CALL_START";
     if (!sent) {
+      // The chunk has no id. If it belongs to a tool call, it continues the call that was started last.
       if (!/^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)) return chunk;
       if (isStart) unnamed++;
       return { ...chunk, toolCallId: `call-${suffix}-${unnamed}` };

@@ -1,5 +1,8 @@
 // Wraps an adapter of TanStack AI, so that each call of the model is a step. The first host streams the reply from the
 // provider and stores its chunks. A later host gives `chat` the stored chunks.
+//
+// `chat` is TanStack's agent loop, and a chunk is one of its AG-UI events. `ModelCalls` stores what the adapter sends,
+// as the value of the step. `ReplyRecorder` writes what `chat` yields, after its middleware, into the conversation.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { callEvents } from "../events.js";
 import { digest } from "../platform/digest.js";
@@ -80,6 +83,7 @@ export class ModelCalls {
     const step = await this.#begin(adapter);
     this.busy = true;
     try {
+      // An array is the stored reply of an earlier host.
       yield* Array.isArray(step) ? step.flatMap(splitDeltas) : this.#callProvider(adapter, options, step);
     } finally {
       this.busy = false;
@@ -97,7 +101,9 @@ export class ModelCalls {
     for (;;) {
       signal.throwIfAborted();
       try {
-        // `begun` gets an OpenStep if the step's function is called. Otherwise it gets the stored chunks.
+        // A step normally ends when its function returns. Here the reply is read outside that function, by `chat`. So
+        // the function returns a promise that stays open, and hands the means to settle it out through `begun`, as an
+        // OpenStep. If an earlier host has finished the step, the function is not called, and `begun` gets the chunks.
         return await new Promise((begun, failed) => {
           /** @type {Promise<any[]>} */
           const stored = this.#steps.model(
@@ -106,6 +112,8 @@ export class ModelCalls {
                 begun({
                   attempt,
                   end(chunks) {
+                    // `fitted` replaces long texts with references to the step's events, if the record would be too
+                    // large.
                     succeed(attempt.fitted(chunks));
                     return stored;
                   },
@@ -116,8 +124,11 @@ export class ModelCalls {
                 });
               }),
             {
+              // Code outside the step sees its progress (`streams`), and it advances only while `chat` reads
+              // (`pulled`).
               streams: true,
               pulled: true,
+              // Restores the texts that `fitted` has replaced.
               recall: withTexts,
               endsWith: signal,
               usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)),
@@ -186,6 +197,7 @@ export class ModelCalls {
       Object.assign(chunks[0] ?? {}, attempt.mark);
       await (failure ? fail(failure.error) : end(chunks));
     }
+    // Pass a failure on as it came: an exception is thrown, and a RUN_ERROR chunk is yielded.
     if (!failure) return;
     if (!failure.chunk) throw failure.error;
     yield failure.chunk; // `chat` can try again now, because the unfinished reply is withdrawn
@@ -352,6 +364,7 @@ class ReplyRecorder {
       return;
     }
     if (edge === "CONTENT") this.#layout.add({ type: "text", of: messageId, length: delta.length });
+    // Record each message that has text, with the metadata of its END. `end` adds the layout to the first of them.
     if (delta || this.#texts.has(messageId)) this.#texts.set(messageId, edge === "END" ? metadata : undefined);
   }
 
@@ -388,7 +401,8 @@ class ReplyRecorder {
   }
 
   /**
-   * Returns an id that no other attempt has. TanStack reads the beginning of some ids, so that part stays.
+   * Makes a message id unique, by appending the id of the attempt. TanStack reads the beginning of some ids, so that
+   * part stays.
    * @param {string} id
    */
   #uniqueId(id) {

@@ -64,6 +64,8 @@ export class ToolCalls {
       (/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk,
     );
     const wrap = (/** @type {any[]} */ all) => all.map((tool) => this.#wrap(tool));
+    // `chat` calls this at its start and before each model call. It wraps the tools that have been added meanwhile.
+    // Before a model call, it also moves each tool result to the turn of its call.
     const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => {
       const wrapped = wrap(config.tools);
       const [unknown] = this.#unmatchedNoRepeat;
@@ -72,6 +74,7 @@ export class ToolCalls {
       if (phase !== "beforeModel") return { tools: wrapped };
       return { tools: wrapped, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
     };
+    // `repairToolInput` is the program's function that corrects invalid arguments. As a step, it runs only once.
     const durableRepair = async (/** @type {any} */ failed) => {
       const repair = async () => ({ input: await repairToolInput(failed) });
       const { input } = await steps.step(`repair:${failed.toolCall.id}`, repair, { endsWith: steps.signal });
@@ -96,6 +99,7 @@ export class ToolCalls {
     if (!tool.execute || tool.name === discoveryToolName || this.#wrapped.has(tool.execute)) return tool;
     const execute = (/** @type {unknown} */ input, /** @type {any} */ context) => this.#execute(tool, input, context);
     this.#wrapped.add(execute);
+    // `~standard` is the Standard Schema interface, which libraries such as Zod implement.
     const standard = tool.outputSchema?.["~standard"];
     // The step checks the output. A second check would apply the transforms of the schema twice.
     return {
@@ -124,6 +128,7 @@ export class ToolCalls {
       repeat: !this.#noRepeat.includes(tool.name),
       timeoutMs,
       endsWith: context.abortSignal ?? signal,
+      // The step records how the tool changes the context object, so that a new host can repeat those changes.
       watch: { context: this.context, tool: tool.name },
     };
     /** @type {Record<string, unknown> | undefined} */
@@ -156,12 +161,15 @@ export class ToolCalls {
       }
       // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
       const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
+      // In each of these cases, the result that `chat` yields can differ from the tool's output, or needs further
+      // events.
       const resultCanChange =
         this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
       if (resultCanChange) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
           (attempt) => run(attempt).then((output) => ({ output, metadata }), inputRequestOf),
+          // `exact` keeps the types in the output that JSON would lose.
           { ...settings, exact: true, callId: toolCallId },
         );
         return outputOf(stored, context);
@@ -176,6 +184,7 @@ export class ToolCalls {
       this.idsWithResult.add(toolCallId);
       return await result;
     } catch (error) {
+      // The tool was cut off, and must not run again. The model gets a result that says so.
       if (error instanceof StepInterrupted) return JSON.parse(interruptedResult(error.code));
       throw error;
     }

@@ -23,6 +23,7 @@ export function interruptStore(nodes, prefix) {
   async function ofThread(threadId) {
     const changes = changesOf(threadId);
     const interrupts = new Map();
+    // This also covers a list that does not exist, for which `from` would throw.
     if ((await changes.length()) === 0) return [];
     for (const { interruptId, created, ...change } of await changes.from(0)) {
       const interrupt = interrupts.get(interruptId);

@@ -64,6 +64,7 @@ export async function invoke(run, chat, given) {
 
   // Read the history, and restore the values that the tools of earlier runs have put into the context object.
   const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
+  // An approval in this run overrules a denial that a failed run has stored, so the history loses that denial.
   const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), run.runId));
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
@@ -71,6 +72,8 @@ export async function invoke(run, chat, given) {
   // Find the calls that this run has approved, and deny those that a later user message has passed over.
   const approved = await approvedCallsOf(runSteps, history, run.runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
+  // An interrupt is passed over if the user has sent a new message instead of a decision. `decided` has the calls of
+  // those interrupts and of the ones that this run resumes.
   const passedOver = options.messages ? [] : passedOverInterrupts(history);
   const decided = interruptedCalls(
     history.interrupts.filter((entry) => entry.byRunId === run.runId || passedOver.includes(entry)),
@@ -86,9 +89,11 @@ export async function invoke(run, chat, given) {
   // `chat` gets only the decisions whose calls are still open.
   // A run of `record` has no `input`, so read it from the log. It matters only if there are interrupts.
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input()));
+  // The program's own options win over the run's input.
   const { resume: decisions, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) =>
     !isSettled(history, id) && !passedOver.some(({ interruptId }) => interruptId === id);
+  // Also drop a denial or a cancel for an interrupt of a replaced turn, because the history lacks its call.
   const resume = decisions?.filter(
     (/** @type {any} */ decision) =>
       isOpen(decision.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, decision)),
@@ -96,6 +101,7 @@ export async function invoke(run, chat, given) {
   // If this run only closes older interrupts, it has nothing to do. `chat` would raise the newest interrupt again, and
   // so replace the one that an approver sees.
   if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, decisions)) return "";
+  // The run that has raised the first resumed interrupt is the default parent for `chat`.
   const resumedEntry = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
 
   // Build the messages. A placeholder text replaces each attachment that the model has rejected.
@@ -104,6 +110,7 @@ export async function invoke(run, chat, given) {
     history.messages,
     await runSteps.rejected(history.messages, options.adapter.model),
   );
+  // Both forms lose the system messages that a frontend has sent, unless the program allows them.
   const messages = options.messages
     ? forModel(readable, allowUntrustedInstructions)
     : toChatMessages(withIdsInChat(readable, decided), { allowUntrustedInstructions });
@@ -127,6 +134,7 @@ export async function invoke(run, chat, given) {
         chat({
           ...options,
           ...loop.options,
+          // Give each approved call the arguments that its approver saw, and restore the order within each reply.
           messages: applyLayouts(approved.reduce(withCallAsShown, messages)),
           middleware: [...loop.options.middleware, approvalMiddleware],
           stream: true,
@@ -177,7 +185,10 @@ async function approvedCallsOf(steps, history, runId, { messages }) {
     { isRequest: ({ metadata }) => metadata?.kind === "approval" },
   );
   for (const call of calls) {
+    // `isClosed`: the history lacks the call, or has a denial as its result. It can then run only if the program passes
+    // its own messages, and the history has no result for it.
     if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
+    // The program's messages must not change the call. That no longer matters if this run has executed it already.
     if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
   }
   return calls;
@@ -210,6 +221,7 @@ function passedOverInterrupts({ messages, interrupts }) {
  */
 function isSettled({ messages, interrupts }, id) {
   const { toolCallId, metadata } = interrupts.find(({ interruptId }) => interruptId === id)?.interrupt ?? {};
+  // The result of a tool that runs in the browser (`client_tool`) does not settle its interrupt.
   if (toolCallId === undefined || metadata?.kind === "client_tool") return false;
   const call = callIn(messages, toolCallId);
   return call !== undefined && messages.some((message) => message.toolCallId === call.id);
@@ -309,6 +321,8 @@ class ChatLoop {
       const relevantInterrupts = interrupts.filter((entry) =>
         interruptedCalls([entry]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
       );
+      // Without a restriction, `chat` decides alone. With one, only a decision in this run's `resume` counts, because
+      // the cluster has checked who sent that.
       if (!needs && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
       return relevantInterrupts.some(
         (entry) => isApprovedBy(entry, runId) && entry.interrupt.metadata?.toolName === toolName,
@@ -378,6 +392,7 @@ class ChatLoop {
   #end() {
     if (this.#error) throw errorOf(this.#error);
     const { outcome, metadata } = this.#finished ?? {};
+    // A note is added to the run's RUN_FINISHED. With an interrupt in it, the run ends as `waiting`.
     for (const interrupt of outcome?.interrupts ?? [])
       this.#steps.scope.note({
         interrupt: interrupt.metadata?.kind === "approval" ? withNeeds(interrupt, this.#needs) : interrupt,

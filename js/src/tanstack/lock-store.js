@@ -18,10 +18,12 @@ export function lockStore(log, prefix) {
   return {
     async withLock(key, work) {
       const heldRun = key.startsWith(claimPrefix) ? await claim(log, key.slice(claimPrefix.length)) : null;
+      // The key is an ordinary one, or its run does not exist or has ended. Then a named lock is used.
       if (!heldRun) return new Lock(log, prefix + key).during(work);
       try {
         return await work(heldRun.signal);
       } finally {
+        // `over`: this process has ended or released the run. `use` changes from "claimed" when a writer takes the run.
         if (!heldRun.over && heldRun.use === "claimed") {
           // The work has not begun to write the run, so nothing else would release the lease.
           await heldRun.release().catch(() => {});
@@ -42,6 +44,7 @@ async function claim(log, runId) {
     const run = await log.run(runId);
     if (!run || run.ended) return null;
     const wanted = log._tenant.sent({ runId, threadId: run.threadId, waitMs: 60_000 });
+    // If another host still has the lease after the wait, or the run has ended meanwhile, the loop checks again.
     const heldRun = await log._leases.acquire(wanted, "claimed").catch(fallback(null, "lease_held", "run_ended"));
     if (heldRun) return heldRun;
   }

@@ -30,7 +30,8 @@ export function messageStore(log, prefix) {
   const nodes = log._nodes;
 
   /**
-   * Reads the saves of a thread from the last full one on, and applies them.
+   * Reads the saves of a thread from the last full one on, and applies them. It returns the list (`saves`), the
+   * messages, and the counters that the type `Saved` at the end of this file describes.
    * @param {string} threadId
    */
   async function load(threadId) {

@@ -22,6 +22,7 @@ export function withWaitingCallsClosed({ messages, interrupts }, resume) {
     const open = (message.toolCalls ?? []).filter(
       (/** @type {Json} */ { id, metadata }) => !idsWithResult.has(id) && !metadata?.providerExecuted,
     );
+    // If one call of a reply waits in another turn, all open calls of that reply get a placeholder.
     return open.some(({ id }) => waiting.has(id)) ? [message, ...open.map(missingResult)] : [message];
   });
 }
@@ -44,7 +45,10 @@ const missingResult = ({ id }) => ({
  * @param {Json[]} messages
  */
 export function withResultsInTheirTurns(messages) {
-  /** @type {Json[][]} */
+  /**
+   * The messages in groups. Here a "turn" is one reply with its tool results, or any other single message.
+   * @type {Json[][]}
+   */
   const turns = [];
   /** @type {Map<string, Json[]>} */
   const turnOfCall = new Map();

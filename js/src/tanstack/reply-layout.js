@@ -25,6 +25,7 @@ export class ReplyLayout {
     const last = this.#blocks.at(-1);
     const { type, of, length } = block;
     if (length === 0) return;
+    // Each reasoning message gets one block, however many chunks it has.
     const isKnownThinking = type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type);
     if (isKnownThinking) return;
     // A text that continues the last block only makes it longer.
@@ -43,6 +44,7 @@ export class ReplyLayout {
     // The transcript is enough if the texts and calls are in one message, and the blocks come in the usual order.
     const isUsual =
       messageIds.size < 2 &&
+      // No block may rank lower than the one before it. For the first block, that rank is -1.
       blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
     if (isUsual && !tanstack) return undefined;
     return { [layoutField]: { blocks: isUsual ? undefined : blocks, tanstack } };
@@ -69,6 +71,7 @@ export function applyLayouts(messages) {
       metadata: { ...message.metadata, tanstack: { ...message.metadata?.tanstack, ...layout.tanstack } },
     };
     if (!layoutFits(layout.blocks, message, byId)) {
+      // The layout has no blocks, or they no longer fit. Keep the order, and add only the adapter's metadata.
       replaced.set(message, [head]);
       continue;
     }
@@ -112,6 +115,7 @@ function segmentsOf(head, blocks, byId) {
   const rests = new Map(
     blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]),
   );
+  // `blockOrder` is TanStack's own field for the order of the reasoning, texts and tool calls in one message.
   const empty = () => /** @type {Json} */ ({ thoughts: [], content: null, toolCalls: undefined, blockOrder: [] });
   let last = empty();
   const segments = [last];

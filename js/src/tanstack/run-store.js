@@ -42,6 +42,7 @@ function recordOf(run) {
   for (const [name, text] of Object.entries(fields)) record[name] = JSON.parse(text);
   if (!run.ended || run.metadata?.tanstackEnded) return record;
   record.status = endings[run.status] ?? record.status;
+  // The run has ended without TanStack, so make the other fields fit its status. An interrupted run is not finished.
   if (record.status === "interrupted") delete record.finishedAt;
   else record.finishedAt ??= run.endedAt;
   if (run.status === "lost") record.error = { message: "the host of this run was lost", code: "host_lost" };
@@ -130,8 +131,10 @@ export function runStore(log) {
       if (!run) return;
       let changes = fields;
       let ownRun;
+      // The update ends TanStack's run, while runlog's run is still open. Find out who holds the run.
       if (fields.status && fields.status !== "running" && !run.ended) {
         const heldRun = findHeldRun(tenant.inCluster(runId), run.lease?.holder);
+        // This process holds it. It is this store's run if this client renews its lease, or several clients share it.
         if (heldRun && (heldRun.keeper === log._leases || heldRun.shared)) ownRun = heldRun;
         if (!ownRun && run.lease?.state === "held") {
           // Another host has taken the run over. This host must not end it, so it drops the fields about the end.

@@ -101,7 +101,7 @@ export function runLog(log, run, { attach = false, offset }) {
 
     /**
      * Returns the stored chunks, so that TanStack does not append them again on a new host. With `attach`, it returns
-     * none: TanStack then appends the whole run, and the writer skips what the log has already.
+     * none: TanStack then appends the whole run, and the writer skips the chunks that the log has already.
      */
     async snapshot() {
       const chunks = [];
@@ -152,7 +152,7 @@ class Writer {
   /**
    * Returns an offset for each chunk, also for those that are not in the log.
    * @param {any[]} chunks
-   * @param {any[]} notices
+   * @param {any[]} notices the CUSTOM and RAW chunks that came before the run was opened
    * @returns {Promise<string[]>}
    */
   async append(chunks, notices) {
@@ -191,6 +191,8 @@ class Writer {
     return indexes.map((index) => {
       if (index < 0 || firstOffset === undefined) {
         this.#unstoredCount++;
+        // The made-up offset is `LAST+EPOCH.COUNT`. The lease's epoch keeps it unique if another host takes the run
+        // over.
         return `${this.#lastOffset}+${this.#heldRun.epoch}.${this.#unstoredCount}`;
       }
       this.#lastOffset = firstOffset + index;

@@ -37,6 +37,7 @@ export async function* tailChunks(log, runId, options) {
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
     // These events take back or move earlier messages. TanStack's client cannot do that, so it gets all messages again.
+    // `at` ends the transcript right after this event, and `minOffset` makes sure that the node has that event.
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
     threadId ??= (await readRun(log._nodes, id, { signal })).threadId;
     const { messages } = await cache.of(threadId).read(path, { signal }, "branch");
@@ -111,6 +112,7 @@ function resultOf(result) {
     delete rest[partsKey];
     return resultOf({ ...result, metadata: Object.keys(rest).length > 0 ? rest : undefined });
   }
+  // The output had values that JSON lacks, such as bytes. The metadata then lists their types.
   if (metadata?.[typesKey]) return { ...result, content: asChatWrites(content, metadata[typesKey]) };
   // A success needs no change. Nor does a failure with a `tanstack.state`, which has TanStack's form already.
   if (!metadata?.failed || metadata.tanstack?.state) return result;

@@ -37,7 +37,7 @@ export async function unsavedMessages(log, { runId, status }) {
  * not all versions of TanStack save them, and some models use the same ids in each turn. So the content is compared
  * too, and each saved message can match only one message of the log.
  * @param {any[]} saved
- * @param {any[]} others
+ * @param {any[]} others the messages from the run's log
  */
 export function merge(saved, others) {
   const merged = [...saved];
@@ -53,9 +53,11 @@ export function merge(saved, others) {
       const hasCall = (/** @type {any} */ candidate) =>
         candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
       const caller = [...indexes.keys()].findLast(hasCall);
+      // `at` is the index of the message with the call. That message is one of the log, or else only a saved one.
       const at = indexes.get(caller) ?? saved.findLastIndex(hasCall);
       const results = merged.slice(at + 1, endOfResults(merged, at));
       // A saved call can have the id that the model has sent, and not that of the transcript.
+      // `asSent` removes the suffix that the transcript adds to a reused id.
       const id = hasCall(merged[at]) ? message.toolCallId : asSent(message.toolCallId);
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {

@@ -58,6 +58,7 @@ class Connection {
     const shown = { runId, stream: signal };
     this.#lastSeenRuns.set(context.threadId, shown);
     try {
+      // `useChat` knows the run only by the id that it has chosen, so the events get that id instead of the cluster's.
       for await (const event of tailChunks(this.#log, runId, { signal }))
         yield event.type.startsWith("RUN_") ? withRunIdReplaced(event, runId, context.runId) : event;
     } finally {
@@ -117,6 +118,7 @@ class Connection {
       forwardedProps: { ...forwardedProps, ...data },
       resume: resume?.map((/** @type {Json} */ decision) => ({
         ...decision,
+        // `askedBy` ties the decision to the interrupt of this parent run, because a later run can reuse its id.
         metadata: { ...decision.metadata, ...askedBy(parentRunId) },
       })),
     };

@@ -1,7 +1,16 @@
 """The public functions `invoke` and `checkpointer`.
 
 `invoke` prepares the graph's input, or the decisions that resume it. It then runs the graph with the callback handlers
-of this package, and turns its interrupts into those of the run.
+of this package, and turns its interrupts into those of the run. Before a new turn, it also repairs what the last run
+has left unfinished, such as tool calls without a result.
+
+The graph's state is stored in the run's step records, as *operations*. An operation is a list with a name and
+positional arguments, and `GraphState.apply` defines them all. `StateStore.commit` appends operations to the log. A
+*deferred* operation waits in the store, and is appended with the next commit.
+
+*Readers* are the clients that follow the run's events, such as a frontend. They see the *conversation*, which can
+differ from the messages in the graph's state. A *determinism check* replays an agent against the records of a run,
+without running any step or node. A *namespace* is LangGraph's path of a subgraph, and "" for the outermost graph.
 """
 
 import asyncio
@@ -64,6 +73,8 @@ async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
 
     It raises RunlogError if an earlier run that the state needs was deleted or purged.
     """
+    # The user's code runs the graph itself, so a determinism check cannot see when the graph has reached the end of its
+    # records. This flag tells the check not to wait for that.
     run._execution.skips_graph = True
     return Saver(await _store_of(run))
 
@@ -111,10 +122,12 @@ async def invoke(
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
+    # `view` has the parameters with which the run has read its messages. The option `summarize` adds "summarized".
     if run._execution.view.get("summarized"):
         raise TypeError("a graph keeps its own messages, so summarize cannot shorten them. Use SummarizationMiddleware")
 
     # Check the options and the graph.
+    # `needs` is the metadata that restricts who may resume an interrupt. It is empty without `approvals_need`.
     needs = needs_metadata(approvals_need)
     timeout = timeout_of(tool_timeout, "tool_timeout")
     stores = flag_of(store_instructions, "store_instructions")
@@ -131,6 +144,7 @@ async def invoke(
         input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
 
     # Run the graph. All calls of `invoke` in a run share one store, so they must not overlap.
+    # The name is numbered like that of a step, so the nth call of `invoke` has the same name on each host.
     name = run._execution.scopes.next_name("%invoke")
     store = await _store_of(run)
     if store.invoking:
@@ -144,6 +158,7 @@ async def invoke(
         state = await invocation.run(input, _coerced(context, graph.context_schema), model, old_chat)
     finally:
         store.invoking = False
+    # The state has LangChain's objects. If the agent returns it, the run stores this JSON form as its result.
     run._execution.return_as(state, lambda: result_for_caller(state))
     return state
 
@@ -220,6 +235,7 @@ class _Invocation:
         self._execution = store.execution
         held_run = store.execution.held_run
         self._run_id, self._thread_id = held_run.run_id, held_run.thread_id
+        # `own_runs` has the id of this run, and the ids of the failed runs that it retries.
         self._unsaved_replies = UnsavedReplies(store.execution, store.own_runs)
         self._live_events = LiveEvents(store.execution, self._unsaved_replies, Subgraphs(graph), store.hidden_messages)
 
@@ -259,21 +275,25 @@ class _Invocation:
         names = [*invocations]
         is_finished = self._name in names[:-1]  # an earlier host has begun the next invocation
 
-        # The run's decisions go to its first invocation. `reopened` is set only if this call resumes interrupts.
+        # The run's decisions go to its first invocation. `reopened` is set only if this call resumes interrupts. It
+        # knows whether an earlier run has resumed the same interrupts and then failed, which has opened them again.
         reopened = None
         is_first_invocation = not names or names[0] == self._name
         if is_first_invocation and self._store.decisions():
             reopened = await ReopenedInterrupts.read(self._saver)
         has_messages = bool(self._run._input.get("messages"))
+        # Nothing has begun in this run yet, so check that its decisions still fit the state of the graph.
         if not invocations:
             must_run = await check_decisions(self._graph, self._store, reopened, has_messages=has_messages)
             if not must_run:  # the run only closes outdated interrupts
                 return await self._state_at(None)
         if reopened:
             if not is_finished:
+                # If the person has now decided differently than for the failed run, this rolls the state back.
                 reopened = await reopened.prepare(self._live_events)
             self._contexts.run_ids = reopened.run_ids
 
+        # An earlier host has finished this call. Repeat its changes of `context`, and return its stored result.
         if is_finished:
             self._contexts.restore("", context)  # "" is the namespace of the outermost graph
             # The final state is the checkpoint at which the next invocation began.
@@ -281,10 +301,12 @@ class _Invocation:
             return await self._state_at(invocations[next_name])
 
         if "messages" in self._graph.channels:
+            # Load the model texts that an earlier host has streamed to readers, but that no node has saved.
             await self._unsaved_replies.take_over()
         start = await self._choose_start(host_input, reopened, has_begun=self._name in invocations)
-        # A determinism check replays the agent without running nodes. It has now reached the end of the graph's
-        # records. It stops here, unless the records of further steps follow.
+        # A determinism check has now reached the end of the graph's records. `owes_graph` was true as long as the
+        # agent had not come this far. `end_check` then stops the agent, unless the records of further steps follow.
+        # Outside a check, it does nothing.
         self._execution.owes_graph = False
         await self._execution.end_check()
         await self._record_begin(start.new_message_ids, is_resuming=reopened is not None)
@@ -295,6 +317,7 @@ class _Invocation:
         """Returns what the graph starts with. `has_begun` means that an earlier host has begun this invocation."""
         start = _Start()
         if reopened:
+            # This call resumes interrupts. If no decision is left to apply, the graph continues at its checkpoint.
             start.decisions = await self._unused_decisions()
             if start.decisions:
                 start.input = Command(resume=dict(start.decisions))
@@ -302,6 +325,7 @@ class _Invocation:
                 # User messages can come together with the decisions. They wait until it is the model's turn.
                 self._steering.waiting = [message for message in self._new_for_graph() if message["role"] == "user"]
         elif not has_begun:
+            # This call starts a new turn.
             start.input, start.new_message_ids = await self._prepare_turn(host_input)
 
         # A deploy can have removed a node that the checkpoint needs, and the reply would be lost. That does not matter
@@ -315,18 +339,22 @@ class _Invocation:
         """Records at which checkpoint this invocation begins, unless an earlier host has done so."""
         invocations = self._store.state.invocations[self._run_id]
         first_checkpoint = invocations.get(self._name, self._newest_checkpoint())
+        # The operation is ["invoke", name, checkpoint id, ids of the messages that the graph gets]. The checkpointer
+        # keeps the first three items, and stores the operation again when steering adds messages.
         self._saver.invocation = ["invoke", self._name, first_checkpoint]
         if self._name in invocations:
             return
         self._store.deferred_operations.append([*self._saver.invocation, new_message_ids])
         if is_resuming:
-            # Store the deferred operation now. Later runs find the tool calls of this run only if it has a state.
+            # A commit without operations stores the deferred one now. That cannot wait, because later runs find the
+            # tool calls of this run only if it has stored an operation.
             await self._store.commit([])
 
     async def _run_turns(
         self, start: _Start, reopened: ReopenedInterrupts | None, host_input: Any, context: Any
     ) -> None:
         """Runs the graph until it ends or pauses, and once more if user messages are still waiting at its end."""
+        # `open_calls` has the tool calls that have begun since the interrupt, for example in a run that then failed.
         open_calls = reopened.calls().open if reopened else {}
         earlier = EarlierCalls(self._saver, self._live_events, self._contexts, open_calls)
         calls = ToolCalls(
@@ -344,6 +372,7 @@ class _Invocation:
         """Withdraws the streamed texts that a real reply has made obsolete, and returns the newest state."""
         self._saver.limit_counters = None  # the counters are not part of the state
         if corrections := await self._unsaved_replies.finish():
+            # This commit has no operations, because the state stays the same. It only changes what readers see.
             await self._store.commit([], corrections=corrections)
         return await self._state_at(None)
 
@@ -354,6 +383,7 @@ class _Invocation:
         """
         for namespace, saved in self._saver.unfinished():
             if (subgraphs := graphs_down_to(self._graph, namespace)) is not None:
+                # The checkpoint belongs to the innermost subgraph on the path, or else to the outermost graph.
                 graph = [self._graph, *subgraphs][-1]
                 self._saver.check_nodes(saved, graph.nodes, graph.channels)
 
@@ -365,6 +395,7 @@ class _Invocation:
             # that next interrupt, which no person has seen yet.
             if id in self._store.state.superseded_interrupts:
                 continue
+            # A decision counts only if the last run that has raised its interrupt has ended as `waiting`.
             interrupted_run = await find_run(
                 self._execution.nodes,
                 self._store.state.raised_in[id],
@@ -385,6 +416,7 @@ class _Invocation:
         return cast(list[JsonObject], self._execution.branch["messages"])
 
     def _new_for_graph(self) -> list[JsonObject]:
+        # Leave out the messages that the graph has got as input before, and those that its own runs have written.
         return new_for_graph(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
     async def _prepare_turn(self, input: Any) -> tuple[Any, list[str]]:
@@ -397,8 +429,9 @@ class _Invocation:
         new_messages = self._new_for_graph()
         if input is None or _has_messages(input):
             input = await self._prepare_chat_input(input, new_messages)
+        # A rollback to an interrupt cannot undo the tool calls that ran after it. `effects` lists those calls.
         if self._store.state.effects:
-            # A new turn begins, so forget the tool calls from before a rollback.
+            # They no longer matter in a new turn. The operation ["effects", {}] empties that list.
             self._store.deferred_operations.append(["effects", {}])
         return input, [message["id"] for message in new_messages]
 
@@ -420,9 +453,11 @@ class _Invocation:
         lacking_ids = {message["id"] for message in (*new_messages, *partial_replies)}
         if not is_copied:  # readers may not have the calls of a copied chat, so they get no results for those
             results = await self._publish_missing_results(results)
+            # A tool that has finished can also have updated the state. Make the graph apply these updates, too.
             finished_call_ids = {result.tool_call_id for result in results if result.status != "error"}
             await keep_writes(self._saver, self._graph.channels, finished_call_ids)
         elif checkpoint_id:
+            # The copied state has some of the conversation's messages already. The graph must not get them twice.
             lacking_ids -= await covered_by_copy(self._saver)
 
         # Build the input.
@@ -431,6 +466,7 @@ class _Invocation:
             messages = from_conversation([one for one in conversation if one["id"] in lacking_ids], conversation)
         else:
             messages = self._filter_host_messages(input["messages"], conversation, in_state)
+        # Placeholders replace the attachments that a model has rejected, except those that the user has just resent.
         self._saver.rejected.accept_resent_files(messages)
         chat_input = {**input, "messages": [*results, *self._saver.rejected.replace_in_copy(messages)]}
         await self._close_subgraphs({result.tool_call_id for result in results})
@@ -451,6 +487,7 @@ class _Invocation:
         `closed` has the ids of the calls that have a result already, and is updated.
         """
         state, thread_id = self._store.state, self._thread_id
+        # `own_runs` are this run and the failed runs that it retries. So `last_run` is the run before all of these.
         earlier_runs = [run_id for run_id in self._store.run_ids if run_id not in self._store.own_runs]
         last_run = earlier_runs[-1] if earlier_runs else None
         for namespace, checkpoint_id in [*state.paused(thread_id)]:
@@ -458,6 +495,7 @@ class _Invocation:
             is_outermost_graph = not namespace  # it gets its results with the input
             if is_outermost_graph or "messages" not in saved.values:
                 continue
+            # `paused_in` has the last run in which each subgraph has raised an interrupt.
             if state.paused_in[thread_id, namespace] != last_run:
                 continue
             messages = self._saver.load(saved.values["messages"])
@@ -472,6 +510,7 @@ class _Invocation:
                 result.id = str(uuid.uuid4())
                 closed.add(result.tool_call_id)
             values = saved.values | {"messages": self._saver.dump([*messages, *missing])}
+            # A "checkpoint" operation with the id of an existing checkpoint replaces that checkpoint.
             await self._store.commit(
                 [["checkpoint", thread_id, namespace, checkpoint_id, saved.parent_id, saved.body, values]]
             )
@@ -489,11 +528,15 @@ class _Invocation:
             call_id = logged_id(result.tool_call_id)
             call = started.get(call_id)
             was_cut_off = call is not None and not (call.result or call.error)
+            # A failed run has started this call again, and has recorded neither a result nor an error. The tool may
+            # have had its effect, so an older result, such as a denial, would mislead the model.
             if was_cut_off and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != MISSING_RESULT:
                 continue  # this result comes from the conversation, so readers have it
-            is_published = any(is_call(one["id"], call_id) for one in published_calls)  # not so in a hidden reply
+            # Readers lack the call if its reply was never published, such as that of a model with the tag `nostream`.
+            # They must not get a result without its call.
+            is_published = any(is_call(one["id"], call_id) for one in published_calls)
             has_result_in_this_run = self._execution.calls.get(call_id)
             if is_published and not has_result_in_this_run:
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
@@ -528,7 +571,9 @@ class _Invocation:
                             self._add_interrupt(interrupt, calls.interrupt_calls.get(interrupt.id))
                             is_paused = True
         except asyncio.CancelledError:
-            # If steps may still begin, the run has not stopped. So the cancel comes from a timeout around `invoke`.
+            # Either the run has stopped, or the user's code has put a timeout around `invoke`. `rejection` returns the
+            # error that a new step would get here, or None if it may begin. With None, the run has not stopped, so this
+            # is a timeout, and the running tool calls must end as timed out.
             steps_may_begin = not self._execution.open_steps.rejection(self._execution.scopes.attempt())
             if steps_may_begin:
                 await uninterrupted(calls.time_out())
@@ -543,7 +588,10 @@ class _Invocation:
             await calls.finish()
             return is_paused
         finally:
-            self._drain.writes_stored("")  # the empty task id ends all nodes
+            # No node runs any more, so a drain (the graceful stop of the host) need not wait for one. The argument is
+            # the id of a node's task, and "" stands for all nodes.
+            self._drain.writes_stored("")
+            # Take back the texts that readers have got from nodes that did not finish.
             self._live_events.withdraw()
 
     def _publish_progress(self, value: Any) -> None:
@@ -556,6 +604,7 @@ class _Invocation:
         fields = {"id": interrupt.id, "reason": "input_required", "message": interrupt_text(interrupt.value)}
         if call_id:
             fields["toolCallId"] = call_id
+        # A note is added to the RUN_FINISHED event. With an interrupt in it, the run ends as `waiting`.
         self._execution.add_note({"interrupt": with_metadata(fields, self._interrupt_metadata)})
 
     def _newest_checkpoint(self) -> str | None:
