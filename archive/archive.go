@@ -21,7 +21,8 @@ type Archive struct {
 	stop    context.CancelFunc
 	ctx     context.Context // ends with Close
 	running sync.WaitGroup
-	// interrupted is the leader whose term Close has ended. FinishBackup ships its last entries. nil: the node was not the leader.
+	// interrupted is the work of a leader whose term was ended by Close. FinishBackup uses it to upload the last entries to
+	// the backup. It is nil if the node was not the leader at Close.
 	interrupted atomic.Pointer[leader]
 }
 
@@ -42,6 +43,7 @@ func (a *Archive) Start(n Node) error {
 	if a.Store == nil && hasPacks(n.State.Archive()) {
 		return ErrNeeded
 	}
+	// Lead calls a.lead for each term in which this node is the leader. The other goroutines run on every node.
 	a.running.Go(func() { n.Log.Lead(a.ctx, a.lead) })
 	if a.Store == nil {
 		a.running.Go(func() { a.stopAtFirstPack(a.ctx) })
@@ -68,8 +70,10 @@ func (a *Archive) lead(ctx context.Context, term uint64) {
 	a.leader.Store(l)
 	l.run(ctx)
 	a.leader.Store(nil)
+	// If Close has ended the term, the Raft log is still running and can commit more entries. So the last upload to the
+	// backup must wait for FinishBackup. If the node has only lost its leadership, it uploads its last entries now.
 	if a.ctx.Err() != nil {
-		a.interrupted.Store(l) // entries are committed until the log stops
+		a.interrupted.Store(l)
 		return
 	}
 	l.finishBackup()

@@ -11,15 +11,18 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// An audit lists the backup and the packs, to find objects that the bucket has lost. It only reads. Other work repairs what
-// it finds. Listings cost as much as writes, so the pause after an audit grows with their length.
+// An audit lists the backup and the packs, to find objects that the bucket has lost. It only reads: the backup and the
+// maintenance round repair what it finds. The leader audits during its session, which is the time in which it owns the
+// cluster's folder in the bucket. A request for a listing costs as much money as a write. So the leader pauses after each
+// audit, and the pause grows with the number of listed objects.
 
 const (
 	// These times are multiples of Config.ShipEvery. auditPause is the pause for each page of a listing. idleAuditEvery is
 	// the time between two audits of a cluster that gets neither writes nor status requests.
 	auditPause     = 5
 	idleAuditEvery = 900
-	// An audit has shortListings pages, and one more for each pageObjects objects.
+	// The number of pages in an audit is estimated: shortListings pages (for the log objects, the bases and the packs), and
+	// one more for each pageObjects objects.
 	shortListings = 3
 	pageObjects   = 1000
 	// auditWithin is how long a status request waits for an audit that it has caused.
@@ -30,6 +33,7 @@ const (
 func (s *session) auditLosses(ctx context.Context) {
 	retry := s.backoff(maxMaintenancePause)
 	sleep.For(ctx, auditPause*shortListings*s.ShipEvery) // the session begins with listings of its own
+	// applied is the log index at the start of the last audit. An entry after that index is a reason for the next audit.
 	for applied := uint64(0); ; {
 		done := s.awaitAudit(ctx, applied)
 		if ctx.Err() != nil {
@@ -42,7 +46,7 @@ func (s *session) auditLosses(ctx context.Context) {
 		done()
 		if again := retry.After(err); err != nil {
 			pause(ctx, again, s.retryAudit)
-			applied = 0 // the next audit needs no other reason
+			applied = 0 // with 0, awaitAudit returns at once, so the retry needs no new entry
 		} else {
 			sleep.For(ctx, time.Duration(auditPause*(shortListings+listed/pageObjects))*s.ShipEvery)
 		}
@@ -69,7 +73,8 @@ func (s *session) awaitAudit(ctx context.Context, applied uint64) (done func()) 
 	}
 }
 
-// refreshAudit causes an audit of an idle cluster, unless the last one is recent. It waits a short time for the result.
+// refreshAudit is called for a status request. It starts an audit if the audit loop is waiting for a reason, and then waits a
+// short time for the result. While an audit runs, and during the pause after it, refreshAudit does nothing.
 func (l *leader) refreshAudit(ctx context.Context) {
 	done := make(chan struct{})
 	select {
@@ -104,6 +109,8 @@ func (s *session) auditPacks(ctx context.Context) (listed int, err error) {
 	missing := make(map[string]event.PackID)
 	sizes := make(map[string]int64)
 	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		// Expect only the packs that still have runs (RetiredAt is 0), and that this cluster has written itself. An inherited
+		// pack is in the folder of the cluster from which this one was restored, so this listing cannot show it.
 		if pack.RetiredAt == 0 && !s.inherited(&pack) && !s.isDamaged(pack.ID) {
 			key := packKey(pack.ID)
 			missing[key], sizes[key] = pack.ID, int64(pack.Size)

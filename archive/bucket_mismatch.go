@@ -15,9 +15,10 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// All nodes must use the same bucket, and this file checks that. Nodes see the same bucket if they read the same owner object
-// (bucket_owner.go). Their URLs do not decide it: one path can name a different directory on each machine, and one bucket can
-// have several addresses.
+// All nodes must use the same bucket, and this file checks that: when the archive is switched on, when a node joins, and after
+// a node's start. The cluster's folder has an owner object, into which each leader writes a random token (bucket_owner.go). Nodes
+// see the same bucket if they read the same owner object. Their URLs do not decide it: one path can name a different directory on
+// each machine, and one bucket can have several addresses.
 
 const (
 	// ownerReadWithin limits a read of the owner object, and checkWithin a whole check that a client waits for.
@@ -65,8 +66,10 @@ func (n *node) findFolder(ctx context.Context) {
 		case v.Owner != nil:
 			return
 		case v.Error == "":
+			// The bucket works, but has no owner object. So this node looks at the wrong location.
 			problem = &event.ArchiveMismatch{Node: n.ID, Reason: fmt.Sprintf("it does not find %s/%s/%s", v.URL, n.State.ClusterID(), ownerKey)}
 		case v.Rejected:
+			// The credentials are wrong, or the bucket does not exist.
 			problem = fmt.Errorf("%w: node %s: %s", event.ErrArchiveUnavailable, n.ID, v.Error)
 		default: // the leader reports a bucket that is down
 			n.pauseUntil(ctx, retry.After(event.ErrArchiveUnavailable))
@@ -83,8 +86,8 @@ func (n *node) findFolder(ctx context.Context) {
 func hasOwnPacks(s *fsm.ArchiveState) bool { return s.Packs > s.InheritedPacks }
 
 // checkMembers returns an error unless the bucket works and all members that respond see it. If the folder has no owner
-// object, it writes one. It also tries the requests that later work needs. A member that is down checks each pack itself
-// before it drops a copy.
+// object, it writes one. If the archive is still off, it also tries each kind of request that the archive needs. A member that
+// is down is not checked. That loses no data, because a node verifies each pack before it drops its local copy of a run.
 func (l *leader) checkMembers(ctx context.Context) error {
 	if l.Store == nil {
 		return &event.ArchiveMismatch{Node: l.ID, Reason: reasonNoStore}
@@ -100,9 +103,12 @@ func (l *leader) checkMembers(ctx context.Context) error {
 		if err == nil {
 			err = l.compareViews(found, l.views(ctx, peers))
 		}
+		// If the folder may belong to another cluster, nothing must be written to it. But the check passes, and the status shows the
+		// conflict when the archive is on.
 		if err != nil || l.conflictWith(ctx, found) != nil {
 			return err
 		}
+		// Two different empty buckets look the same. So write the owner object, and compare the views again.
 		if found == nil {
 			if err = l.replaceOwner(ctx, nil); err == nil {
 				err = l.compareViews(l.owner.object(), l.views(ctx, peers))
@@ -135,6 +141,7 @@ func (l *leader) checkNew(ctx context.Context, nodes map[string]string) error {
 		return err
 	}
 	if err = l.compareViews(found, views); err != nil {
+		// The leader can have replaced the owner object between its own read and those of the nodes. That is no mismatch.
 		if again, _ := readOwner(ctx, l.folder); !bytes.Equal(found, again) {
 			return errors.New("the owner object has changed during the check")
 		}
@@ -176,8 +183,10 @@ func (l *leader) compareViews(owner []byte, views []bucketView) error {
 		case v.URL == "":
 			return &event.ArchiveMismatch{Node: v.node, Reason: reasonNoStore}
 		case v.Rejected || v.Error != "" && v.URL != url:
+			// The node cannot read the object. The reason is permanent, or the node has another URL than the leader.
 			return &event.ArchiveMismatch{Node: v.node, Reason: v.Error}
 		case v.Error != "":
+			// The node has the leader's URL, and its error may pass. This fails the check, but proves no mismatch.
 			failure = fmt.Errorf("node %s: %s", v.node, v.Error)
 		case !bytes.Equal(v.Owner, owner):
 			differing = append(differing, v)
@@ -186,6 +195,7 @@ func (l *leader) compareViews(owner []byte, views []bucketView) error {
 	if len(differing) == 0 {
 		return failure
 	}
+	// Some nodes read another owner object. Choose the node that the error names: the first of them, or the leader itself.
 	outlier, majority := differing[0], bucketView{node: l.ID, URL: url}
 	if outlier.URL == url {
 		reason := fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this location", url, l.ID)

@@ -17,9 +17,11 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// Two clusters have the same id if one was started from copies of the other's disks. Each would delete the other's objects.
-// So a leader commits a random token and then writes it to the owner object. A cluster that finds a token that it has not
-// committed knows that there is another one.
+// A cluster writes to the folder in the bucket that has its id. Two clusters have the same id if one was started from copies of
+// the other's disks, and each would then delete the other's objects. So each leader claims the folder: it commits a random token
+// to the Raft log, and then writes that token to the folder's owner object. A cluster that finds a token that it has not committed
+// (fsm.ArchiveState.Knows) knows that there is another cluster. That is a conflict, and the cluster stops writing. An operator can
+// end the conflict with a take-over, which deletes the other cluster's backup.
 
 var (
 	// errConflict means that the folder may belong to another cluster. Only an operator can decide this.
@@ -72,7 +74,9 @@ func readOwner(ctx context.Context, folder bucket.Store) ([]byte, error) {
 func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
 	return l.owner.lock.do(ctx, func() error {
 		found, err := readOwner(ctx, l.folder)
-		if err == nil && found == nil { // this node may be the only one that sees an empty folder
+		// The folder looks empty. Before the leader writes to it, it asks the other nodes what they see, because this node may be
+		// the only one with a wrong location.
+		if err == nil && found == nil {
 			var peers map[string]string
 			if peers, err = l.Log.Peers(); err == nil {
 				err = l.compareViews(nil, l.views(ctx, peers))
@@ -94,7 +98,9 @@ func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
 	})
 }
 
-// conflictWith returns errConflict unless this cluster has left the owner object as it was found.
+// conflictWith returns errConflict if the owner object shows that the folder may not be this cluster's. found is the content of
+// the object, or nil if it is missing. An unknown token is a conflict. So is a missing object if the cluster has written packs,
+// because it wrote the owner object before them.
 func (l *leader) conflictWith(ctx context.Context, found []byte) error {
 	s := l.State.Archive()
 	switch {
@@ -107,7 +113,8 @@ func (l *leader) conflictWith(ctx context.Context, found []byte) error {
 	if hasOwnPacks(s) {
 		return missing
 	}
-	// Packs whose runs are all deleted count too. In an empty mount point, their erasure would seem to succeed.
+	// hasOwnPacks counts only packs that still have runs. A pack whose runs are all deleted is a conflict, too: in an empty mount
+	// point, its deletion would seem to succeed. Only packs that were inherited from another cluster's folder do not count.
 	return l.State.EachPack(ctx, func(pack fsm.Pack) error {
 		if l.inherited(&pack) {
 			return nil
@@ -121,7 +128,8 @@ func (l *leader) conflictWith(ctx context.Context, found []byte) error {
 func (l *leader) resume(ctx context.Context, shipper *backup.Shipper) error {
 	err := shipper.Resume(ctx)
 	if errors.Is(err, backup.ErrOtherHistory) {
-		// The previous leader ships once more after its term. It can have applied an entry before this node has.
+		// This can be a false alarm. The previous leader uploads its last entries after its term, and this node may not have applied
+		// them yet. confirmTerm waits until the state has caught up.
 		if err = l.confirmTerm(ctx); err == nil {
 			err = shipper.Resume(ctx)
 		}
@@ -132,13 +140,16 @@ func (l *leader) resume(ctx context.Context, shipper *backup.Shipper) error {
 	return err
 }
 
+// mayTakeOver reports whether an operator has allowed this leader to replace the owner object with the content found. Either the
+// permission is still in the state, or this leader has used it for this very content, and has then failed to write the object.
 func (l *leader) mayTakeOver(found []byte) bool {
 	return l.State.Archive().TakeOver || l.owner.takingOver && bytes.Equal(found, l.owner.takenFrom)
 }
 
 // takeOver removes the other cluster's backup, because a restore must never mix two histories. It also removes the packs and
-// tables of later terms, which no round would delete. The owner object is replaced after that. So the conflict stays if this
-// leader dies in between.
+// tables whose keys have a later Raft term than this leader's. The regular maintenance never deletes those, because it assumes that
+// a later leader has written them. The caller replaces the owner object only afterwards. So the conflict stays if this leader dies
+// in between.
 func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shipper) error {
 	if found != nil {
 		if err := l.checkInherited(ctx); err != nil {
@@ -168,8 +179,10 @@ func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shi
 	return l.resume(ctx, shipper)
 }
 
-// checkInherited returns errConflict if an inherited pack is missing. A file that is restored twice gives two clusters with
-// the same id. If the folder of the original cluster is deleted, the first of them has the only copies of these runs.
+// checkInherited returns errConflict if an inherited pack is missing. A restored cluster inherits the packs in the folder of the
+// original cluster, and copies them to its own folder over time. If the same backup file is restored twice, the two new clusters
+// have the same id and share one folder. If the original folder is gone, the copies that the first of them has made are the only
+// ones, and a take-over by the second one could delete them.
 func (l *leader) checkInherited(ctx context.Context) error {
 	if l.State.Archive().InheritedPacks == 0 {
 		return nil
@@ -189,9 +202,11 @@ func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
 	if err := l.confirmTerm(ctx); err != nil {
 		return err
 	}
-	// A permission to take over must not stay until a later conflict. The commit ends it.
+	// Commit a new token if this leader has no committed one yet. Also do so if an operator's permission to take over is set: the
+	// commit clears it, so that it cannot apply to a later conflict.
 	if s := l.State.Archive(); s.TakeOver || !s.Knows(tokenIn(l.owner.object())) {
 		claim := event.ClaimArchive{Token: rand.Text()}
+		// The state keeps only some tokens. Until the write below succeeds, it must not forget the one that is in the bucket.
 		if s.Knows(tokenIn(found)) {
 			claim.Found = tokenIn(found)
 		}

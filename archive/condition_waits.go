@@ -45,7 +45,8 @@ func (n *node) awaitUntil(ctx context.Context, deadline time.Time, condition fun
 // age returns how long ago a time of the log was.
 func (n *node) age(t event.Time) time.Duration { return n.Now().Sub(time.UnixMilli(int64(t))) }
 
-// The longest pauses after a failure, as multiples of Config.ShipEvery. Sending the setting ends each of them.
+// The longest pauses after a failure, as multiples of Config.ShipEvery. An operator ends each pause early by sending the archive's
+// setting again, with `runlog cluster archive`.
 const (
 	maxCheckPause       = 60   // reading the owner object
 	maxPackPause        = 300  // writing or reading a pack
@@ -57,7 +58,7 @@ func (n *node) backoff(most time.Duration) *bucket.Backoff {
 	return &bucket.Backoff{First: n.ShipEvery, Most: most * n.ShipEvery}
 }
 
-// pauseUntil waits until a time, or until an operator sends the setting.
+// pauseUntil waits until a time, or until an operator sends the archive's setting. SetAt is the log index of the last such command.
 func (n *node) pauseUntil(ctx context.Context, t time.Time) {
 	setAt := n.State.Archive().SetAt
 	n.awaitUntil(ctx, t, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })

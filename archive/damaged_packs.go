@@ -12,11 +12,13 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// A pack is damaged if its object is missing or was changed. The leader then saves the runs that can still be read, and makes
-// sure that deleted runs leave the damaged object too.
+// A pack is damaged if its object is missing or was changed. This file has the leader's two jobs for such a pack. It moves the
+// runs that can still be read to a new pack. And it erases deleted runs: normally a pack with deleted runs (a stale pack) is
+// replaced by a new one, but a damaged pack must stay, so the deleted runs in it are overwritten with zeros.
 
 // repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.
 func (s *session) repairDamaged(ctx context.Context) error {
+	// A pack that cannot be read at the moment does not stop the loop. unread keeps the first such error for the end.
 	var unread unreadPacks
 	for _, id := range s.damagedPacks() {
 		if err := unread.skip(s.repairPack(ctx, id)); err != nil {
@@ -34,7 +36,7 @@ func (s *session) repairPack(ctx context.Context, id event.PackID) error {
 	case err == nil:
 		s.logger.Info("a pack of the archive is intact again", "pack", packPath(id))
 		s.clearDamaged(id)
-		signal(s.leftovers) // it may have lost its tables
+		signal(s.leftovers) // the pack may have lost its tables, and a comparison with a listing writes them again
 	}
 	return err
 }
@@ -58,10 +60,12 @@ func (s *session) checkPack(ctx context.Context, id event.PackID) error {
 
 // eraseInDamaged erases deleted runs in those of the stale packs that are damaged, and so cannot be rewritten. It does this
 // only when such a pack is the last thing that delays an erasure. Until then, an operator has time to examine the object. It
-// returns the packs that can still have deleted content.
+// returns the packs that can still have deleted content. erased is the log index up to which the backup has no deleted content.
 func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased uint64) (left []fsm.Pack, first error) {
 	a := s.State.Archive()
 	for _, pack := range stale {
+		// Erasable returns the index up to which deletions count as erased, given the time of the oldest stale pack (0: none). If the
+		// result is lower with this pack than without it, the pack delays an erasure. RetiredAt is 0 while a pack still has runs.
 		if pack.RetiredAt == 0 && s.isDamaged(pack.ID) && a.Erasable(erased, pack.StaleSince) < a.Erasable(erased, 0) {
 			err := s.zeroDeletedRuns(ctx, &pack)
 			if err == nil {
@@ -76,9 +80,9 @@ func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased u
 
 // zeroDeletedRuns overwrites the runs that have left a damaged pack with zeros, and deletes the pack's tables.
 //
-// The damaged runs keep their bytes and their position, and the state keeps the pack's SHA-256. So nodes that still have
-// these runs do not drop them, and an operator can still put the original object back. A new pack with the damaged bytes
-// would pass every check, and would lose both.
+// The damaged runs keep their bytes and their position, and the state keeps the pack's original SHA-256. So the pack still fails
+// its check, and nodes that have local copies of these runs do not drop them. An operator can also still put the original object
+// back. Copying the damaged bytes to a new pack would lose both advantages, because the new pack would pass every check.
 func (s *session) zeroDeletedRuns(ctx context.Context, pack *fsm.Pack) error {
 	needed, err := s.State.PackBlocks(ctx, pack.ID)
 	if err != nil {
@@ -88,12 +92,15 @@ func (s *session) zeroDeletedRuns(ctx context.Context, pack *fsm.Pack) error {
 		return errors.New("the backup is behind")
 	}
 	var found []byte
-	if !fsm.FillPack(needed, *pack) { // a pack with a single run can be larger than the memory
+	// If the needed blocks fill the whole pack, there is nothing to overwrite, and the pack is not read. That matters for a pack
+	// with a single run, which can be larger than the memory.
+	if !fsm.FillPack(needed, *pack) {
 		if found, err = bucket.Read(ctx, s.folder, packKey(pack.ID), 0, bucket.ToEnd); err != nil && !errors.Is(err, bucket.ErrNotFound) {
 			return err
 		}
 	}
 	if fsm.CheckPack(*pack, bytes.NewReader(found)) == nil {
+		// Somebody has put the original object back. Wake the maintenance round, which replaces the pack in the usual way.
 		signal(s.requested)
 		return errors.New("the pack is intact again, and waits to be rewritten")
 	}

@@ -30,7 +30,8 @@ func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 	if result.Refusal != nil {
 		return result.Refusal
 	}
-	// The operator reads the status next. It should show a conflict at once, and no conflict that has just ended.
+	// The operator reads the status next. It should show a new conflict with another cluster at once, and no conflict that has
+	// just ended. So wait until the leader has acted on the setting.
 	_, _ = a.callLeader(ctx, request{Follow: result.Index}) // the setting is changed in any case
 	return nil
 }
@@ -45,7 +46,7 @@ func (a *Archive) checkOn(ctx context.Context) error {
 	}
 	_, err := a.callLeader(ctx, request{CheckMembers: true})
 	if errors.Is(err, event.ErrArchiveUnavailable) && a.State.Archive().Enabled {
-		return nil // the bucket has worked before, and the status shows its problem
+		return nil // the archive is on already, and the status shows the bucket's problem
 	}
 	return err
 }

@@ -13,8 +13,10 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// Deleted content normally leaves the bucket within two maintenance rounds. With `runlog erase --wait`, an operator asks the
-// leader to erase it at once, and polls the progress.
+// Deleted content normally leaves the bucket within two maintenance rounds, which are hours apart. With `runlog erase --wait`, an
+// operator asks the leader to erase it at once, and polls the progress. This file has the request, the leader's queue of such
+// requests, and the erasure itself. Deleted content can be in packs, and in the backup: in its bases (copies of the state) and its
+// log objects (ranges of Raft entries).
 
 // erasureRequest asks the leader whether the deletions up to Index have left the bucket. With Start, it erases them now.
 type erasureRequest struct {
@@ -47,7 +49,7 @@ type erasureQueue struct {
 	serving atomic.Bool   // an attempt is running
 
 	mu           sync.Mutex
-	wanted, done uint64    // log indexes
+	wanted, done uint64    // the log indexes up to which an erasure is requested, and up to which it is finished
 	retried      time.Time // when a request last ended the pauses after failures
 }
 
@@ -136,11 +138,13 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureRequest) even
 	}
 	p := event.ErasureProgress{State: l.erasures.submit(q)}
 	problem := l.problems.first()
-	// A running attempt may have passed the problem. But in a directory that hangs, the attempt never ends.
+	// An earlier attempt has failed with problem. If a new attempt is running, it may succeed, so the erasure is not reported as
+	// failing. The exception is a directory that hangs, because the new attempt would then never end.
 	hangs := errors.Is(problem, errNoResponse)
 	if problem == nil || p.State == event.ErasureDone || l.erasures.serving.Load() && !hangs {
 		return p
 	}
+	// The erasure is failing, and an operator waits for it. End the long pauses of the round and of the backup.
 	if q.Start && l.erasures.mayRetry(erasureRetryEvery*l.ShipEvery) {
 		signal(l.retryRound)
 		if shipper := l.shipper.Load(); shipper != nil {
@@ -157,11 +161,13 @@ const maxBases = 3
 // load there are always newer deletions. So the state cannot say when the work is done, and eraseNow checks this itself.
 func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 	index, began := r.State.Applied(), time.Now()
-	// This also waits for a pack that is being written. It can have a run that was deleted meanwhile.
+	// compareListing deletes the objects that the state does not know. It also waits for a pack that is being written, which can
+	// contain a run that was deleted meanwhile.
 	if err := r.compareListing(ctx); err != nil {
 		return 0, err
 	}
 	deleted := r.State.LogTime()
+	// The flags r.rewrite and r.erase mark steps of a round as due. rewriteStale replaces the packs that have deleted runs.
 	r.rewrite = true
 	if err := r.rewriteStale(ctx); err != nil {
 		return 0, err
@@ -184,6 +190,8 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 // replaceBackup writes bases and deletes old objects, until the backup has nothing from before the present state.
 func (r *rounds) replaceBackup(ctx context.Context) error {
 	r.erase = true
+	// Status().Erased is the index up to which no object of the backup has deleted content. The backup keeps its two newest bases,
+	// so it takes two new ones until the old content can be pruned.
 	for index, bases := r.State.Applied(), 0; r.backup.Status().Erased < index; bases++ {
 		if bases == maxBases {
 			return errors.New("the continuous backup is behind, so its old objects cannot be deleted yet")
@@ -201,9 +209,12 @@ func (r *rounds) replaceBackup(ctx context.Context) error {
 // checkPacks returns an error if one of the cluster's own packs can have content that was deleted up to a log time.
 func (s *session) checkPacks(ctx context.Context, deleted event.Time) error {
 	if oldest, pending := s.State.Archive().OldestErasure(); !pending || oldest > deleted {
-		return nil // a damaged pack stays stale after the content was overwritten
+		// No deletion up to that time is pending. The packs are not examined then, because a damaged pack still counts as stale
+		// after its deleted runs were overwritten with zeros.
+		return nil
 	}
 	return s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		// StaleSince is when the first of the pack's runs was deleted or changed. 0: none was.
 		if pack.StaleSince != 0 && pack.StaleSince <= deleted && !s.inherited(&pack) {
 			return fmt.Errorf("%s can still have deleted content", packPath(pack.ID))
 		}

@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// A leader ships its log once a second, and the next leader continues there. If the whole cluster stops, there is no next
-// leader. So each leader ships the rest of its entries after its term. They are committed, and log objects may overlap.
+// A leader uploads ("ships") its new Raft entries to the backup once a second, and the next leader continues there. If the whole
+// cluster stops, there is no next leader. So each leader ships the rest of its entries after its term. That is safe even if
+// another leader has begun: the entries are committed, and the objects of the backup may overlap.
 
 // finishWithin limits each wait for the bucket at the end of a term.
 const finishWithin = 3 * time.Second
@@ -24,8 +25,9 @@ func (a *Archive) FinishBackup() {
 	}
 }
 
-// awaitClaim gives a leader that has just been elected the time to claim the folder. Without the claim, it could not ship its
-// last entries.
+// awaitClaim delays the close of a leader that has just been elected, until it has tried to become the owner of the cluster's
+// folder. Only the owner can ship its last entries. The attempt is over when settingApplied has reached SetAt, the log index of
+// the archive's current setting.
 func (a *Archive) awaitClaim() {
 	l := a.leader.Load()
 	if l == nil || !a.State.Archive().Enabled {
@@ -57,8 +59,8 @@ func (l *leader) shipRest() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishWithin)
 	defer cancel()
-	// An idle leader may not have read the owner object for hours. An unknown token is that of another cluster, or of a
-	// later leader, which ships these entries itself.
+	// Check that this cluster still owns the folder, because an idle leader may not have read the owner object for hours. A token
+	// that the state does not know is that of another cluster, or of a later leader, which ships these entries itself.
 	found, err := readOwner(ctx, l.folder)
 	switch {
 	case err != nil:

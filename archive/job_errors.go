@@ -10,6 +10,7 @@ import (
 // job is a part of the leader's work that can fail and is then repeated.
 type job int
 
+// The jobs, the most important one first. The last constant, jobs, is their number.
 const (
 	jobOwner job = iota
 	jobPacks

@@ -20,7 +20,12 @@ import (
 
 var errNotLeader = errors.New("this node is not the leader")
 
-// leader is the work on the archive during one term. While the archive is on, it runs a session.
+// leader is the work on the archive during one Raft term. While the archive is on, it runs a session (leader_session.go), in
+// which it owns the cluster's folder and writes to it. The leader itself has what must outlast a session: the owner token, the
+// list of damaged packs, the requests of other nodes, and the problems and warnings for the status.
+//
+// "The setting" is the archive's replicated configuration, which an operator sends with `runlog cluster archive`. Its SetAt is
+// the log index of the last such command, so a new SetAt means that it was sent again.
 type leader struct {
 	*node
 	term    uint64
@@ -72,6 +77,7 @@ func newLeader(n *node, term uint64) *leader {
 // run runs a session whenever the archive is on, until ctx ends.
 func (l *leader) run(ctx context.Context) {
 	if l.Store == nil {
+		// Without a bucket, there is nothing to do for any setting. The highest index keeps requests from waiting for that.
 		l.settingApplied.Store(^uint64(0))
 		<-ctx.Done()
 		return
@@ -82,16 +88,19 @@ func (l *leader) run(ctx context.Context) {
 	for l.await(ctx, l.isOn) == nil {
 		setAt, notBefore := l.State.Archive().SetAt, time.Now().Add(l.ShipEvery)
 		s := newSession(l)
+		// If the term ends while the session owns the folder, its shipper must still upload the last entries (final_backup.go).
 		if owned := s.run(ctx); owned && ctx.Err() != nil {
 			l.lastBackup = s.backup
 		}
 		l.problems.clear()
-		// A bucket that does not show the new owner object at once ends each session immediately.
+		// Begin at most one session in each ShipEvery, unless the setting is sent again. Otherwise this loop could spin: a bucket
+		// that does not show the new owner object at once ends each session immediately.
 		l.awaitUntil(ctx, notBefore, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
 	}
 }
 
-// isOn reports whether the archive is on. It is called while no session runs.
+// isOn reports whether the archive is on. It is called while no session runs. So a setting that switches the archive off has
+// taken effect, and isOn records that in settingApplied.
 func (l *leader) isOn(s *fsm.ArchiveState) bool {
 	if !s.Enabled {
 		l.settingApplied.Store(s.SetAt)
@@ -117,6 +126,7 @@ func (l *leader) readWarnings(ctx context.Context) {
 		if err != nil {
 			warnings = []string{fmt.Sprintf("The settings of the bucket are not checked: %v", err)}
 		}
+		// After one successful read (known), keep its warnings. A failure must not replace them with "not checked".
 		if err == nil || !known {
 			l.warnings.Store(&warnings)
 			known = err == nil

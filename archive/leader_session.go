@@ -15,8 +15,11 @@ import (
 // also reads it before each pack and before it deletes.
 const checkOwnerEvery = 10
 
-// session is the time in which a leader writes to the folder. It ends when the archive is switched off, or when the owner
-// object has changed.
+// session is the time in which a leader writes to the cluster's folder in the bucket. It begins when the leader writes its token
+// to the folder's owner object (bucket_owner.go). Then it runs all background jobs: the backup, packing, maintenance, indexing and
+// audits. It ends when the archive is switched off, or when the owner object has changed.
+//
+// "The setting" is the archive's replicated configuration, which an operator sends. Its SetAt is the log index of that command.
 type session struct {
 	*leader
 	backup *backup.Shipper
@@ -25,6 +28,7 @@ type session struct {
 	// comparison never sees work in progress.
 	writing contextLock
 
+	// These channels wake the maintenance rounds (requested, leftovers) and the audit.
 	requested  chan struct{} // capacity 1: an operator has sent the setting
 	leftovers  chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
 	retryAudit chan struct{} // capacity 1: ends the pause after a failed audit
@@ -84,20 +88,24 @@ func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
 	return 0, false
 }
 
-// stayOwner checks the owner object after each change of the setting, and regularly while the cluster is not idle.
+// stayOwner checks the owner object after each change of the setting, and regularly while the cluster is not idle. It returns
+// when the session must end. It also passes a new setting on to the session's jobs.
 func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
 	retry := bucket.Backoff{First: checkOwnerEvery * s.ShipEvery, Most: maxCheckPause * s.ShipEvery}
 	for err := error(nil); ctx.Err() == nil; {
+		// Wait for the next check. Only a rejection by the bucket makes the pause longer than the regular interval.
 		applied, next := s.State.Applied(), time.Now().Add(retry.First)
 		if again := retry.After(err); bucket.Refused(err) {
 			next = again
 		}
 		s.awaitUntil(ctx, next, changed)
+		// An idle cluster sends no requests. So after a successful check, also wait for a new entry or a new setting.
 		if err == nil {
 			s.awaitUntil(ctx, time.Time{}, func(now *fsm.ArchiveState) bool { return changed(now) || s.State.Applied() != applied })
 		}
 		now := s.State.Archive()
+		// An operator's permission to take the folder over (TakeOver) is used when a session begins. So it needs a new session.
 		if !now.Enabled || now.TakeOver {
 			return
 		}
@@ -105,7 +113,9 @@ func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 			return
 		}
 		s.problems.record(ctx, jobOwner, err)
-		if err == nil && retry.Failing() || changed(now) { // the cause of other failures may be gone too
+		// The bucket works again, or an operator has sent the setting. The cause of other failures may be gone too, so end the
+		// pauses of the other jobs.
+		if err == nil && retry.Failing() || changed(now) {
 			signal(s.retryRound)
 			signal(s.retryAudit)
 			s.backup.Retry()

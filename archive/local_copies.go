@@ -23,6 +23,8 @@ func (n *node) dropLocalCopies(ctx context.Context) {
 		if err != nil && !retry.Failing() && ctx.Err() == nil {
 			n.logger.Warn("the local copies of archived runs cannot be dropped yet", "error", err)
 		}
+		// The next attempt is at the earliest of three times: the retry after an error, when more copies are old enough, and the
+		// next check of a damaged pack. Zero means never. next is a time of the node's wall clock, so it is converted.
 		again := retry.After(err)
 		if !next.IsZero() {
 			again = earliest(again, time.Now().Add(next.Sub(n.Now())))
@@ -32,6 +34,7 @@ func (n *node) dropLocalCopies(ctx context.Context) {
 			again = earliest(again, time.Now().Add(checkDamagedEvery))
 		}
 		sleep.For(ctx, checkEvery)
+		// Also try again when an operator sends the archive's setting (SetAt), and when packs were added or replaced.
 		n.awaitUntil(ctx, again, func(s *fsm.ArchiveState) bool {
 			return s.SetAt != before.SetAt || s.Bytes != before.Bytes || s.RetiredPacks != before.RetiredPacks
 		})

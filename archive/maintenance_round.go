@@ -16,6 +16,10 @@ import (
 //
 // A deletion needs two rounds to leave the bucket. The first one rewrites the pack and writes a base without the content. The
 // second one writes another base, and deletes the old pack, the old base and the log objects between them.
+//
+// A base is a copy of the state in the backup, and a log object is a range of Raft entries. The backup keeps its two newest
+// bases. A pack is stale if one of its runs was deleted or changed (StaleSince), and retired once all its runs have left it
+// (RetiredAt, a log index). It is inherited if it is in the folder of the cluster from which this one was restored.
 
 const (
 	// overdueRounds is the number of rounds after which a deletion is overdue. This happens after the archive was off or
@@ -31,10 +35,11 @@ const (
 type rounds struct {
 	*session
 	next      time.Time // of the next round
-	scheduled bool      // next takes the earlier sessions into account
+	scheduled bool      // plan has adjusted next to the age of the newest base, which it does once
 
+	// The steps that are due: compareListing, repairDamaged, rewriteStale, writeBase and eraseOld.
 	compare, repair, rewrite, base, erase bool
-	hurry                                 bool // an overdue deletion may get a second base
+	hurry                                 bool // this round may still write a second base, if a deletion is overdue
 
 	stale []event.PackID // packs that this round must still rewrite
 }
@@ -56,6 +61,8 @@ func (r *rounds) run(ctx context.Context) {
 		if again := retry.After(err); err != nil {
 			pause(ctx, again, r.retryRound)
 		}
+		// After an error, or if plan has asked for a second base, the loop works again without waiting. But only wait turns signals
+		// into flags. So it is also called if a signal is there, and then returns at once.
 		if (err == nil && !r.base) || r.signalled() {
 			r.wait(ctx)
 		}
@@ -70,12 +77,15 @@ func (r *rounds) wait(ctx context.Context) {
 	defer timer.Stop()
 	select {
 	case <-r.requested:
+		// An operator has sent the archive's setting.
 		r.wantAll()
 	case <-r.leftovers:
+		// The writing of a pack has failed halfway, or a pack lacks its tables.
 		r.compare = true
 	case <-r.newDamage:
 		r.repair = true
 	case <-r.erasures.arrived:
+		// An operator wants an erasure now. That needs no flag, because work always checks for such requests.
 	case <-timer.C:
 	case <-ctx.Done():
 	}
@@ -97,6 +107,7 @@ func (r *rounds) work(ctx context.Context) error {
 	if erased == nil {
 		erased = r.erasures.serve(func() (uint64, error) { return r.eraseNow(ctx) })
 	}
+	// The inherited packs are copied in any case. The first error in this order is reported.
 	return cmp.Or(erased, r.copyInherited(ctx, r.interrupted), unread.first, compared, repaired)
 }
 
@@ -118,8 +129,9 @@ func stepIfDue(ctx context.Context, wanted *bool, do func(context.Context) error
 	return err
 }
 
-// writeBase writes a base after the log objects have reached the present state. Otherwise the log object that contains the
-// base's index would also contain the last rewrite, and the old pack would stay for one more round.
+// writeBase writes a base after the log objects have reached the present state. Otherwise one log object would contain both the
+// last rewrite of a pack and entries after the base. That object could not be deleted with the older ones, and so the old pack
+// would stay for one more round.
 func (r *rounds) writeBase(ctx context.Context) error {
 	r.awaitBackup(ctx)
 	if err := r.mayWrite(ctx); err != nil {
@@ -146,6 +158,7 @@ func (r *rounds) eraseOld(ctx context.Context) error {
 	if err := r.backup.Prune(ctx); err != nil {
 		return err
 	}
+	// No object of the backup needs a pack that was retired up to this index, or has content that was deleted up to it.
 	erased := r.backup.Status().Erased
 	stale, err := r.forgetRetired(ctx, erased)
 	if err != nil {
@@ -168,7 +181,9 @@ func (r *rounds) dropUnfinished(ctx context.Context, before time.Time) {
 	}
 }
 
-// plan sets the time of the next round from the age of the newest base, so that changes of the leader do not delay it.
+// plan is called at the end of a round, and does two things. If a deletion is overdue, it asks for a second base, once in each
+// round. And at its first call, it sets the time of the next round from the age of the newest base, so that changes of the leader
+// do not delay the rounds.
 func (r *rounds) plan() {
 	oldest, pending := r.State.Archive().OldestErasure()
 	overdue := pending && r.age(oldest) > overdueRounds*r.RoundEvery
@@ -212,6 +227,7 @@ func (s *session) forgetRetired(ctx context.Context, erased uint64) (stale []fsm
 
 // forgetErasures tells the state which deletions have left the bucket: those up to the index erased that no stale pack has.
 func (s *session) forgetErasures(ctx context.Context, stale []fsm.Pack, erased uint64) error {
+	// Find the oldest StaleSince. It stays 0 if there is no stale pack.
 	var staleSince event.Time
 	for _, pack := range stale {
 		staleSince = min(cmp.Or(staleSince, pack.StaleSince), pack.StaleSince)

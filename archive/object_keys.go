@@ -21,7 +21,8 @@ func packKey(id event.PackID) string { return packFolder + id.Name() }
 // packPath returns the key of a pack in the whole store.
 func packPath(id event.PackID) string { return id.Cluster + "/" + packKey(id) }
 
-// termOf returns the term of the leader that wrote a pack or a file of a table. ok is false if no leader writes such a key.
+// termOf returns the term of the leader that wrote a pack or a file of a table. Their keys end with <term>-<number> and
+// <term>-<number>.parquet. ok is false if no leader writes such a key.
 func termOf(key string) (term uint64, ok bool) {
 	first, second, _ := strings.Cut(strings.TrimSuffix(path.Base(key), ".parquet"), "-")
 	term, errTerm := strconv.ParseUint(first, 10, 64)

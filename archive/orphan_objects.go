@@ -54,6 +54,7 @@ func (s *session) awaitProposedPacks(ctx context.Context) error {
 	if !s.packOutcomeUnknown.Load() {
 		return nil
 	}
+	// This command changes nothing. It is only a barrier in the log.
 	err := s.commit(ctx, &event.ForgetPacks{})
 	s.packOutcomeUnknown.Store(err != nil)
 	return err
@@ -74,18 +75,21 @@ func (l *leader) list(ctx context.Context) (map[string]int64, error) {
 	return sizes, nil
 }
 
-// compareWithState compares objects with the state, and records packs that are damaged or lack their index. It returns the packs that
-// lack tables, and the objects that can be deleted. These are never objects of a later term, because this leader's state may
-// not know them yet.
+// compareWithState compares the listed objects with the state. It marks packs as damaged if they are missing or have another
+// size, and queues the packs that lack their catalog (their file of the search index). It returns the packs that lack tables, and
+// the orphans, which can be deleted. An object of a later term is never an orphan, because this leader's state may not know it yet.
 func (s *session) compareWithState(ctx context.Context, objects map[string]int64) (incomplete []fsm.Pack, unknown []string, err error) {
 	known := make(map[string]bool, len(objects))
 	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		if s.inherited(&pack) {
+			// The pack is in the folder of the cluster from which this one was restored, so it is not in this listing.
 			return nil
 		}
 		known[packKey(pack.ID)] = true
 		if pack.RetiredAt != 0 {
-			return nil // a base may need the pack, but nobody needs its tables
+			// All runs have left this pack. A restore from an older state may still need it, so it stays. Its tables and its
+			// catalog are not marked as known, and so are deleted.
+			return nil
 		}
 		if objects[packKey(pack.ID)] != int64(pack.Size) {
 			s.markDamaged(pack.ID)

@@ -15,15 +15,15 @@ import (
 	"github.com/runlog/runlog/internal/tempfile"
 )
 
-// draft is a pack that is not uploaded yet, with the rows of its runs. The pack is in a file, because a run can be larger
-// than memory.
+// draft is a pack that is not uploaded yet. While runs are added, it also collects their rows for the Parquet tables, and their
+// words for the search index. The pack is in a file, because a run can be larger than memory.
 type draft struct {
 	file    *os.File
 	buffer  *bufio.Writer
 	spare   int64 // the size that the disk allows
 	writer  *fsm.PackWriter
 	rows    *packRows
-	catalog *index.Builder // nil below indexLevel
+	catalog *index.Builder // the pack's file of the search index; nil while the cluster's level is too low for it
 }
 
 // newDraft returns a draft without runs. The caller closes it.

@@ -19,7 +19,8 @@ import (
 )
 
 // Each pack has a catalog beside it, which is the pack's file of the search index. The state does not refer to the catalog, and
-// a restore does not need it. It has the words of the pack's runs, so it is deleted whenever the pack's tables are.
+// a restore does not need it. It has the words of the pack's runs, so it is deleted whenever the pack's Parquet tables are. This
+// file has both sides: every node reads catalogs, and the leader writes them.
 //
 // The key of a catalog has a format version, and the keys of tables have none. So the leader also writes the tables again
 // whenever a catalog is missing, and an upgrade corrects both.
@@ -50,6 +51,7 @@ func (r *reader) readIndex(ctx context.Context, id event.PackID) (*index.Catalog
 	if r.store == nil {
 		return nil, errNoStore
 	}
+	// If a read has just timed out (errStalled), the bucket probably hangs, and this read waits only for a short time.
 	wait := fetchWithin
 	if errors.Is(r.recentFailure(), errStalled) {
 		wait = waitWhileStalled
@@ -62,6 +64,7 @@ func (r *reader) readIndex(ctx context.Context, id event.PackID) (*index.Catalog
 			return nil, nil
 		}
 		if f.err == nil {
+			// A catalog that cannot be parsed is nil, like a missing one.
 			cat, _ := index.Parse(f.data)
 			return cat, nil
 		}
@@ -72,12 +75,15 @@ func (r *reader) readIndex(ctx context.Context, id event.PackID) (*index.Catalog
 		}
 	case <-waiting.Done():
 	}
+	// The wait is over. Only the end of the full time shows that the bucket hangs. A short wait or a caller that has left does not.
 	if ctx.Err() == nil && wait == fetchWithin {
 		r.recordResult(errStalled)
 	}
 	return nil, cmp.Or(ctx.Err(), errStalled)
 }
 
+// fetchIndex downloads a catalog in a goroutine, and sends the result on the returned channel. It holds r.mu, so that no download
+// begins after the reader was closed.
 func (r *reader) fetchIndex(ctx context.Context, id event.PackID) <-chan fetch {
 	done := make(chan fetch, 1)
 	r.mu.Lock()
@@ -125,7 +131,8 @@ func (u *unindexedPacks) drain() []event.PackID {
 	})
 }
 
-// indexRest is the pause after a catalog was written, as a multiple of the time that it took, while entries are applied.
+// indexRest is the pause after a catalog was written, as a multiple of the time that it took. So indexing takes about a tenth of
+// the time. There is no pause while the cluster is idle.
 const indexRest = 9
 
 // packIndexer writes the catalogs that are missing or damaged during a session. After an upgrade, all of them can be missing.
@@ -139,7 +146,8 @@ func (s packIndexer) run(ctx context.Context) {
 		var failure error
 		for _, id := range s.unindexed.drain() {
 			began, applied := time.Now(), s.State.Applied()
-			// An error of one pack must not stop the others. Any other error would be repeated for each pack.
+			// errPackUnread concerns only one pack, so the loop continues with the others. Any other error would be repeated for each
+			// pack. After such an error, the remaining packs are only queued again.
 			if failure == nil || errors.Is(failure, errPackUnread) {
 				err := s.indexPack(ctx, id)
 				if err == nil {
@@ -173,6 +181,8 @@ var errPackUnread = errors.New("the pack cannot be read")
 func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 	return s.writing.do(ctx, func() error {
 		pack, err := s.State.Pack(id)
+		// No catalog is written for a pack that has no runs any more (RetiredAt), that is in another cluster's folder, or that is
+		// damaged.
 		if pack == nil || pack.RetiredAt != 0 || s.inherited(pack) || s.isDamaged(id) {
 			return err
 		}
@@ -191,7 +201,8 @@ func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 	})
 }
 
-// writeDerived writes the catalog last, because it says that the tables are up to date.
+// writeDerived writes the tables and the catalog of a pack. The catalog comes last, because its existence says that the tables
+// are up to date.
 func (s packIndexer) writeDerived(ctx context.Context, pack *fsm.Pack) error {
 	catalog, rows, err := s.buildIndex(ctx, pack)
 	if err != nil {
@@ -229,6 +240,7 @@ func (s packIndexer) buildIndex(ctx context.Context, pack *fsm.Pack) (*index.Bui
 // putDraftedIndex writes the catalog of a pack that was just committed. If that fails, or a run has changed since the draft,
 // the [packIndexer] does it.
 func (s *session) putDraftedIndex(ctx context.Context, id event.PackID, d *draft) {
+	// The draft's catalog is right if the pack's runs are still as they were when the draft read them (d.rows.runs).
 	if d.catalog != nil {
 		runs, err := s.State.PackRuns(ctx, id)
 		runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted })

@@ -24,8 +24,8 @@ import (
 const (
 	// fetchWithin limits the time for one block, with the wait for a free request.
 	fetchWithin = 7 * time.Second
-	// waitWhileStalled is how long a caller waits if the last fetch has just reached its limit. A request can
-	// ask for a block twice, and must still fail within 10 s.
+	// waitWhileStalled replaces fetchWithin as the caller's wait if the last fetch has just timed out. One client request can ask
+	// for the same block twice, and must still fail within 10 s.
 	waitWhileStalled = time.Second
 	// At most maxRequests requests for together maxRequestBytes run at a time. At most maxFetches run or wait.
 	maxRequests     = 128
@@ -86,19 +86,23 @@ func (r *reader) close() {
 
 // ReadBlock returns the checked bytes of a block. The caller must not change them.
 func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
+	// The leader reads all runs of a pack to rewrite or index it. Its context then has the whole pack (whole_pack_read.go).
 	if prefetched, ok := ctx.Value(prefetchKey{b.Pack}).(prefetchedPack); ok {
 		return prefetched.block(b)
 	}
 	data, f, wait, err := r.find(b)
+	// There is nothing to wait for: the block is from the cache, or no fetch could begin.
 	if f == nil {
 		return data, err
 	}
+	// The caller can set a shorter timeout. It counts from the start of the fetch, because a request can ask for a block twice.
 	if timeout, ok := remotewait.Patience(ctx); ok {
-		wait = min(wait, timeout-time.Since(f.began)) // not from now, because a request can ask for a block twice
+		wait = min(wait, timeout-time.Since(f.began))
 	}
 	// The fetch has a limit of its own, but a directory on a network can hang in spite of it.
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	// Announce to the caller that this request is about to wait for another server. The caller can delay or forbid the wait.
 	if err := remotewait.Begin(waiting); err != nil && waiting.Err() == nil {
 		return nil, fmt.Errorf("%w: %v", event.ErrArchiveUnavailable, err)
 	}
@@ -110,6 +114,7 @@ func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	// The bucket counts as hanging only if the fetch has had its full time, and not after a shorter wait of this caller.
 	if time.Since(f.began) >= fetchWithin {
 		r.recordResult(errStalled)
 	}
@@ -125,6 +130,7 @@ func (r *reader) find(b fsm.Block) (data []byte, f *fetch, wait time.Duration, e
 	}
 	switch f = r.fetches[b]; {
 	case f != nil:
+		// Another caller has begun the fetch, and this one shares it.
 	case r.store == nil:
 		return nil, nil, 0, errNoStore
 	case r.ctx.Err() != nil:
@@ -161,6 +167,7 @@ func (r *reader) fetch(b fsm.Block, f *fetch) {
 func (r *reader) get(b fsm.Block) (data []byte, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, fetchWithin)
 	defer cancel()
+	// One semaphore enforces both limits: a request weighs its size, but at least its share of maxRequests.
 	weight := min(max(b.Size, maxRequestBytes/maxRequests), maxRequestBytes)
 	if err = r.requests.Acquire(ctx, weight); err == nil {
 		data, err = bucket.Read(ctx, r.store, packPath(b.Pack), b.Offset, b.Size)
@@ -177,13 +184,14 @@ func (r *reader) get(b fsm.Block) (data []byte, err error) {
 	return data, nil
 }
 
-// recordResult records the result of a fetch. Readers do not learn the cause of an error, so the log must have it.
+// recordResult stores the result of a fetch, for the status and for the timeouts of later reads. It also logs a failure, because
+// clients do not learn its cause.
 func (r *reader) recordResult(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failure, r.failedAt = err, time.Now()
 	if errors.Is(err, event.ErrArchiveDamaged) {
-		r.failure = nil // the leader reports it
+		r.failure = nil // the bucket itself works, and the leader reports damaged packs
 	}
 	if err != nil && r.ctx.Err() == nil && time.Since(r.loggedAt) >= failureLasts {
 		r.loggedAt = time.Now()

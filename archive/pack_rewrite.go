@@ -12,6 +12,9 @@ import (
 
 // A pack never changes. To remove deleted runs from it, the leader copies its other runs to a new pack. The same rewrite saves
 // the runs of a damaged pack, and moves inherited packs to the cluster's own folder.
+//
+// A pack is stale if one of its runs was deleted or changed (StaleSince is set). It is retired when all its runs have left it
+// (RetiredAt is set).
 
 // inherited reports whether a pack is in the folder of the cluster from whose backup this one was restored.
 func (l *leader) inherited(pack *fsm.Pack) bool { return pack.ID.Cluster != l.cluster }
@@ -29,9 +32,9 @@ func (u *unreadPacks) skip(err error) error {
 	return nil
 }
 
-// rewriteStale replaces the cluster's own packs that have deleted or changed runs, if this step is wanted. It always tries
-// those again that it could not read. Packs that have become stale since then wait for the next round. Otherwise one
-// unreadable pack would make each deletion cost a new pack.
+// rewriteStale replaces the cluster's own stale packs. It looks for them only if the flag r.rewrite says that this step of the
+// maintenance round is due. The packs that cannot be read stay in r.stale, and each later call tries them again. Such a retry does
+// not look for new stale packs. Otherwise, as long as one pack is unreadable, each deletion would soon cost a new pack.
 func (r *rounds) rewriteStale(ctx context.Context) error {
 	if r.rewrite {
 		r.stale = nil
@@ -48,6 +51,7 @@ func (r *rounds) rewriteStale(ctx context.Context) error {
 	var unread unreadPacks
 	var left []event.PackID
 	for _, id := range r.stale {
+		// An unreadable pack is kept for the next call. Any other error ends the loop.
 		if err := r.session.rewrite(ctx, id); unread.skip(err) != nil {
 			return err
 		} else if err != nil {
@@ -105,7 +109,8 @@ func (s *session) rewrite(ctx context.Context, id event.PackID) error {
 		case d.writer.Len() > 0:
 			return s.publish(ctx, d, pack)
 		case pack.StaleSince != 0:
-			return s.deleteDerived(ctx, pack) // they can have the rows of deleted runs
+			// No run could be copied, so the pack stays. But its tables and its search index can contain deleted runs.
+			return s.deleteDerived(ctx, pack)
 		}
 		return nil
 	})
@@ -126,9 +131,11 @@ func (s *session) copyReadable(ctx context.Context, pack *fsm.Pack) (*draft, err
 		case !errors.Is(err, event.ErrArchiveDamaged):
 			d.close()
 		default:
+			// This run is damaged, and is left out. If a part of it is in the new pack already, that pack cannot be continued.
+			// The copy then begins again, without this run.
 			s.markDamaged(pack.ID)
 			runs, err = slices.Delete(runs, i, i+1), nil
-			if d.writer.Err() != nil { // it has a part of the run
+			if d.writer.Err() != nil {
 				d.close()
 				d, err = s.newDraft()
 				i = 0

@@ -19,6 +19,7 @@ const packBytes = 64 << 20
 // session begins, when an operator sends the setting, and at the latest after Config.PackEvery.
 func (s *session) packEndedRuns(ctx context.Context) {
 	retry := s.backoff(maxPackPause)
+	// setAt is the log index of the last archive setting that this loop has seen. It begins with 0, so the first pass packs all runs.
 	var setAt uint64
 	var due time.Time // when all runs move. Zero: no run waits
 	for ctx.Err() == nil {
@@ -28,6 +29,7 @@ func (s *session) packEndedRuns(ctx context.Context) {
 			setAt, due = now.SetAt, time.Time{}
 			err = s.packUntil(ctx, s.State.LogTime())
 		case now.WaitingRuns >= event.MaxPackRuns:
+			// With the time 0, only full packs are written.
 			err = s.packUntil(ctx, 0)
 		}
 		s.problems.record(ctx, jobPacks, err)
@@ -50,6 +52,7 @@ func (s *session) packEndedRuns(ctx context.Context) {
 func (s *session) packUntil(ctx context.Context, end event.Time) error {
 	for {
 		runs, err := s.State.WaitingRuns(ctx, event.MaxPackRuns)
+		// Stop if even the oldest waiting run has ended after that time, and the waiting runs do not fill a pack.
 		if err != nil || len(runs) == 0 || runs[0].EndedAt > end && len(runs) < event.MaxPackRuns {
 			return err
 		}
@@ -71,6 +74,8 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 	defer d.close()
 	limit := min(packBytes, d.spare/2) // a run can need more space in a pack than on the nodes
 	for _, run := range runs {
+		// All runs of a pack must have ended on the same day, because the pack's tables are filed under that day. The first run is
+		// always added, even if it is larger than the limit.
 		if dayOf(run.EndedAt) != dayOf(runs[0].EndedAt) || d.writer.Len() > 0 && d.writer.Size()+int64(run.Bytes) > limit {
 			break
 		}
@@ -81,6 +86,7 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 	if d.writer.Len() == 0 {
 		return nil
 	}
+	// The status counts these runs as waiting until their tables are written, too.
 	s.withoutTables.Store(int64(d.writer.Len()))
 	defer s.withoutTables.Store(0)
 	return s.publish(ctx, d, nil)
@@ -103,11 +109,12 @@ func dayOf(t event.Time) int64 { return int64(t) / (24 * time.Hour).Milliseconds
 func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (err error) {
 	defer func() {
 		if err != nil {
+			// An object may be left over. This signal makes the maintenance compare the bucket with the state.
 			signal(s.leftovers)
 		}
 	}()
-	// No name is used twice, because an upload that has failed can still arrive. With the index, a copy of this cluster
-	// hardly ever uses the same name.
+	// No name is used twice, because an upload that has failed can still arrive. The number follows the applied log index. So a
+	// second cluster that was started from copies of this one's disks hardly ever uses the same name.
 	s.lastPack = max(s.lastPack+1, s.State.Applied())
 	id := event.PackID{Cluster: s.cluster, Term: s.term, Number: s.lastPack}
 	cmd, err := d.writer.Finish(id)
@@ -121,12 +128,15 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 	if err := s.folder.Put(ctx, packKey(id), content); err != nil {
 		return err
 	}
-	// If a directory was unmounted meanwhile, the pack is in the mount point. Nodes could drop their copies because of it.
+	// Check that the store is still the cluster's folder. If a directory was unmounted meanwhile, the pack went to the local mount
+	// point. It must not be committed then, because nodes would drop their copies of its runs.
 	if err := s.checkFolder(ctx); err != nil {
 		return err
 	}
 	if replaced != nil {
-		cmd.LastEnd = cmp.Or(cmd.LastEnd, replaced.LastEnd) // runs that only forks keep have no end any more
+		// LastEnd, the latest end of the pack's runs, decides the day of its tables. It is 0 if the pack has only deleted runs that
+		// forks still read. The old pack's value is used then.
+		cmd.LastEnd = cmp.Or(cmd.LastEnd, replaced.LastEnd)
 		if err := s.deleteDerived(ctx, replaced); err != nil {
 			return err
 		}
@@ -138,7 +148,9 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 	s.logger.Debug("pack written", "pack", id.Name(), "runs", len(cmd.Runs), "bytes", cmd.Size)
 	s.putDraftedIndex(ctx, id, d)
 	if s.writeTables(ctx, &fsm.Pack{ID: id, Size: cmd.Size, LastEnd: cmd.LastEnd}, d.rows, nil) != nil {
-		signal(s.leftovers) // the comparison tries again and reports the error. The runs are safe, and others wait
+		// The runs are safe, and other runs wait to be packed, so this is no error here. The comparison of the bucket with the
+		// state tries the tables again, and reports the error.
+		signal(s.leftovers)
 	}
 	return nil
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// Only the leader writes to the bucket and knows the state of that work. So the other nodes send it their requests about the
+// archive. This file has the messages, their handler, and the loop with which each node reports damaged objects.
+
 // request is what one node sends another about the archive, as JSON. Nodes of different versions exchange it. A
 // request without fields asks the leader for the status.
 type request struct {
@@ -97,10 +100,12 @@ func (a *Archive) Answer(ctx context.Context, body []byte) ([]byte, error) {
 			return nil, err
 		}
 	default:
+		// A request without fields asks for the status. The leader first looks for lost objects, unless it has just done so.
 		l.refreshAudit(ctx)
 		status := a.Local()
 		reply.Status = &status
 	}
+	// The term has ended during the request, so the response may be out of date.
 	if a.leader.Load() != l {
 		return nil, errNotLeader
 	}
@@ -142,6 +147,7 @@ func (n *node) reportDamage(ctx context.Context) {
 		select {
 		case id := <-n.reader.damaged:
 			if _, err := n.callLeader(ctx, request{Damaged: &id}); err != nil {
+				// Queue the pack again, for another attempt after the pause.
 				n.reader.reportDamaged(id)
 				sleep.For(ctx, n.ShipEvery)
 			}

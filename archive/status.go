@@ -66,6 +66,7 @@ const lockWarning = "The bucket locks its objects. The backup continues, but del
 
 // describe adds what only the leader knows.
 func (l *leader) describe(status *event.ArchiveStatus) {
+	// A run counts as waiting until it is in a pack and in that pack's tables. The state knows only the first part.
 	status.WaitingRuns = max(status.WaitingRuns, l.withoutTables.Load())
 	if warnings := l.warnings.Load(); warnings != nil {
 		status.Warnings = *warnings

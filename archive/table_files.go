@@ -38,8 +38,8 @@ func (s *session) collectRows(w *fsm.PackWriter) *packRows {
 	return rows
 }
 
-// writeTables writes the files of a committed pack, except those that exist. drafted has the rows from the time before the
-// commit, or is nil.
+// writeTables writes the table files of a committed pack, except those whose keys are in existing. drafted has the rows that were
+// collected while the pack was built, or is nil.
 func (s *session) writeTables(ctx context.Context, pack *fsm.Pack, drafted *packRows, existing map[string]int64) error {
 	files, err := s.buildTables(ctx, pack, drafted)
 	if err != nil {
@@ -56,18 +56,20 @@ func (s *session) writeTables(ctx context.Context, pack *fsm.Pack, drafted *pack
 	return nil
 }
 
-// buildTables returns files that show the runs as they were at a time after the commit. Only a change after the commit
-// marks the pack for rewriting. So it reads the runs again if one has changed since the draft.
+// buildTables returns the table files of a committed pack. They must show the runs as they were at some time after the commit.
+// For example, a run's metadata can change between the building of the pack and its commit. Only a change after the commit marks
+// the pack for rewriting, so drafted rows would keep the old metadata for ever. They are therefore used only if no run has changed.
 func (s *session) buildTables(ctx context.Context, pack *fsm.Pack, drafted *packRows) (files [tables.Count][]byte, err error) {
 	runs, err := s.State.PackRuns(ctx, pack.ID)
 	if err != nil {
 		return files, err
 	}
-	runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted }) // the pack has them only for forks
+	runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted }) // kept only because forks read them; they get no rows
 	if drafted != nil && slices.Equal(runs, drafted.runs) {
 		return drafted.tables.Close()
 	}
 	ctx = s.withPackIfSmall(ctx, pack)
+	// Build the pack again without storing it, only to get the rows.
 	w := s.State.NewPackWriter(io.Discard)
 	rows := s.collectRows(w)
 	for _, run := range runs {

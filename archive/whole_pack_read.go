@@ -27,6 +27,7 @@ func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Con
 	})))
 }
 
+// block returns one block of the pack, after it has checked the block's checksum.
 func (h prefetchedPack) block(b fsm.Block) ([]byte, error) {
 	data, err := h()
 	if err != nil {

@@ -21,6 +21,8 @@ type activeRun struct {
 	ready chan struct{} // closed when it is known whether the run was acquired
 	err   error         // why the run was not acquired; read it after ready
 
+	// activeRuns.mu guards these fields. run is nil until the run is acquired. A cancel that comes earlier is remembered, and
+	// setAcquired applies it.
 	run             *heldRun
 	cancelRequested bool // somebody has asked to cancel the run
 }

@@ -13,7 +13,8 @@ import (
 // loginTimeout is how long the agent can take for a repeated authenticate.
 const loginTimeout = time.Minute
 
-// loggedOut is the login after a logout. Unlike nil, no stored login replaces it.
+// loggedOut is a sentinel for the stored login, which otherwise has the parameters of authenticate. It says that a client has
+// logged out. nil cannot say that: it means "no login is known", and offerLogin would replace it with an older login.
 var loggedOut = json.RawMessage("false")
 
 // login forwards authenticate or logout. Clients send these once, but each process of the agent needs them. So the
@@ -35,6 +36,7 @@ func (h *endpoint) login(ctx context.Context, m message) (json.RawMessage, error
 		return response, nil
 	}
 	for _, s := range h.sessions.all() {
+		// Only sessions that a process of this host's agent has known get the new login in their record.
 		if p, _ := s.inAgent(); p == nil {
 			continue
 		}
@@ -54,7 +56,8 @@ func (a *agent) setLogin(p *process, login json.RawMessage) (changed bool) {
 	return changed
 }
 
-// offerLogin sets a login from an earlier worker or from a record, unless the host has one.
+// offerLogin sets a login that was stored elsewhere, unless the host has one. It comes from a session's record, or from the
+// parent process, which keeps it when the worker process with this host is restarted.
 func (a *agent) offerLogin(login json.RawMessage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

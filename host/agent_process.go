@@ -38,7 +38,7 @@ type process struct {
 	closeInput   func() // closes its input, which asks it to end
 	kill         func()
 	exited       chan struct{} // closed when the process and everything that it started have ended
-	exit         string        // how it has ended; set before over is closed
+	exit         string        // how it has ended; set before exited is closed
 }
 
 // initializeParams tells the agent to use its own files: the host offers neither fs nor terminal.
@@ -77,12 +77,14 @@ func (a *agent) ensureRunning(ctx context.Context) (*process, error) {
 	if closed {
 		return nil, errStopped
 	}
+	// Another caller's start has failed while this caller waited for the token. Share that error instead of starting again.
 	if startErr != nil && failedAt.After(began) {
 		return nil, startErr
 	}
 	if p != nil {
 		select {
 		case <-p.Done():
+			// The connection to the process has ended. Wait for the end of all that it has started, and then start a new process.
 			<-p.exited // its tools must not run at the same time as those of the next process
 		default:
 			a.repeatLogin(p)
@@ -137,7 +139,7 @@ func (a *agent) start() (*process, error) {
 	}
 	if err != nil {
 		p.kill()
-		<-p.exited // the end of its tools must not hit the next process
+		<-p.exited // wait for Config.Sweep, which would also kill the next process
 		if errors.Is(err, jsonrpc.ErrClosed) {
 			err = fmt.Errorf("it ended (%s) before it responded. Does its command speak ACP over its standard input and output? %w", p.exit, err)
 		} else if errors.As(err, new(*jsonrpc.Error)) {
@@ -157,16 +159,18 @@ func (a *agent) attach(started Instance) *process {
 		started.Kill()
 		p.closeInput()
 	}
-	go func() { // an agent that closes its output cannot send anything any more
+	// An agent that closes its output cannot send anything any more. If it does not exit by itself, it is killed.
+	go func() {
 		<-p.Done()
 		time.AfterFunc(exitTimeout, p.kill)
 	}()
+	// When the process has ended, kill what it has left behind (Sweep), and give the connection time to read the last messages.
 	go func() {
 		defer close(p.exited)
 		exit, err := started.Wait()
 		p.exit = exit
 		a.cfg.Sweep()
-		select { // its last messages are still read
+		select {
 		case <-p.Done():
 		case <-time.After(exitTimeout):
 		}

@@ -72,6 +72,7 @@ func (h *Host) runRecorder(s *session) {
 			continue
 		}
 		if errors.Is(err, errNoSession) {
+			// The session was deleted, so nothing can be recorded any more.
 			s.dropPending()
 			continue
 		}
@@ -135,6 +136,7 @@ func (s *session) takeNotices() []json.RawMessage {
 // recordBackgroundTurn waits until no other turn is running. Then it writes a run with what the agent sends without a
 // prompt.
 func (h *Host) recordBackgroundTurn(s *session) error {
+	// s.idle holds a token while no turn is running. Taking it keeps other turns out.
 	select {
 	case <-s.idle:
 		defer func() { s.idle <- struct{}{} }()
@@ -162,13 +164,15 @@ func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
 	if _, err := h.records.load(h.ctx, s); err != nil {
 		return nil, err
 	}
+	// The gate keeps this host's prompts out between the read of the thread and the creation of the run.
 	s.gate.Lock()
 	defer s.gate.Unlock()
 	state, err := readThreadState(h.ctx, h.cfg.Client, s.id)
 	if err != nil {
 		return nil, err
 	}
-	// An open interrupt counts as busy, because AG-UI clients forget it when another run ends.
+	// The thread also counts as busy while an interrupt waits for a decision. An AG-UI client forgets an open interrupt when
+	// another run ends, so the user could no longer decide.
 	_, hasOpenInterrupt := state.openInterrupt(s)
 	if hasOpenInterrupt || state.ActiveRun != nil || s.isReserved() || h.stopping.Load() {
 		return nil, nil
@@ -215,8 +219,9 @@ func (h *Host) createBackgroundRun(s *session, id, parent event.RunID) (*heldRun
 	return run, nil
 }
 
-// awaitBackgroundEnd waits for the end of a background turn. It returns an error if the agent's process has ended in the
-// middle of its work.
+// awaitBackgroundEnd waits for the end of a background turn. The agent counts as finished when it has been silent for
+// backgroundIdleTimeout, and all its tool calls have results. It returns an error if the agent's process has ended in the middle
+// of its work.
 func (t *turn) awaitBackgroundEnd() error {
 	agentIsSilent := false
 	for {
@@ -234,6 +239,7 @@ func (t *turn) awaitBackgroundEnd() error {
 		case <-time.After(backgroundIdleTimeout):
 			agentIsSilent = true
 		case <-t.agent.Done():
+			// The agent's process has ended. That is a normal end unless a permission request or a tool call was open.
 			if t.openInterrupt() == "" && !hasUnfinishedCall {
 				return nil
 			}

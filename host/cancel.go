@@ -11,14 +11,17 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// This file stops the turn of a session, and closes the interrupts that a stopped turn leaves pending.
+// This file stops the turn of a session, and closes the interrupts that a stopped turn leaves pending. A turn is the agent's work
+// on one prompt. Each permission request ends a run with an interrupt, and the decision begins the turn's next run.
 
 // stopAttempts limits how often a stop reads the thread. The turn can pass from one run to the next meanwhile.
 const stopAttempts = 10
 
 // cancel ends the session's turn, on whichever host it runs. An open interrupt gets the decision "cancelled".
 func (h *Host) cancel(ctx context.Context, s *session) error {
-	s.gate.Lock() // so the stop hits a prompt that has just arrived, and not the next one
+	// A prompt holds the gate until its run exists. So a cancel that comes directly after a prompt finds that run, and a prompt
+	// that comes after the cancel is not stopped.
+	s.gate.Lock()
 	defer s.gate.Unlock()
 	if t := s.currentTurn(); t != nil {
 		t.stop()
@@ -29,14 +32,17 @@ func (h *Host) cancel(ctx context.Context, s *session) error {
 			return err
 		}
 		if run := state.ActiveRun; run != nil {
+			// A run is open. If it has a lease, its host does the rest. Otherwise the loop reads the thread again.
 			h.activeRuns.stop(run.RunID)
 			_, err = h.cfg.Client.Cancel(ctx, run.RunID, "session/cancel", cancelTimeout)
 			if err == nil && run.Lease != nil {
 				return nil
 			}
 		} else if q, open := state.openInterrupt(s); open {
+			// The turn waits for a decision. The next pass finds the run that this decision creates.
 			err = h.resumeInterrupt(ctx, q.InterruptID, "cancelled", nil)
 		} else {
+			// No turn is running.
 			return h.closeStaleInterrupts(ctx, s, state)
 		}
 		if err != nil && !errors.Is(err, event.ErrRunEnded) {
@@ -63,6 +69,8 @@ func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json
 			if err != nil {
 				return err
 			}
+			// The session's open turn is the wanted one if its prompt came on this connection with this id. The ids are compared
+			// through runID, because one JSON string can be written in several ways.
 			if request != nil && request.Connection == connection && runID(thread, connection, request.ID) == runID(thread, connection, id) {
 				return h.cancel(ctx, s)
 			}
@@ -84,8 +92,9 @@ func (h *Host) afterStop(ctx context.Context, s *session) {
 	}
 }
 
-// closeStaleInterrupts closes the pending interrupts of turns that have ended. They exist because the cluster makes an
-// interrupt pending again when the run that resumes it does not succeed. The caller holds s.gate.
+// closeStaleInterrupts closes the pending interrupts of turns that have ended. For example, a user allows a tool call, and then
+// stops the turn. The run that resumed the interrupt has not succeeded, so the cluster makes the interrupt pending again, although
+// nobody waits for it. The host closes it with a run that resumes it and succeeds at once. The caller holds s.gate.
 func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threadState) error {
 	open, _ := state.openInterrupt(s)
 	parent := state.newest()
@@ -101,8 +110,8 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 		if errors.Is(err, event.ErrInterruptNotPending) {
 			continue // a client has decided meanwhile, and that run will end as cancelled
 		}
-		// Only a run that succeeds can close an interrupt. But readers of the newest run must still see the stop, so a
-		// cancelled run follows.
+		// The closing run has succeeded, and is now the newest run of the thread. If the newest run before it was the stopped one,
+		// readers must still see the stop. So an empty run follows that ends as cancelled.
 		if parent = id; err == nil && stopped != "" && stopped == state.last().RunID {
 			parent = hashedRun(s.id, "stopped-", q.InterruptID)
 			err = writeWhole(ctx, h.cfg.Client, parent, translation.WholeRun(s.id, parent, id, nil, true))
@@ -114,15 +123,16 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 	return nil
 }
 
-// closingContent returns the content of the run that closes an interrupt. input repeats the user's decision, if there
-// was one. If the turn was stopped, stopped is its last run, and results has a result for each call that the cluster
-// did not see in that run.
+// closingContent returns the content of the run that closes an interrupt. input repeats the user's decision, or says "cancelled"
+// if there was none. If the run that resumed the interrupt was cancelled, stopped is that run, and results has a result for each
+// tool call of the turn that still lacks one.
 func closingContent(ctx context.Context, c *client.Client, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
 	runs, at, err := runsAround(ctx, c, thread, q.RunID, endsTurn)
 	if err != nil {
 		return nil, nil, "", err
 	}
 	status, payload := "cancelled", json.RawMessage(nil)
+	// runs[at] has raised the interrupt. The next run after it that is not the host's own bookkeeping may have resumed it.
 	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isBookkeeping(r) }); next >= 0 {
 		resuming := runs[at+1+next]
 		in, _ := inputOf(ctx, c, resuming.RunID) // without the input, the interrupt is closed as cancelled
@@ -131,6 +141,7 @@ func closingContent(ctx context.Context, c *client.Client, thread event.ThreadID
 			status, payload = givenStatus, givenPayload
 		}
 		if ok && resuming.Status == event.StatusCancelled {
+			// Read the events of the turn, up to and including the resuming run, to learn which tool calls have no result.
 			scribe := translation.NewScribe(id, 1)
 			for _, run := range runs[:at+2+next] {
 				if err := eachEvent(ctx, c, run, scribe.Recall); err != nil {
@@ -140,5 +151,6 @@ func closingContent(ctx context.Context, c *client.Client, thread event.ThreadID
 			results, stopped = scribe.Interrupt("cancelled"), resuming.RunID
 		}
 	}
+	// The empty Request keeps the end of this run from looking like the response to a client's prompt.
 	return translation.AnswerInput(thread, id, q.InterruptID, status, payload, &translation.Request{}), results, stopped, nil
 }

@@ -49,6 +49,7 @@ func (h *endpoint) handle(ctx context.Context, m message) (json.RawMessage, erro
 		// In the agent, these would work on its own sessions, and not on the threads that clients know.
 		return nil, &jsonrpc.Error{Code: jsonrpc.CodeNoMethod, Message: "the host does not offer " + m.Method}
 	}
+	// The remaining methods are about a session, or the host does not know them and passes them to the agent.
 	if m.session == "" && !strings.HasPrefix(m.Method, "session/") {
 		return h.forward(ctx, m)
 	}
@@ -59,6 +60,7 @@ func (h *endpoint) handle(ctx context.Context, m message) (json.RawMessage, erro
 	if m.Method == "session/load" || m.Method == "session/resume" {
 		return h.joinSession(ctx, s, m)
 	}
+	// A client that uses a session gets its events, even if it has joined the session on an earlier host.
 	h.connections.join(m.connection, s.id, event.ThreadCursor{})
 	switch m.Method {
 	case methodPrompt:
@@ -92,9 +94,11 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 		return nil, err
 	}
 	s := h.sessions.get(h.sessions.newID())
-	defer h.reserveSession(s)() // the agent's first updates wait for the thread
+	// The agent can send updates about the session before its thread and its record exist. The reservation keeps these updates from
+	// being written as a run. The lock on the record delays the storing of changed settings in the same way.
+	defer h.reserveSession(s)()
 	params := encode(fieldsOf(m.Params))
-	s.stored.mu.Lock() // and so do its first changes of settings
+	s.stored.mu.Lock()
 	defer s.stored.mu.Unlock()
 	response, err := h.restorer.openNative(ctx, p, s, params)
 	if err != nil {
@@ -115,7 +119,9 @@ func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json
 	if _, err := h.records.change(ctx, s, func(r *record) { r.Params = withChanges(r.Params, m.Params) }); err != nil {
 		return nil, err
 	}
-	if _, err := h.ensureLoaded(ctx, s); err != nil && !errors.Is(err, errModeLost) { // the response shows the mode
+	// errModeLost says that the restarted agent has rejected the session's stored mode. The load still succeeds, and its response
+	// shows the client which mode the agent has now.
+	if _, err := h.ensureLoaded(ctx, s); err != nil && !errors.Is(err, errModeLost) {
 		return nil, err
 	}
 	now, err := readThreadState(ctx, h.cfg.Client, s.id)
@@ -126,6 +132,8 @@ func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json
 	if q, open := now.openInterrupt(s); open {
 		r.interrupt = q.Interrupt
 	}
+	// The replay goes through the client's event stream. In ACP, the response to a load comes after the replay. So wait for the
+	// stream, if the client has one.
 	if streaming := h.connections.rejoin(m.connection, s.id, r); streaming {
 		select {
 		case <-r.sent:
@@ -139,14 +147,17 @@ func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json
 // withChanges returns a session's parameters with those of a request that loads or resumes it.
 func withChanges(params, given json.RawMessage) json.RawMessage {
 	fields, changes := fieldsOf(params), fieldsOf(given)
+	// A request with cwd describes the directories completely: in ACP, a missing additionalDirectories means that there are none.
 	if changes["cwd"] != nil {
-		delete(fields, "additionalDirectories") // in ACP, a request without them has none
+		delete(fields, "additionalDirectories")
 	}
 	for name, value := range changes {
 		if name != "sessionId" && string(value) != "null" {
 			fields[name] = value
 		}
 	}
+	// If nothing has changed, return the original bytes. Other bytes would count as new parameters, and the agent would load the
+	// session again.
 	if changed := encode(fields); string(changed) != string(encode(fieldsOf(params))) {
 		return changed
 	}
@@ -159,6 +170,7 @@ func (h *endpoint) closeSession(ctx context.Context, s *session) error {
 	if err := h.cancel(ctx, s); err != nil {
 		return err
 	}
+	// Wait for the end of the turn: s.idle holds a token while no turn is running.
 	select {
 	case <-s.idle:
 		defer func() { s.idle <- struct{}{} }()

@@ -70,7 +70,7 @@ func InWorkspace(name, workspace string) string {
 	if workspace == "" {
 		return name
 	}
-	return name + "~" + workspace // no name of an agent has ever had this character
+	return name + "~" + workspace // agents' names cannot contain "~", so the result is never another agent's name
 }
 
 func checkName(of, name string) error {

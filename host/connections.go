@@ -12,8 +12,9 @@ import (
 // position with the request.
 const forgetAfter = time.Hour
 
-// connections record which sessions each client takes part in. The log has the content of the sessions. A new
-// host learns the rest from the next message of a client, or from the cursors of its stream.
+// connections record which sessions each client takes part in. A connection is an id that the client chooses, and its stream is
+// the request with which it receives server-sent events. This state is only in memory. A new host learns it again from the next
+// message of a client, or from the cursors with which the client opens its stream.
 type connections struct {
 	mu  sync.Mutex
 	all map[string]*connection
@@ -28,7 +29,8 @@ type connection struct {
 	used    time.Time
 }
 
-// get returns a connection. The caller holds c.mu.
+// get returns a connection, and creates it if necessary. A creation also removes the connections that were not used for
+// forgetAfter. The caller holds c.mu.
 func (c *connections) get(id string) *connection {
 	conn := c.all[id]
 	if conn == nil {
@@ -60,7 +62,8 @@ func (c *connections) join(id string, session event.ThreadID, from event.ThreadC
 	conn.changed = make(chan struct{})
 }
 
-// rejoin adds a client that loads or resumes a session, and reports whether the client has a stream.
+// rejoin adds a client that loads or resumes a session, and queues the replay of earlier messages for its stream. It reports
+// whether the client has a stream.
 func (c *connections) rejoin(id string, session event.ThreadID, r *replay) (streaming bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -53,9 +53,12 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 	followers := map[event.ThreadID]*follower{}
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
+	// Each pass starts the followers that are needed. Then it sends their messages until the client's sessions change.
 	for out.err == nil {
 		joined, changed := h.connections.sessions(id)
 		for session, from := range joined {
+			// A session needs a new follower if the client has just joined it, or has loaded it again, which queues a replay. In the
+			// second case, the new follower replaces the old one, and continues at the position that the client has reached.
 			old, r := followers[session], h.connections.takeReplay(id, session)
 			if old != nil && r == nil {
 				continue
@@ -93,12 +96,13 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 type eventWriter struct {
 	w     http.ResponseWriter
 	flush func() error
-	at    cursors
-	next  []byte // not sent yet
+	at    cursors // the client's position in each session, which is the id of each event
+	next  []byte  // not sent yet
 	err   error
 }
 
-// add adds a message to the next write, unless another follower has replaced its sender.
+// add adds a message to the next write. It drops the message if its follower was stopped, because the follower that replaces it
+// sends the message again.
 func (e *eventWriter) add(d delivery) {
 	if d.message != nil && d.from.ctx.Err() == nil {
 		e.at[d.from.session] = d.at

@@ -29,6 +29,8 @@ func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) 
 	delete(fields, "sessionId")
 	chosen := setting{m.Method, encode(fields)}
 	p, err := h.ensureLoaded(ctx, s)
+	// errModeLost says that the restarted agent has rejected the session's stored mode. A request that sets a new mode is the
+	// remedy, so it passes in spite of this error.
 	if err != nil && (chosen.mode() == "" || !errors.Is(err, errModeLost)) {
 		return nil, err
 	}
@@ -39,6 +41,9 @@ func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) 
 	case !isSetting:
 		return p.Call(ctx, m.Method, params, nil)
 	}
+	// The setting is stored in the callback of Call, which runs before the agent's next message is handled. So the record gets
+	// the changes in the agent's order. The callback cannot tell an error from a response without a result, which some agents send.
+	// In that case, the setting is stored after the call.
 	var once sync.Once
 	var storeErr error
 	store := func(response json.RawMessage) { once.Do(func() { storeErr = h.storeSettings(s, response, chosen) }) }
@@ -51,6 +56,6 @@ func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) 
 	if err != nil {
 		return nil, err
 	}
-	store(response) // some agents leave out an empty result
+	store(response)
 	return response, storeErr
 }

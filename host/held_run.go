@@ -11,14 +11,19 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// heldRun is a run that this host has leased. The host writes the agent's output to it.
+// heldRun is a run that this host has leased. The host writes the agent's output to it. Its scribe translates the agent's updates
+// into AG-UI events, and its writer appends them to the log.
+//
+// Before the agent gets the run's input, the host writes the mark, which is the event acp.handed. If the host dies, the mark tells
+// the next host that the agent may have acted on the input. To save a commit, the mark can be sent early, together with the request
+// that creates the run.
 type heldRun struct {
 	unreserve     func() // removes the run from the host's activeRuns
 	session       *session
 	handle        *client.Handle // the lease; the writer does the writing
 	input         translation.Input
 	writer        *runWriter
-	marked        <-chan error // result of writing the mark together with the new run; nil: the mark is not written that way
+	marked        <-chan error // gets the result of the early mark; nil: none was sent, or the result was read
 	bringsHistory bool         // its prompt brings the agent the earlier conversation
 
 	// ctx ends with the handle's context, or earlier if the host learns of a stop before the next renewal does.
@@ -59,8 +64,8 @@ func (r *heldRun) markHanded(native string) error {
 	return r.writer.flush()
 }
 
-// markedEarly waits for the mark that was sent together with the new run, and reports whether it was written. No other event
-// may be added before.
+// markedEarly waits for the result of the early mark, and reports whether the mark was written. If so, it has used the writer's
+// first sequence number. So this must be called before any event is added to the writer. Later calls return false.
 func (r *heldRun) markedEarly() bool {
 	marked := r.marked
 	if r.marked = nil; marked == nil || <-marked != nil {
@@ -103,6 +108,7 @@ func (r *heldRun) writeLast(events func(*translation.Scribe) []event.Event) {
 
 // finish writes the run's last events and releases the run.
 func (r *heldRun) finish(lastEvents func(*translation.Scribe) []event.Event) error {
+	// An early mark may be on its way, and its result must be known before the writer gets events.
 	r.markedEarly()
 	r.writeLast(lastEvents)
 	return r.close()

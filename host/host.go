@@ -29,7 +29,7 @@ type Host struct {
 	runningTurns atomic.Int64  // number of running turns
 	unstuckTurns atomic.Int64  // running turns, except those whose agent ignores a stop
 	stopping     atomic.Bool   // true: nothing new begins
-	cycle        atomic.Uint64 // the cycle of the last new run, from which markEarly predicts an epoch: see [event.EpochsPerCycle]
+	cycle        atomic.Uint64 // of the last new run. markEarly predicts a new run's first epoch from it: see [event.EpochsPerCycle]
 
 	spawning sync.Mutex // held while a task is added
 	tasks    sync.WaitGroup
@@ -46,6 +46,7 @@ func New(cfg Config) (*Host, error) {
 	h.records = &records{client: cfg.Client, log: h.log}
 	h.restorer = sessionRestorer{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions, records: h.records}
 	h.handler = (&endpoint{Host: h}).routes()
+	// In the background, take over the runs that have no host, and convert the records of older sessions to the encrypted form.
 	h.tasks.Go(h.recover)
 	h.tasks.Go(h.recoverPeriodically)
 	h.tasks.Go(h.upgradeSessions)
@@ -105,7 +106,7 @@ func (h *Host) Close() {
 	h.tasks.Wait()
 }
 
-// Notified handles the agent's notifications.
+// Notified handles the agent's notifications. It implements [jsonrpc.Handler].
 func (h *Host) Notified(method string, params json.RawMessage) {
 	if method != "session/update" {
 		return
@@ -124,12 +125,14 @@ func (h *Host) Notified(method string, params json.RawMessage) {
 	if err := h.storeSettings(s, p.Update); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a setting that the agent has changed is not stored", "session", s.id, "error", err)
 	}
+	// The update goes to the session's open run. If there is none, it stays pending, and the recorder task writes it to a run of
+	// its own (background_turn.go).
 	if pending := s.update(p.Update); pending {
 		h.wakeRecorder(s)
 	}
 }
 
-// Asked handles the agent's requests. The agent can only ask for a permission.
+// Asked handles the agent's requests. It implements [jsonrpc.Handler]. The agent can only ask for a permission.
 func (h *Host) Asked(method string, params json.RawMessage) func(context.Context) (any, *jsonrpc.Error) {
 	if method != "session/request_permission" {
 		return func(context.Context) (any, *jsonrpc.Error) {

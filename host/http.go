@@ -46,6 +46,8 @@ func (h *endpoint) routes() http.Handler {
 		h.connections.forget(r.PathValue("connection"))
 		w.WriteHeader(http.StatusNoContent)
 	})
+	// The relay in the parent process keeps the agent's login across restarts of this worker process. It gets the login in the
+	// response to authenticate or logout (see post), and sends it with every request.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if login, err := base64.StdEncoding.DecodeString(r.Header.Get(front.LoginHeader)); err == nil {
 			h.agent.offerLogin(login)
@@ -54,8 +56,8 @@ func (h *endpoint) routes() http.Handler {
 	})
 }
 
-// agentDescription describes the agent in the same way as the published server. The SDK reads there the options that a
-// session does not set.
+// agentDescription describes the agent in the form that the published client of this HTTP API expects from a server. Its SDK reads
+// from the description the options that a session does not set.
 func (h *endpoint) agentDescription() []byte {
 	return fmt.Appendf(nil, `{"id":%q,"installed":true,"credentialsAvailable":true,"configOptions":[],"capabilities":`+
 		`{"textMessages":true,"streamingDeltas":true,"reasoning":true,"toolCalls":true,"toolResults":true,"permissions":true,"sessionLifecycle":true}}`, h.cfg.Agent)
@@ -89,13 +91,14 @@ func (h *endpoint) post(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case err != nil && !m.IsRequest():
+		// A notification or a client's response gets no JSON-RPC response, so its error can only be logged.
 		h.log.Warn("a client's message was not carried out", "connection", m.connection, "method", m.Method, "error", err)
 		w.WriteHeader(http.StatusAccepted)
 	case err != nil:
 		respondRPC(w, jsonrpc.Message{ID: m.ID, Error: failureOf(err)})
 	case m.IsRequest() && m.Method != methodPrompt:
 		respondRPC(w, jsonrpc.Message{ID: m.ID, Result: result})
-	default: // the response to a prompt comes through the stream
+	default: // a notification, a client's response, or a prompt, whose response comes through the stream
 		w.WriteHeader(http.StatusAccepted)
 	}
 }

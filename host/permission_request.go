@@ -17,6 +17,10 @@ import (
 // This file handles ACP's session/request_permission. The request ends the open run with an interrupt. A client's
 // decision creates the next run (permission_response.go), and the agent then gets its response. For the agent, all
 // these runs are one turn.
+//
+// Only one interrupt is open at a time (turn.openRequest). Further requests wait in the session's queue. Three flags of the turn
+// matter here: stopped says that the agent was asked to end the turn, ending that the agent has finished, and done that the turn
+// takes no more runs.
 
 // permissionRequest is a request of the agent that waits for a decision.
 type permissionRequest struct {
@@ -52,6 +56,7 @@ func interruptedRun(interrupt string) (event.RunID, bool) {
 func (h *Host) requestPermission(s *session, params json.RawMessage) func(context.Context) json.RawMessage {
 	q := &permissionRequest{params: params, response: make(chan json.RawMessage, 1), stored: make(chan struct{})}
 	s.mu.Lock()
+	// While the host restores the session in the agent, no user's turn is running, so nobody could decide.
 	if s.loading != nil {
 		q.respond(translation.CancelledAnswer)
 	} else {
@@ -64,6 +69,7 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 		t.raiseInterrupt()
 		t.mu.Unlock()
 	}
+	// If no turn is running, the recorder task begins a background turn for the request.
 	h.wakeRecorder(s)
 	return func(ctx context.Context) json.RawMessage {
 		select {
@@ -71,8 +77,10 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 			return response
 		case <-ctx.Done():
 		}
+		// The agent has cancelled its request, or its process has ended. Only in the first case is the interrupt cancelled. After the
+		// end of the process it stays open, and the next process gets the decision.
 		s.removePermissionRequests(func(other *permissionRequest) bool { return other == q })
-		if t := s.currentTurn(); t != nil && agent.Err() == nil { // the agent no longer wants the response
+		if t := s.currentTurn(); t != nil && agent.Err() == nil {
 			h.spawn(func() { t.cancelInterrupt(q) })
 		}
 		return translation.CancelledAnswer
@@ -120,6 +128,8 @@ func (t *turn) raiseInterrupt() {
 	}
 	q.id, t.openRequest = interruptID(run.id(), run.handle.Epoch()), q
 	run.writeLast(func(s *translation.Scribe) []event.Event {
+		// Announce writes the tool call that a request is about. The calls of the waiting requests are written too, so that the
+		// user sees them. Ask then ends the run with the interrupt.
 		out := s.Announce(q.params)
 		for _, other := range others {
 			out = append(out, s.Announce(other.params)...)
@@ -142,6 +152,7 @@ func (t *turn) dismiss() {
 	t.dismissWaiting()
 }
 
+// dismissWaiting responds with "cancelled" to the queued requests. It first writes the tool call of each one to the run.
 func (t *turn) dismissWaiting() {
 	for _, q := range t.s.removePermissionRequests(func(*permissionRequest) bool { return true }) {
 		t.run.write(func(s *translation.Scribe) []event.Event { return s.Announce(q.params) })
@@ -173,13 +184,16 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	if !ok {
 		return false
 	}
+	// The new run continues the tool calls of the interrupted one. Before the agent gets the decision, the run must record that it
+	// does, for the case that this host dies. If that write fails, the agent gets nothing.
 	run.scribe = t.run.scribe.Continue(run.id(), run.handle.Epoch())
 	if run.markHanded(t.native) != nil {
 		run.endAfterStop()
 		return true
 	}
 	response, err := translation.Answer(status, payload, q.params)
-	if err != nil && !t.stopped { // the log has this decision, so there can be no other one
+	// The log has this decision already, so the client cannot send a better one. An invalid decision therefore ends the turn.
+	if err != nil && !t.stopped {
 		t.invalid = err
 	}
 	if err != nil || run.ctx.Err() != nil {
@@ -227,7 +241,8 @@ func (t *turn) cancelInterrupt(q *permissionRequest) {
 	}
 }
 
-// leave stops a turn whose session continues elsewhere. This host will never get the decision on its interrupt.
+// leave gives up a turn whose session continues elsewhere, so that this host will never get the decision on its interrupt. It
+// stops the agent's work. It also marks the session as not open, so that the agent loads it again before the next turn here.
 func (t *turn) leave() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -237,9 +252,12 @@ func (t *turn) leave() {
 	t.signalResumed()
 }
 
-// withdrawInterrupt is for a turn that the agent has ended while an interrupt was open. The end needs an open run, so
-// this cancels the interrupt, and returns the run that resumes it. If the agent's process has ended, it returns nil:
-// the interrupt stays open, and the next process gets the decision.
+// withdrawInterrupt finds the run to which the end of a turn is written, if no run was open when the agent responded. err is the
+// error of the agent's response.
+//
+// Usually an interrupt is open then. withdrawInterrupt cancels it, which creates a resuming run, and waits until this turn has
+// got that run. It returns nil if there will be no such run. That is so if the turn was left to another host, or if this host stops.
+// It is also so if the agent's process has ended: the interrupt then stays open, and the next process gets the decision.
 func (t *turn) withdrawInterrupt(err error) *heldRun {
 	for {
 		t.mu.Lock()
@@ -250,6 +268,7 @@ func (t *turn) withdrawInterrupt(err error) *heldRun {
 		over := t.done
 		run := t.s.detach()
 		t.mu.Unlock()
+		// The turn was given up before this pass (see leave), so its pending updates belong to no run.
 		if left {
 			t.s.dropPending()
 		}
@@ -266,7 +285,8 @@ func (t *turn) withdrawInterrupt(err error) *heldRun {
 	}
 }
 
-// checkInterrupt leaves the turn if a run that this host does not get has resumed its interrupt.
+// checkInterrupt leaves the turn if its interrupt was resumed by a run that this host will not get: one that another host holds,
+// or that has ended already.
 func (t *turn) checkInterrupt() {
 	interrupt := t.openInterrupt()
 	if interrupt == "" {

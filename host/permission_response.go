@@ -42,6 +42,8 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 		return errNoSession
 	}
 	s := h.sessions.get(run.ThreadID)
+	// The new run is signed with the session's key, which shows later hosts that a host has created it. The key is in the session's
+	// origin, which is read together with its record.
 	if s.origin() == nil {
 		if _, err := h.records.load(ctx, s); err != nil {
 			return err
@@ -52,6 +54,7 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 		return err
 	}
 	next := resumingRunID(interrupted)
+	// The new run names the prompt of its turn, so that the response goes to the client that has sent the prompt.
 	request = cmp.Or(request, &translation.Request{})
 	request.Signature = s.sign(next)
 	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, request)
@@ -77,6 +80,8 @@ func resumingRunID(interrupted event.RunID) event.RunID {
 func promptRequestOf(ctx context.Context, c *client.Client, id event.RunID) (*translation.Request, error) {
 	for {
 		in, err := inputOf(ctx, c, id)
+		// The search ends at a run that names its prompt (ForwardedProps.ACP), or that resumes nothing. A run with which another
+		// client has resumed an interrupt names none, so the search goes back to the interrupted run.
 		if err != nil || in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
 			return in.ForwardedProps.ACP, err
 		}

@@ -20,7 +20,7 @@ import (
 
 // This file turns a client's session/prompt into a run, and starts the work on it.
 
-// headStart is how long the first append waits, so that the creation of the run reaches the log first.
+// headStart is how long [Host.markEarly] delays its append, so that the creation of the run reaches the log first.
 const headStart = 1500 * time.Microsecond
 
 // backgroundTurnMaxWait is how long a prompt waits for the end of a background turn.
@@ -39,9 +39,12 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 		}
 	}
 	id := runID(s.id, m.connection, m.ID)
+	// The reservation ends a background turn, in which the agent works without a prompt. The gate keeps other requests of this host
+	// out between the read of the thread and the creation of the run.
 	defer h.reserveSession(s)()
 	s.gate.Lock()
 	defer s.gate.Unlock()
+	// Read the session's record and the thread at the same time.
 	var stored record
 	read := make(chan error, 1)
 	go func() {
@@ -54,12 +57,14 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 		return err
 	}
 	n := client.NewRun{RunID: id, ThreadID: s.id, OnBusy: "reject"}
+	// If the client has sent this request before, the newest run is this very run, and must not become its own parent.
 	if state.newest() != id {
 		n.ParentRunID = state.newest()
 	}
 	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	// The last turn has left nothing unfinished if it has completed. After a stop, only the process that got the stop
-	// knows which calls it has cut off.
+	// orderly says that the last turn has left no unfinished tool calls, so the host need not read its events again. That is so if
+	// the turn has completed. It is also so after a stop, if the same process of the agent is still running: that process got the
+	// stop, and knows which calls it has cut off.
 	orderly := completesTurn(state.last()) || endsTurn(state.last()) && s.sawLastTurn(h.agent.running())
 	joined, err := h.start(n, task{prompt: prompt, record: &stored, orderly: orderly})
 	if !joined || err != nil {
@@ -82,8 +87,10 @@ func (h *endpoint) prepareThread(ctx context.Context, s *session, id event.RunID
 	if err != nil || len(state.pending()) == 0 {
 		return state, err
 	}
+	// An interrupt that waits for a decision makes the thread busy, unless it belongs to this very request, which the client has
+	// sent again. The runs of a request have the ids <id>, <id>+1, <id>+2, and so on.
 	if q, open := state.openInterrupt(s); open {
-		if q.RunID == id || strings.HasPrefix(string(q.RunID), string(id)+"+") { // the same request was sent again
+		if q.RunID == id || strings.HasPrefix(string(q.RunID), string(id)+"+") {
 			return state, nil
 		}
 		return state, &event.ThreadBusy{ActiveRunID: q.RunID}
@@ -113,8 +120,8 @@ func wrapInput(in json.RawMessage) json.RawMessage {
 	return append(append([]byte(`{"input":`), in...), '}')
 }
 
-// runID returns the id of the run that executes a request. It is the same when the request is sent again. A
-// string that looks like a number keeps its quotes.
+// runID returns the id of the run that executes a request: <thread>.<connection>.<JSON-RPC id>. It is the same when the request is
+// sent again. A string id loses its quotes, unless it looks like a number: the requests 7 and "7" must get different runs.
 func runID(thread event.ThreadID, connection string, request json.RawMessage) event.RunID {
 	id := string(request)
 	var s string
@@ -124,7 +131,8 @@ func runID(thread event.ThreadID, connection string, request json.RawMessage) ev
 		}
 	}
 	run := fmt.Sprintf("%s.%s.%s", thread, connection, id)
-	if event.CheckID("", run) != nil || len(run) > event.MaxIDBytes-20 { // the run after an interrupt has a slightly longer id
+	// Use a hash if the id is invalid or too long. 20 bytes stay free for suffixes such as the +1 of a run after an interrupt.
+	if event.CheckID("", run) != nil || len(run) > event.MaxIDBytes-20 {
 		return hashedRun(thread, "", connection+"\x00"+id)
 	}
 	return event.RunID(run)
@@ -159,6 +167,7 @@ func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 		h.spawn(func() { h.resume(entry, handle) })
 		return true, nil
 	}
+	// Remember the cycle, from which markEarly predicts the epoch of the next new run.
 	h.cycle.Store(uint64(handle.Epoch() / event.EpochsPerCycle))
 	run := h.newHeldRun(entry, handle, in)
 	run.marked = marked
@@ -167,11 +176,16 @@ func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 	return false, nil
 }
 
-// markEarly saves a commit. If the agent is ready for a new run, it sends the run's mark directly after the request
-// that creates the run, so that the log writes both together. If the append arrives before the creation or has the
-// wrong epoch, it is rejected, and the mark is written later. The result is nil if no mark is sent.
+// markEarly saves a commit. Before the agent gets a run's input, the host must write the mark (the event acp.handed), which tells
+// a later host that the agent may have acted. If the agent is ready, markEarly sends this mark directly after the request that
+// creates the run, so that the log writes both together. It must guess the run's first epoch for that. If the append arrives before
+// the creation or has the wrong epoch, it is rejected, and the mark is written later.
+//
+// The returned channel gets the result of the append. It is nil if no mark is sent.
 func (h *Host) markEarly(n client.NewRun, job task) <-chan error {
 	s := h.sessions.get(n.ThreadID)
+	// The agent is not ready if the last turn needs cleaning up, if it must first be told the conversation, if a turn is running,
+	// or if it must first load the session.
 	if !job.orderly || job.record.NeedsHistory {
 		return nil
 	}

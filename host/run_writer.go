@@ -139,6 +139,7 @@ func (r *runWriter) next() []event.Event {
 	for len(r.queue) == 0 && !r.ended && r.failed == nil {
 		r.changed.Wait()
 	}
+	// Wait for more events, unless the batch is full, somebody waits in flush, the writer is ending, or the linger time is over.
 	lingered := r.startLinger()
 	for len(r.queue) < event.MaxBatchEvents && r.flushTarget <= r.written && !r.ended && r.failed == nil && !lingered.Load() {
 		r.changed.Wait()
@@ -170,7 +171,8 @@ func (r *runWriter) startLinger() *atomic.Bool {
 	return lingered
 }
 
-// skipFirstSeq records that the first append was already made, together with the creation of the run.
+// skipFirstSeq records that the append with the producer's sequence number 0 was made without this writer, together with the
+// creation of the run.
 func (r *runWriter) skipFirstSeq() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -189,6 +191,7 @@ func (r *runWriter) append(batch []event.Event) error {
 			r.producer.Seq++
 			return nil
 		case errors.As(err, &invalid) && invalid.Index < len(batch):
+			// One event breaks the rules of the log. Replace it with a form that is always valid, and try again at once.
 			r.log.Warn("the run rejected an event of the agent, which is stored in another form", "run", r.run.RunID, "reason", invalid.Reason)
 			batch = slices.Clone(batch)
 			batch[invalid.Index] = translation.Remark(batch[invalid.Index], invalid.Reason)
@@ -196,8 +199,10 @@ func (r *runWriter) append(batch []event.Event) error {
 		case errors.Is(err, event.ErrTooLarge): // a proxy has a limit or a firewall, or the node has an earlier version
 			return r.appendRejected(batch, err)
 		case errors.As(err, &refusal):
+			// The cluster has decided against the write, for example because another host has the run.
 			return err
 		}
+		// The cluster is not available, or the outcome is unknown.
 		select {
 		case <-time.After(retryPause):
 		case <-r.ctx.Done():
@@ -206,7 +211,8 @@ func (r *runWriter) append(batch []event.Event) error {
 	}
 }
 
-// appendRejected writes a batch that cannot pass as it is. It changes only an event that cannot pass alone.
+// appendRejected writes a batch that was rejected as too large. It writes the two halves separately, which can halve them again.
+// An event is shortened only if it is rejected alone.
 func (r *runWriter) appendRejected(batch []event.Event, why error) error {
 	if half := len(batch) / 2; half > 0 {
 		if err := r.append(batch[:half]); err != nil {

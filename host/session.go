@@ -23,7 +23,7 @@ type session struct {
 	gate requestLock
 	// activity signals that the agent has sent something, or that somebody wants to use the session.
 	activity chan struct{}
-	stored   storedRecord
+	stored   storedRecord // the session's record, with which any host can open it again
 
 	mu           sync.Mutex
 	native       string          // the agent's own id for the session
@@ -35,7 +35,7 @@ type session struct {
 	turn       *turn               // nil while no turn is running
 	lastTurnIn *process            // the process of the last turn
 	open       *heldRun            // the run that gets the updates; nil while none is open
-	scribe     *translation.Scribe // of the last run that got updates
+	scribe     *translation.Scribe // translates updates into events; that of the last run that got updates
 
 	pendingUpdates     []json.RawMessage // updates that came while no run was open
 	pendingBytes       int
@@ -63,6 +63,7 @@ func (s *session) signalActivity() {
 // update handles an update of the agent about the session, and reports whether the update waits for a run. Only the
 // goroutine that reads from the agent calls it.
 func (s *session) update(raw json.RawMessage) (pending bool) {
+	// The open run can end between the read of s.open and the write. The loop then tries the next run, or buffers the update.
 	for {
 		s.mu.Lock()
 		run := s.open
@@ -87,6 +88,8 @@ func (s *session) update(raw json.RawMessage) (pending bool) {
 // the earlier conversation. The caller holds s.mu.
 func (s *session) bufferUpdate(raw json.RawMessage) bool {
 	subject, kind := translation.SubjectOf(raw)
+	// While the agent loads the session, it repeats the conversation, which the log has already. Only its list of commands is news.
+	// The loader watches the repeated messages, to learn whether the agent still knows the last prompt.
 	if s.loading != nil && kind != "available_commands_update" {
 		if subject != translation.AboutSession {
 			s.loading.observe(translation.UserText(raw))
@@ -94,6 +97,7 @@ func (s *session) bufferUpdate(raw json.RawMessage) bool {
 		}
 		return false
 	}
+	// The user's messages are in the log already, as the input of runs.
 	if subject == translation.AboutUser {
 		return false
 	}
@@ -154,7 +158,7 @@ func (s *session) isOpenIn(p *process) bool {
 	return p != nil && s.process == p && s.params != nil
 }
 
-// sawLastTurn reports whether a process had the session during its last turn, and still has it.
+// sawLastTurn reports whether p is the process that ran the session's last turn, and still has the session open.
 func (s *session) sawLastTurn(p *process) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

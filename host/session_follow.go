@@ -38,6 +38,8 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	if r != nil {
 		from = f.sendReplay(from, r)
 	}
+	// The end of a run becomes the response to its prompt. If the stream begins inside a run, the reader does not see the run's
+	// start, so the prompt is looked up here. If retention has purged that run, the stream continues without the prompt.
 	request, err := promptRequestAt(f.ctx, f.h.cfg.Client, f.session, from)
 	for ; err != nil; request, err = promptRequestAt(f.ctx, f.h.cfg.Client, f.session, from) {
 		if errors.As(err, new(*event.ThreadPurged)) {
@@ -50,8 +52,10 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	reader := translation.NewReader(string(f.session), f.connection, request)
 	f.read(from, func(record event.ThreadRecord) bool {
 		message := reader.Message(record.Raw)
+		// The message is the response to a stopped prompt. Close the turn's pending interrupts before it is sent, so that a client that
+		// has this response finds none.
 		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
-			f.h.afterStop(f.ctx, f.h.sessions.get(f.session)) // a client that has this response finds no pending interrupt
+			f.h.afterStop(f.ctx, f.h.sessions.get(f.session))
 		}
 		return message == nil || f.send(delivery{at: record.Cursor, message: message})
 	})
@@ -67,7 +71,9 @@ func (f *follower) sendReplay(from event.ThreadCursor, r *replay) event.ThreadCu
 				return false
 			}
 			messages := reader.Replay(record.Raw)
-			if compareCursors(record.Cursor, from) > 0 { // the client may still wait for a response
+			// The client has not received this event before, so its position moves. A replay leaves out responses, but the client
+			// may still wait for the response to its own prompt. So such a message, which has no method, is added.
+			if compareCursors(record.Cursor, from) > 0 {
 				if from = record.Cursor; messages == nil {
 					if m := reader.Message(record.Raw); m != nil && fieldsOf(m)["method"] == nil {
 						messages = append(messages, m)
@@ -80,8 +86,9 @@ func (f *follower) sendReplay(from event.ThreadCursor, r *replay) event.ThreadCu
 			return compareCursors(record.Cursor, r.until) < 0
 		})
 	}
+	// If the client is still before the end of the replay, the live stream reaches the interrupt later, and it is not sent here.
 	if compareCursors(from, r.until) < 0 {
-		interrupt = nil // the stream has not reached it yet
+		interrupt = nil
 	}
 	f.send(delivery{at: from, message: interrupt, sent: r.sent})
 	return from
@@ -135,6 +142,8 @@ func promptRequestAt(ctx context.Context, c *client.Client, session event.Thread
 	if at.Offset == 0 {
 		return nil, nil
 	}
+	// Only the first event of the run is read: its RUN_STARTED has the input. The input names the prompt (ForwardedProps.ACP),
+	// unless another client has created the run. If such a run resumes an interrupt, it has the prompt of the interrupted run.
 	for record, err := range c.ThreadTail(ctx, session, event.ThreadCursor{Ordinal: at.Ordinal}) {
 		if err != nil {
 			return nil, err

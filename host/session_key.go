@@ -61,7 +61,8 @@ func (k sessionKey) sign(run event.RunID) string {
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// origin returns the session's origin, or nil if it has none. The record must have been read before.
+// origin returns the session's origin, which has its key. It is nil for an older session that has no key yet. The record must have
+// been read before.
 func (s *session) origin() *origin {
 	s.stored.mu.Lock()
 	defer s.stored.mu.Unlock()
@@ -80,6 +81,8 @@ func (s *session) sign(run event.RunID) string {
 // can name one.
 func (s *session) fromHost(run event.Run, in translation.Input) bool {
 	o, r := s.origin(), in.ForwardedProps.ACP
+	// An older session has no key, or got its key later, in another run than its first one. Runs from before the key cannot have a
+	// signature. For them, the form of the id must do.
 	if o == nil || o.run != recordRun(s.id) && run.StartedAt <= o.time {
 		return hasOldForm(run, in)
 	}

@@ -21,7 +21,8 @@ const (
 	replayMaxWait = 2 * time.Second
 	// comparedBytes is how much of the last request the host looks for.
 	comparedBytes = 500
-	// markedWithin is how many events of a run are searched for the mark that the agent got its input.
+	// markedWithin is how many events of a run are searched for the mark. That is the event acp.handed, which the host writes
+	// before it gives the run's input to the agent.
 	markedWithin = 100
 )
 
@@ -32,7 +33,8 @@ type loading struct {
 	replayed string // the end of what the agent has repeated of the user's messages
 }
 
-// observe records a text of the user that the agent has repeated.
+// observe records a text of the user that the agent has repeated. The last request can come in several chunks, so the end of the
+// earlier text is kept, and searched together with the new text.
 func (l *loading) observe(text string) {
 	if l.replayed += withoutSpace(text); strings.Contains(l.replayed, l.wanted) {
 		l.wanted = ""
@@ -88,6 +90,8 @@ type request struct {
 // do not store them as they were sent.
 func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (last request, failed error) {
 	_, err := runsBack(ctx, c, thread, func(run event.Run) bool {
+		// Skip the runs that the host has written for itself. Below, also skip those whose input never reached the agent, and those
+		// that only carry a decision on an interrupt. The function returns true to end the search.
 		if hostRunKind(thread, run.RunID) != "" {
 			return false
 		}
@@ -98,6 +102,8 @@ func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (
 		}
 		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {
 			endedBadly := run.Status == event.StatusFailed || run.Status == event.StatusLost
+			// The agent may have died before it saved the prompt: if it has sent nothing for a run that is still open, or if the
+			// run has failed.
 			last = request{text: text, maybeUnsaved: reached.silent && !run.Ended || endedBadly}
 		}
 		return last.text != ""
@@ -121,6 +127,7 @@ func progressOf(ctx context.Context, c *client.Client, run event.Run) (reached p
 		return reached, err
 	}
 	reached.input, _ = translation.InputOf(page.Records[0].Raw) // an input of another form has no prompt
+	// silent ends up true only if the mark is the last of these events.
 	for _, r := range page.Records[1:] {
 		reached.silent = translation.IsHanded(r.Raw)
 		reached.handed = reached.handed || reached.silent

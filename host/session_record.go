@@ -46,6 +46,7 @@ type origin struct {
 	Key   sessionKey `json:"key"`
 	First record     `json:"first"`
 
+	// The run that has the step record, and the time of the step record. They are not stored in it.
 	run  event.RunID
 	time event.Time
 }
@@ -88,7 +89,8 @@ var (
 	viewNow      = client.View{Read: linearizable}
 )
 
-// create creates the thread of a new session.
+// create creates the thread of a new session. Its first run gets the part of the record without secrets as metadata, and the whole
+// record in a step record.
 func (r *records) create(ctx context.Context, s *session, first record) error {
 	id, window := recordRun(s.id), int64(abandonedMs)
 	public := record{Agent: first.Agent, Host: first.Host, Native: first.Native, Params: publicParams(first.Params)}
@@ -97,6 +99,8 @@ func (r *records) create(ctx context.Context, s *session, first record) error {
 		return err
 	}
 	var events []event.Event
+	// This read only tests whether the cluster supports step records. While it has older nodes, it does not (ErrUpgradePending).
+	// The session then has only the metadata, which is not acceptable if its parameters have secrets.
 	switch _, err := r.client.StepRecords(ctx, id, linearizable); {
 	case err == nil:
 		events = append(events, newOrigin(first))
@@ -153,6 +157,7 @@ func (s *session) newestRecord() (record, bool) {
 // read reads a session's record. The caller holds s.stored.mu.
 func (r *records) read(ctx context.Context, s *session) (record, error) {
 	run, err := r.client.Run(ctx, recordRun(s.id), viewNow)
+	// If the first run has not completed, the creation of the session was not finished.
 	if errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || err == nil && run.Status != event.StatusCompleted {
 		return record{}, errNoSession
 	}
@@ -160,6 +165,7 @@ func (r *records) read(ctx context.Context, s *session) (record, error) {
 		return record{}, err
 	}
 	m := metadataOf(run)
+	// The origin never changes, so it is read only once.
 	if s.stored.origin == nil {
 		o, err := r.originOf(ctx, s.id, m)
 		if errors.Is(err, client.ErrUpgradePending) {
@@ -170,11 +176,14 @@ func (r *records) read(ctx context.Context, s *session) (record, error) {
 		}
 		s.stored.origin, s.stored.newest = o, o.First
 	}
+	// Any writer can change the metadata. A version that the key does not open is ignored, and so is one that is older than what
+	// this process has seen.
 	if m.Sealed != nil {
 		var later record
 		if err := s.stored.origin.Key.open(m.Sealed, &later); err != nil {
 			r.log.Warn("somebody has changed the metadata of a session. The host ignores the change", "session", s.id)
 		} else if later.Revision >= s.stored.newest.Revision {
+			// change leaves the parameters out while they are those of the first version.
 			if later.Params == nil {
 				later.Params = s.stored.origin.First.Params
 			}
@@ -224,14 +233,17 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 	fields := map[string]any{"host": after.Host, "native": after.Native}
 	switch o := s.stored.origin; {
 	case o != nil:
+		// The session has a key, so the record is encrypted. The size of metadata is limited, so unchanged parameters are left out.
 		sealed := after
-		if bytes.Equal(sealed.Params, o.First.Params) { // metadata has a limit
+		if bytes.Equal(sealed.Params, o.First.Params) {
 			sealed.Params = nil
 		}
 		fields["sealed"] = o.Key.seal(sealed)
 	case hasSecrets(after.Params) && !bytes.Equal(before.Params, after.Params):
+		// Without a key, new secrets would be readable in the metadata.
 		return record{}, errSecretsNeedUpgrade
 	default:
+		// The session has no key yet, so the record is stored as plain metadata.
 		fields["params"], fields["untold"], fields["choices"] = after.Params, after.NeedsHistory, append([]setting{}, after.Choices...)
 	}
 	if err := r.patch(ctx, s.id, fields); err != nil {

@@ -1,7 +1,10 @@
 package host
 
-// This file is about sessions whose record is plain metadata. Hosts wrote such records before step records existed,
-// and a host still does while the cluster has older nodes.
+// A session's record has what a host needs to open the session again (session_record.go). Normally it is encrypted with a key,
+// which is in the session's origin: a step record that also has the first version of the record.
+//
+// This file is about sessions whose record is plain metadata. Hosts wrote such records before step records existed, and a host
+// still does while the cluster has older nodes. The file reads these records, and converts them to the encrypted form.
 
 import (
 	"cmp"
@@ -64,11 +67,14 @@ func (r *records) originOf(ctx context.Context, thread event.ThreadID, m metadat
 	case o == nil:
 		return nil, errors.New("another client has used the run id " + string(id))
 	case m.Sealed != nil:
+		// The metadata was converted already.
 		return o, nil
 	}
 	if err := r.retainForever(ctx, id); err != nil {
 		return nil, err
 	}
+	// Convert the metadata. The patch is a merge patch, in which null removes a field. The encrypted record leaves the parameters
+	// out, because the origin has them.
 	params := map[string]any{}
 	for name := range fieldsOf(m.Params) {
 		if isSecret(name) {
@@ -101,9 +107,11 @@ func (r *records) plain(ctx context.Context, thread event.ThreadID, m metadata) 
 	if stored.Params == nil {
 		return record{}, errNoSession
 	}
+	// Choices are the settings in their order. The oldest hosts wrote only the unordered Settings, which the rest converts.
 	if stored.Choices != nil {
 		return stored, nil
 	}
+	// Collect all modes that the session may have: those in the settings, and the last one that the agent has reported.
 	modes := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(m.Settings)) {
 		stored.choose(m.Settings[name])

@@ -37,9 +37,12 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Nothing is loaded if the agent has the session as the record describes it. The same holds if the agent has it with older
+	// parameters, and a turn is running. The new parameters then wait for the end of the turn.
 	if p := h.agent.running(); s.isCurrentIn(p, stored, h.cfg.Name) || s.isOpenIn(p) && s.currentTurn() != nil {
-		return p, nil // new parameters wait for the end of the turn
+		return p, nil
 	}
+	// Loading needs the session for itself. End a background turn, and wait for the token that s.idle holds while no turn runs.
 	defer h.reserveSession(s)()
 	select {
 	case <-s.idle:
@@ -61,6 +64,8 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 	if err != nil || s.isCurrentIn(p, *stored, r.name) {
 		return p, err
 	}
+	// Let the agent load its own session. The last prompt serves as a test of whether it still knows the conversation. If it cannot
+	// load the session, it gets a new one.
 	last, err := lastRequest(ctx, r.client, s.id)
 	if err != nil {
 		return nil, err
@@ -82,6 +87,7 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 	} else if !remembers {
 		r.log.Info("the agent has loaded the session without the last request; it gets the conversation", "session", s.id)
 	}
+	// Record where the session is now. With NeedsHistory, the next prompt brings the agent the conversation as a text.
 	params := stored.Params
 	*stored, err = r.records.change(ctx, s, func(stored *record) {
 		stored.Native, stored.Host, stored.Login = s.nativeID(), r.name, r.agent.currentLogin()
@@ -90,10 +96,13 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 	if err != nil {
 		return nil, err
 	}
+	// Repeat the stored settings (Choices), such as the mode. The updates that they cause are no news. So wait for them while the
+	// session still counts as loading, which drops them.
 	err = r.restoreSettings(ctx, p, s, stored.Choices)
 	if len(stored.Choices) > 0 {
 		s.awaitQuiet(ctx, false)
 	}
+	// A rejected mode (errModeLost) is reported only once: the session is open, and the next prompt uses the agent's own mode.
 	if err == nil || errors.Is(err, errModeLost) {
 		s.setOpen(params)
 	}
@@ -122,6 +131,8 @@ func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, st
 		return false, err
 	}
 	s.setOpenResponse(response)
+	// session/resume replays nothing, so the host must guess. The agent knows the conversation if the session was last used on this
+	// host, and nothing suggests that the agent died before it saved the last prompt.
 	if !p.capabilities.Load {
 		return !last.maybeUnsaved && stored.Host == r.name, nil
 	}
@@ -145,6 +156,7 @@ func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session
 	named := false
 	ctx, done := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("the agent did not respond to session/new within %s", startTimeout))
 	defer done()
+	// The callback runs before the agent's next message is handled. So the updates that follow the response find their session.
 	response, err := p.Call(ctx, "session/new", params, func(result json.RawMessage) {
 		var made struct {
 			SessionID string `json:"sessionId"`
@@ -173,6 +185,8 @@ func withSession(params json.RawMessage, native string) map[string]json.RawMessa
 // events of the current run only if the agent must continue that run.
 func (r *sessionRestorer) conversation(ctx context.Context, run *heldRun, continuesRun bool) (string, error) {
 	q := client.EnvelopeQuery{Format: "text", MaxChars: envelopeChars, Read: linearizable}
+	// End the conversation at the previous run (Head), so that it does not repeat the new prompt. With a Head, only that run's chain
+	// of parents is read. If the chain is broken, the whole thread is used instead.
 	if !continuesRun {
 		before, whole, err := r.runBefore(ctx, run)
 		if err != nil || before == "" {

@@ -99,6 +99,7 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
 		return nil
 	}
+	// Update the mode that later loads show to clients. The result is not needed, because chosen is stored in any case.
 	for _, c := range chosen {
 		s.changedBy(translation.Settings{Mode: c.mode()})
 	}
@@ -108,7 +109,9 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	}
 	_, err := h.records.change(h.ctx, s, func(r *record) {
 		for _, c := range changes {
-			// A text that a model could have written must not select a mode that needs fewer permissions.
+			// Unsure says that the mode was reported only in the text of a reply, which a model could have made up. Such a text must not
+			// select a mode in which the agent asks for fewer permissions. So only "plan" and "default" are stored. For any other mode,
+			// the stored one is dropped, and a restarted agent uses its own default.
 			if reported.Unsure && c.mode() != "plan" && c.mode() != "default" {
 				r.forgetMode()
 			} else {
@@ -130,8 +133,10 @@ func (r *sessionRestorer) restoreSettings(ctx context.Context, p *process, s *se
 			s.changedBy(translation.Settings{Mode: chosen.mode()})
 			s.changedBy(translation.SettingsIn(response))
 		case rejection == nil:
+			// The error is no response of the agent. For example, its process has ended.
 			return err
 		case chosen.mode() != "" && rejection.Code != jsonrpc.CodeNoMethod:
+			// The agent has modes, but rejects this one. The other settings are still repeated.
 			failed = fmt.Errorf("%w %q: %s. Set a mode, or send the prompt again to use the agent's own mode", errModeLost, chosen.mode(), rejection.Message)
 		default:
 			r.log.Warn("the agent rejected an earlier setting of the session", "session", s.id, "method", chosen.Method, "error", err)

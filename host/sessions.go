@@ -14,7 +14,8 @@ import (
 // maxEarly limits the updates about a new session that arrive before its id.
 const maxEarly = 1000
 
-// sessions is the registry of the sessions that this process uses. It finds one by its thread id or by its native id.
+// sessions is the registry of the sessions that this process uses. It finds one by its thread id, which clients use, or by its
+// native id, which the agent uses.
 type sessions struct {
 	prefix string // the start of their ids, with the tenant, the agent and the workspace
 
@@ -34,7 +35,8 @@ func (s *sessions) newID() event.ThreadID {
 	return event.ThreadID(s.prefix + strings.ToLower(rand.Text()))
 }
 
-// ours reports whether a thread is a session of this agent and workspace. The last part of an id has no hyphen.
+// ours reports whether a thread is a session of this agent and workspace. The prefix alone does not show that: the sessions of an
+// agent "a-b" also begin with the prefix of the agent "a". But the random last part of an id has no hyphen.
 func (s *sessions) ours(thread event.ThreadID) bool {
 	rest, ok := strings.CutPrefix(string(thread), s.prefix)
 	return ok && rest != "" && !strings.Contains(rest, "-")

@@ -12,7 +12,7 @@ import (
 )
 
 // This file finds the open runs of this agent that have no host, and takes them over. It follows the change feed, and
-// also lists the runs periodically.
+// also lists the runs periodically. The change feed also brings the cancels and the ends of runs, which are handled here too.
 
 // maxEpochs is how many hosts can try a run before it ends with an error. The run's request may be what kills them.
 const maxEpochs = 10
@@ -39,7 +39,8 @@ const (
 // each lost host only once, and the attempt that follows can fail. It does not report a free concurrency slot of an
 // agent, and does not report all runs after a pause.
 func (h *Host) recoverPeriodically() {
-	// If the runs of this host do not wait, released runs and those of other hosts still do.
+	// The window is how long a run waits for a host. If this host gives its own runs none, the default window of released runs
+	// decides, because those and the runs of other hosts still wait.
 	window := time.Duration(cmp.Or(h.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
 	every := min(max(window/attemptsInWindow, time.Second), maxAttemptPause)
 	for sleep.For(h.ctx, every) == nil {
@@ -53,6 +54,8 @@ func (h *Host) recoverPeriodically() {
 		if !h.cfg.AcceptRuns {
 			continue
 		}
+		// Runs that other clients have created, and that wait for their first host. A run with an Agent is for the hosts that claim
+		// that name.
 		for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Wait: event.WaitHost, Prefix: h.cfg.Prefix}) {
 			if err == nil && run.Agent == "" && run.Lease == nil {
 				h.handleOpenRun(run)
@@ -96,8 +99,9 @@ func (h *Host) handleChange(c event.Change) {
 	case event.ChangeCancelRequested:
 		h.activeRuns.stop(c.RunID)
 		if t != nil {
+			// The cancel can meet a run that an interrupt has just ended. The turn then waits for a decision, and must be stopped too.
 			h.spawn(func() {
-				if interrupted, _ := interruptedRun(t.openInterrupt()); interrupted == c.RunID { // an interrupt has ended the run meanwhile
+				if interrupted, _ := interruptedRun(t.openInterrupt()); interrupted == c.RunID {
 					t.stop()
 				}
 			})
@@ -109,16 +113,21 @@ func (h *Host) handleChange(c event.Change) {
 			h.spawn(func() { h.takeOver(c.RunID) })
 		}
 	case event.ChangeCreated, event.ChangeAcquired:
+		// A run without a holder comes from another client, unless it is one that hosts write for themselves (hostRunKind).
 		if c.Holder == "" && hostRunKind(c.ThreadID, c.RunID) == "" {
 			h.accept(c.RunID, c.ThreadID)
 		}
+		// Another host works in a session in which this host has a turn. It may have got the decision that this turn waits for.
 		if c.Holder != "" && c.Holder != h.cfg.Name && t != nil {
 			h.spawn(t.checkInterrupt)
 		}
 	case event.ChangeEnded:
+		// A cancelled turn can leave a pending interrupt, which afterStop closes. afterStop itself writes the cancelled runs of the
+		// kind "stopped", so these need nothing more.
 		if c.Status == event.StatusCancelled && hostRunKind(c.ThreadID, c.RunID) != "stopped" {
 			h.spawn(func() { h.afterStop(h.ctx, h.sessions.get(c.ThreadID)) })
 		}
+		// The thread is free now, so updates that the agent has sent without a prompt can be written.
 		if s != nil {
 			h.spawn(func() { h.wakeRecorder(s) })
 		}
@@ -129,9 +138,11 @@ func (h *Host) handleChange(c event.Change) {
 func (h *Host) handleOpenRun(run event.Run) {
 	switch {
 	case !h.sessions.ours(run.ThreadID), run.RunID == recordRun(run.ThreadID):
+		// The run is of another agent, or is the first run of a session, which only stores the session's record.
 	case run.Lease == nil:
 		h.accept(run.RunID, run.ThreadID)
 	case run.Lease.Holder == h.cfg.Name, run.Lease.State != event.LeaseStateHeld:
+		// The lease is in this host's name, perhaps from before a restart. Or it has expired or was released.
 		h.spawn(func() { h.takeOver(run.RunID) })
 	}
 }
@@ -166,8 +177,10 @@ func (h *Host) takeOver(id event.RunID) {
 		return
 	}
 	run, err := h.cfg.Client.Run(h.ctx, id, viewNow)
+	// Leave a run with an Agent to the hosts that claim that name. Also leave a run that waits for something else than a host, such
+	// as its turn in the queue. The change feed reports when it is ready.
 	if run.Agent != "" || run.Wait != nil && run.Wait.For != event.WaitHost {
-		return // it is for the hosts that claim this name, or a change will tell when it is ready
+		return
 	}
 	if err == nil && !run.Ended {
 		err = h.mayExecute(run)
@@ -182,7 +195,8 @@ func (h *Host) takeOver(id event.RunID) {
 	if entry == nil {
 		return
 	}
-	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs, Retries: true}) // resume ends a retry
+	// Retries also acquires the retry of a failed run. This agent cannot continue one, but resume must hold it to end it.
+	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs, Retries: true})
 	if err != nil {
 		h.activeRuns.remove(entry, err)
 		if !errors.Is(err, event.ErrLeaseHeld) && !errors.Is(err, event.ErrRunEnded) && !errors.Is(err, event.ErrNotReady) {
@@ -213,7 +227,7 @@ var errOtherClientsRun = errors.New("another client has created the run; --accep
 // errRetry ends the retry of a run. An agent that speaks ACP has no steps, so the same prompt would repeat its effects.
 var errRetry = errors.New("this agent cannot continue a failed run; send it a new message")
 
-// mayExecute returns nil if the agent may work on a run.
+// mayExecute returns nil if the agent may work on a run. Without AcceptRuns, a host must have created the run.
 func (h *Host) mayExecute(run event.Run) error {
 	s := h.sessions.get(run.ThreadID)
 	if _, err := h.records.load(h.ctx, s); err != nil || h.cfg.AcceptRuns {
@@ -226,7 +240,7 @@ func (h *Host) mayExecute(run event.Run) error {
 	return err
 }
 
-// resume works on a run that existed before this host acquired it.
+// resume works on a run that existed before this host acquired it. It either continues the run, or ends it.
 func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 	run := handle.Run()
 	reached, err := progressOf(h.ctx, h.cfg.Client, run)
@@ -239,8 +253,13 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 		return
 	}
 	if err == nil {
-		err = h.mayExecute(run) // a client can also take the id that the next prompt will have
+		// Check the creator again. A prompt comes here without takeOver if its run exists already, and another client can have
+		// created a run with the id that this prompt gets.
+		err = h.mayExecute(run)
 	}
+	// Two kinds of runs are not continued. A background run has what the agent did without a prompt, so there is no request to
+	// finish. And if the agent has got the input already (handed), the host gives up when it is configured to, or when too many
+	// hosts have tried.
 	background := isBackgroundRun(run) && !reached.input.Answers()
 	givesUp := reached.handed && (h.cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)
 	if err == nil && !background && !givesUp {
@@ -257,6 +276,7 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 // abandon ends a run whose host died. It does not release the run to let the cluster end it: a released run is free,
 // and the next host would take it over before the cluster can end it.
 func (h *Host) abandon(run *heldRun, background bool) error {
+	// recall reads the turn's events, and marks its unfinished tool calls as interrupted.
 	err := recall(h.ctx, h.cfg.Client, run)
 	switch {
 	case err != nil:
@@ -264,7 +284,8 @@ func (h *Host) abandon(run *heldRun, background bool) error {
 	case run.ctx.Err() != nil:
 		run.endAfterStop()
 		return nil
-	case background && run.scribe.CutOff() == "": // nobody waits for more
+	case background && run.scribe.CutOff() == "":
+		// No tool call that may have had an effect was cut off, and nobody waits for a response. So the run counts as completed.
 		return run.finish(func(s *translation.Scribe) []event.Event { return s.Finish(run.thread(), nil) })
 	}
 	return run.fail(event.CodeHostLost, errors.New("the host of this run died"))

@@ -40,7 +40,8 @@ func hashedRun(thread event.ThreadID, prefix, text string) event.RunID {
 	return event.RunID(string(thread) + "." + prefix + hex.EncodeToString(sum[:16]))
 }
 
-// hostRunKind returns the word in the id of a run that does not belong to a prompt, and "" for all other runs.
+// hostRunKind returns the kind of a run that does not belong to a prompt: "0", "key", "agent", "closed" or "stopped", as in the
+// table above. For all other runs it returns "".
 func hostRunKind(thread event.ThreadID, run event.RunID) string {
 	rest, ok := strings.CutPrefix(string(run), string(thread)+".")
 	kind, _, _ := strings.Cut(rest, "-")
@@ -56,6 +57,7 @@ func isBackgroundRun(run event.Run) bool { return hostRunKind(run.ThreadID, run.
 // run says nothing about how the last turn ended.
 func isBookkeeping(run event.Run) bool {
 	kind := hostRunKind(run.ThreadID, run.RunID)
+	// An "agent" run with "+" in its id has resumed an interrupt of a background turn, so it does show how that turn ended.
 	return kind == "key" || kind == "closed" || kind == "agent" && run.Status == event.StatusCompleted && !strings.Contains(string(run.RunID), "+")
 }
 
@@ -64,7 +66,7 @@ func completesTurn(run event.Run) bool {
 	return !isBookkeeping(run) && run.Status == event.StatusCompleted
 }
 
-// endsTurn reports whether a turn must not continue after this run.
+// endsTurn reports whether a turn must not continue after this run: it has completed, was stopped, or got an invalid decision.
 func endsTurn(run event.Run) bool {
 	return completesTurn(run) || run.Status == event.StatusCancelled || run.Error != nil && run.Error.Code == codeInvalidDecision
 }
@@ -106,12 +108,13 @@ func (o threadState) last() event.Run {
 func (o threadState) pending() []event.Interrupt {
 	return slices.DeleteFunc(slices.Clone(o.Interrupts), func(q event.Interrupt) bool {
 		interrupted, _ := interruptedRun(q.InterruptID)
+		// The id of an interrupt that a host has raised contains the id of its run. Other clients' interrupts have other ids.
 		return q.Status != event.InterruptPending || interrupted != q.RunID
 	})
 }
 
-// openInterrupt returns the interrupt whose decision the session waits for. Other pending interrupts belong to turns that
-// have ended.
+// openInterrupt returns the interrupt whose decision the session waits for: the one that this host's running turn has raised, or
+// the one with which the last run has ended. Other pending interrupts belong to turns that have ended.
 func (o threadState) openInterrupt(s *session) (event.Interrupt, bool) {
 	live := ""
 	if t := s.currentTurn(); t != nil {
@@ -147,7 +150,8 @@ func runsBack(ctx context.Context, c *client.Client, thread event.ThreadID, stop
 	}
 }
 
-// runsAround returns the runs of a thread since the last end before a run, oldest first. at is the index of that run.
+// runsAround returns the run id together with its neighbours, oldest first: all later runs of the thread, and the earlier ones back
+// to the first for which isEnd is true, without that one. at is the index of the run id in the result.
 func runsAround(ctx context.Context, c *client.Client, thread event.ThreadID, id event.RunID, isEnd func(event.Run) bool) (runs []event.Run, at int, err error) {
 	seen := false
 	runs, err = runsBack(ctx, c, thread, func(run event.Run) bool {

@@ -15,12 +15,13 @@ import (
 )
 
 // turn is one piece of the agent's work: from a session/prompt to its response, or what the agent does without a prompt.
-// It writes to one run, and to one more run for each interrupt that is resumed during the turn.
+// It writes to one run, and to one more run for each interrupt that is resumed during the turn. This file begins a turn, sends the
+// prompt, writes the end of the turn, and stops it.
 type turn struct {
 	h      *Host
 	s      *session
 	agent  *process
-	native string
+	native string          // the agent's own id for the session
 	over   context.Context // ends with the turn
 	close  context.CancelFunc
 	// stuck is closed if the agent has ignored a stop, and other turns still need its process.
@@ -35,7 +36,7 @@ type turn struct {
 	invalid     error              // a client's decision was invalid, so the turn was stopped; nil: none was
 	ending      bool               // the agent has finished, so the turn raises no more interrupts
 	done        bool               // the turn takes no more runs
-	resumed     chan struct{}
+	resumed     chan struct{}      // signals that a decision has brought the next run, or that the turn was given up
 }
 
 // task is what the host knows about a run's work.
@@ -51,12 +52,14 @@ type task struct {
 	handed bool
 }
 
-// begin gives a run to the turn that waits for this decision, or to a new turn.
+// begin starts the work on a run. If the run has the decision for which the session's turn waits, that turn gets it. Otherwise the
+// run gets a new turn.
 func (h *Host) begin(run *heldRun, job task) {
 	if t := run.session.currentTurn(); t != nil {
 		if run.input.Answers() && t.applyDecision(run) {
 			return
 		}
+		// The cluster has cancelled the open interrupt in order to start this run. The waiting turn will get no decision, so it ends.
 		if t.cancelledFor(run) {
 			t.leave()
 		}
@@ -74,6 +77,8 @@ func (h *Host) begin(run *heldRun, job task) {
 func (h *Host) work(run *heldRun, job task) (err error) {
 	s := run.session
 	defer h.reserveSession(s)()
+	// Wait for the end of the previous turn: s.idle holds a token while no turn is running. If the agent ignores the stop of that
+	// turn (stuck), this run fails instead of waiting for ever.
 	var stuck <-chan struct{}
 	if t := s.currentTurn(); t != nil {
 		stuck = t.stuck
@@ -88,6 +93,7 @@ func (h *Host) work(run *heldRun, job task) (err error) {
 		return run.fail(codeAgentUnavailable, errStuck)
 	case <-run.ctx.Done():
 	}
+	// Earlier runs may have left messages or tool calls unfinished. recall reads them from the log, and closes them.
 	if !job.orderly {
 		err = recall(h.ctx, h.cfg.Client, run)
 	}
@@ -107,6 +113,8 @@ func (h *Host) work(run *heldRun, job task) (err error) {
 		}
 		return run.fail(code, err)
 	}
+	// markHanded records in the log that the agent is about to get the input, so that a later host does not send it again. The run
+	// can be cancelled or lost during that write, so its context is checked before and after.
 	if run.ctx.Err() != nil || run.markHanded(s.nativeID()) != nil || run.ctx.Err() != nil {
 		run.endAfterStop()
 		return nil
@@ -121,6 +129,7 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 	defer t.end()
 	var last atomic.Pointer[heldRun] // the run that was open when the response came; later updates belong to the next turn
 	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.native, "prompt": prompt}, func(json.RawMessage) { last.Store(s.detach()) })
+	// The prompt has brought the agent the earlier conversation, so later prompts need not.
 	if err == nil && run.bringsHistory && !t.isStopped() {
 		if _, err := h.records.change(h.ctx, s, func(r *record) { r.NeedsHistory = false }); err != nil {
 			h.log.Warn("the agent will get the conversation again", "session", s.id, "error", err)
@@ -180,11 +189,13 @@ func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error
 	cause := context.Cause(run.ctx)
 	switch {
 	case cause != nil && !errors.Is(cause, client.ErrCancelRequested):
+		// The host has lost the lease, or the cluster has ended the run. Nothing more is written.
 		run.endAfterStop()
 		return cause
 	case invalid != nil:
 		return run.fail(codeInvalidDecision, invalid)
 	case stopped || cause != nil:
+		// The turn was stopped. It ends as cancelled below, whatever the agent has responded.
 		run.write(markStop)
 	case errors.Is(err, jsonrpc.ErrClosed):
 		return run.fail("agent_failed", errors.New("the agent ended before it had answered: "+err.Error()))
@@ -213,6 +224,7 @@ const cancelTimeout = 10 * time.Second
 
 var errStuck = errors.New("the agent has not ended the stopped turn of this session. It restarts when the turns of the other sessions have ended")
 
+// markStop tells a run's scribe, which translates the agent's updates, that the turn was stopped. It writes no event.
 func markStop(s *translation.Scribe) []event.Event {
 	s.Stop()
 	return nil
@@ -252,6 +264,7 @@ func (t *turn) repeatCancel() {
 		if time.Since(began) <= cancelTimeout || t.isEnding() {
 			continue
 		}
+		// The agent ignores the stop. All sessions share its process, so it is killed only when no turn is left that still works.
 		t.releaseAgent()
 		if t.h.unstuckTurns.Load() == 0 {
 			t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)

@@ -39,7 +39,8 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 		return nil, nil, err
 	}
 	stored, ok := s.newestRecord()
-	if !ok || job.record == nil { // otherwise the prompt has just read it
+	// job.record is set if the prompt has just read the session's record. The copy in memory is current then.
+	if !ok || job.record == nil {
 		if stored, err = h.records.load(ctx, s); err != nil {
 			return nil, nil, err
 		}
@@ -51,6 +52,7 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	if err := p.capabilities.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
+	// An agent that has lost the session gets the earlier conversation as a text before the prompt.
 	run.bringsHistory = stored.NeedsHistory
 	if run.bringsHistory {
 		conversation, err := h.restorer.conversation(ctx, run, job.handed)
@@ -68,10 +70,13 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 // learns which calls were cut off.
 func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	var decision json.RawMessage
+	// The run has a decision on an interrupt, but the process that asked is gone. The new process gets the decision as a text.
+	// ErrCancelRequested makes the caller end the run as cancelled.
 	if run.input.Answers() {
 		interrupt, params := run.scribe.Asked()
 		status, payload, ok := run.input.AnswerTo(interrupt)
-		if !ok { // its turn has ended, and the interrupt was only pending because of that
+		// The decision is not for the last interrupt of the turn. So it belongs to a turn that has ended.
+		if !ok {
 			return nil, client.ErrCancelRequested
 		}
 		var err error
@@ -82,6 +87,7 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 			return nil, client.ErrCancelRequested
 		}
 	}
+	// job.handed says that an earlier host has given this input to the agent. It must not be sent a second time.
 	if decision != nil || job.handed {
 		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(decision, !job.handed))), nil
 	}
@@ -97,12 +103,13 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	return prompt, nil
 }
 
-// recall reads what is unfinished before a run continues or begins: the run itself, the runs of its turn before each
-// interrupt, and turns that have failed or were stopped.
-// It closes what they have left open, and gives each of their calls a result.
+// recall cleans up before a run continues or begins. It reads the events since the last turn that has completed: those of the run
+// itself, of the earlier runs of its turn, and of turns that have failed or were stopped. From them, the run's scribe learns which
+// tool calls have no result. Then recall closes the open messages, and gives each of these calls the result "interrupted".
 func recall(ctx context.Context, c *client.Client, run *heldRun) error {
 	isEnd := completesTurn
-	if run.input.Answers() { // a decision must not find the interrupt of a stopped turn
+	// For a run with a decision, the search also ends at a stopped turn, so that the decision cannot apply to that turn's interrupt.
+	if run.input.Answers() {
 		isEnd = endsTurn
 	}
 	runs, at, err := runsAround(ctx, c, run.thread(), run.id(), isEnd)
@@ -117,7 +124,8 @@ func recall(ctx context.Context, c *client.Client, run *heldRun) error {
 			return fmt.Errorf("read the unfinished runs: %w", err)
 		}
 	}
-	// A stop can arrive just before the interrupt that ends its run.
+	// A cancel can reach a run just before the run ends with an interrupt. The user has then stopped the turn, so the run that
+	// resumes this interrupt is cancelled too.
 	if interrupt, _ := run.scribe.Asked(); run.input.Answers() && slices.ContainsFunc(runs, func(r event.Run) bool {
 		return r.CancelRequested && interrupt == interruptID(r.RunID, r.Epoch)
 	}) {

@@ -117,6 +117,7 @@ type Config struct {
 
 // complete checks the configuration and sets the defaults.
 func (c *Config) complete() error {
+	// open says that the node has no TLS and no access control, and that nobody has allowed this for other machines.
 	open := c.Security.Folder == nil && !c.Security.Insecure
 	switch {
 	case c.ID == "" || c.Dir == "" || c.HTTPAddr == "" || c.RaftAddr == "":

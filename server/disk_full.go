@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 )
 
-// While its disk is full, a node is suspended: it closes its files, and serves only the reason and its metrics.
+// While its disk is full, a node is suspended: it closes its files, and serves only the reason and its metrics. This file has that
+// state, the warning before it, and the metrics that a node has in every state.
 
 // errDiskFull closes a node. It is opened again when its disk has space.
 var errDiskFull = errors.New("the disk is full")
@@ -49,6 +50,7 @@ func (c *Config) suspend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The access keys cannot be read while the state is closed. The checker continues with the last ones that it has seen.
 	c.access.Closed()
 	ports, err := c.ports(gateway.Suspended(why, c.registry(true), c.access))
 	if err != nil {

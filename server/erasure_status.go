@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/gateway/admin"
 )
 
-// Erasure reports whether the content that was deleted up to a log index has left all files. It collects this from the
-// members, the archive and the state.
+// Erasure reports whether the content that was deleted up to a log index has left all files. The index 0 means all deletions so
+// far. With start, the erasure is also requested. The report has three parts: the files of each member, the archive, and the forks
+// that still keep the events of deleted runs.
 func (c cluster) Erasure(ctx context.Context, index uint64, start bool) (e event.Erasure, err error) {
 	applied := c.state.Applied()
 	if index > applied {

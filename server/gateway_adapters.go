@@ -15,7 +15,7 @@ import (
 )
 
 // The gateway declares the interfaces that it needs. The adapters in this file implement them with the node's
-// replicated log and its state machine.
+// replicated log and its state machine. The Watch methods only convert the state machine's type to the gateway's interface.
 
 // apiConfig returns the configuration of a gateway that serves the node and its state, with every route. The
 // caller sets the other fields. State must be the one with which the node was opened.
@@ -55,6 +55,7 @@ func (r reader) Runs(ctx context.Context, q event.RunQuery) ([]event.Run, string
 	if q.ExpiresWithinMs == nil {
 		return r.Machine.Runs(ctx, q)
 	}
+	// Only the leader knows when leases expire. The limit of a year keeps the duration from overflowing.
 	const longest = int64(365 * 24 * time.Hour / time.Millisecond)
 	soon, err := r.node.Expiring(ctx, time.Duration(min(*q.ExpiresWithinMs, longest))*time.Millisecond)
 	if err != nil {
@@ -144,12 +145,14 @@ func (s subscriptions) valid(all []event.Subscription) []event.Subscription {
 // Unserved reports whether one of these runs is ready, and no host for it is alive.
 func (s subscriptions) Unserved(runs event.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
 
+// Unclaimed reports in ok whether one of these runs is ready, which means that its hosts have no room for it. newestHost grows when
+// a further host begins to take such runs.
 func (s subscriptions) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	return s.node.Claims().Unclaimed(runs)
 }
 
-// Leads reports whether this node is the leader, and has applied the entries before its term. One of these entries can
-// pause the agents.
+// Leads reports whether this node is the leader, and has applied the entries before its term. A new leader must not deliver webhooks
+// earlier, because one of these entries can pause the agents.
 func (s subscriptions) Leads() bool {
 	status := s.node.Status()
 	return status.Role == raftlog.RoleLeader && s.LeaderTerm() == status.Term

@@ -33,6 +33,7 @@ func (c *Config) ports(h http.Handler) (_ []port, err error) {
 		serve = gateway.NewSecureServer
 	}
 	api := serve(h, c.log, c.Origins...)
+	// An open node on loopback rejects the web pages of other origins. This mark asks for that on any address.
 	if c.CheckOrigins {
 		api.BaseContext = func(net.Listener) context.Context { return forwardedport.Mark(context.Background(), c.AdvertiseHTTP) }
 	}
@@ -80,6 +81,7 @@ func serveWhile(ctx context.Context, ports []port, f func(context.Context) error
 			closing = errors.Join(closing, p.Close()) // some requests are still in progress
 		}
 	}
+	// If a server has failed, its error is the cause of f's return, so it replaces the error of f.
 	for range ports {
 		if broken := <-served; !errors.Is(broken, http.ErrServerClosed) {
 			err = broken

@@ -56,21 +56,27 @@ func (n *Node) join(ctx context.Context) {
 	}
 }
 
-// joinOnce makes one attempt. final says that the node must stop. If the node has or had other members, Config.Join can be
-// out of date. Then only a rejection by its own cluster is final.
+// joinOnce makes one attempt. final says that the node must stop, because a further attempt would fail in the same way.
+//
+// For a new node, each rejection is final. But a node that is or was in a cluster with other members may be restarted with a
+// Config.Join that is out of date, and must keep running. For such a member, only a rejection by its own cluster is final.
 func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.Config) (final bool, err error) {
 	localView, err := n.raft.Cluster(ctx) // after a restore, it has the new id before the state does
 	if err != nil {
 		return false, err
 	}
 	c, clusterID, views := n.cfg, localView.ClusterID, all.ClusterViews(ctx)
+	// A node without data has no cluster id. Alone says that the node has always been the only member of its cluster.
 	member := clusterID != "" && !datadir.Alone(c.Dir)
 	targets, otherCluster := sortTargets(views, clusterID)
 	switch {
 	case otherCluster != nil && (!member || len(targets) == 0):
+		// A listed server is of another cluster. A member ignores it if it has other servers to ask. The error is final only for a
+		// single node with data of its own, because clusters are never merged.
 		return !member && clusterID != "", otherCluster
 	case len(targets) == 0:
-		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) { // it waits for a moment, and names the clearest cause
+		// No server can be used. Cluster tries for a moment, and returns the clearest cause.
+		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) {
 			return !member && isRejection(err), err
 		}
 		return false, errors.New("no node has responded in time")
@@ -84,8 +90,9 @@ func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.C
 	return isRejection(err) && (!member || reachedOwnCluster), err
 }
 
-// sortTargets returns the servers through which a node of the cluster clusterID can join, first those that know a leader.
-// An empty node has no cluster. otherCluster describes a server of another cluster.
+// sortTargets returns the servers through which a node can join, first those that know a leader. clusterID is the node's own
+// cluster, or "" for a node without data. Such a node wants the first cluster that a server names. otherCluster is set if a server
+// belongs to another cluster than the wanted one.
 func sortTargets(views []client.ClusterView, clusterID string) (targets []string, otherCluster error) {
 	wanted := clusterID
 	for _, v := range views {
@@ -93,6 +100,7 @@ func sortTargets(views []client.ClusterView, clusterID string) (targets []string
 		wanted = cmp.Or(wanted, theirs)
 		switch {
 		case isForbidden(v.Err):
+			// The key may not read the cluster's description, but may still be able to add a node.
 			targets = append(targets, v.Server)
 		case v.Err != nil:
 		case theirs != "" && theirs != wanted && clusterID == "":
@@ -115,7 +123,8 @@ func isForbidden(err error) bool {
 	return ok && p.Code == "forbidden"
 }
 
-// isUnreachable reports whether the leader and this node cannot reach each other. The name of a new pod can lag.
+// isUnreachable reports whether the leader and this node cannot reach each other. That can pass: for example, the DNS name of a new
+// pod may not resolve yet.
 func isUnreachable(p *client.Problem) bool {
 	var fields struct{ Unreachable bool }
 	return json.Unmarshal(p.Raw, &fields) == nil && fields.Unreachable

@@ -27,6 +27,7 @@ const (
 // healthy while it leads, but no other leader reaches it. A node without other members stores its new address itself.
 func reportOtherAddress(self, at string, members []datadir.Member, log *slog.Logger) {
 	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == self })
+	// An address such as 0.0.0.0:5437 stands for all addresses of the machine, so it cannot be compared.
 	if len(members) > 1 && i >= 0 && members[i].Raft != at && !address.Any(at) {
 		log.Warn("the other nodes know this one at another address. Use that address, or start the node with --join instead of --bootstrap. "+
 			"If this directory is a copy of a running node, stop this process", "known", members[i].Raft, "now", at)

@@ -71,6 +71,7 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 	if n.lock, err = dirlock.Take(c.Dir, "a node"); err != nil {
 		return nil, err
 	}
+	// If an earlier start has recorded damage, replace the damaged data before anything reads it.
 	if err := c.repair(ctx); err != nil {
 		return nil, err
 	}
@@ -87,6 +88,7 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// Record in the directory whether the node requires credentials, so that a later start without them is rejected (CheckDir).
 	if err := c.Security.markDir(c.Dir); err != nil {
 		return nil, err
 	}
@@ -183,6 +185,8 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	if n.gateway, err = gateway.New(api); err != nil {
 		return nil, err
 	}
+	// A stale node has not been up to date for longer than an election takes. It disconnects its live readers, so that they try
+	// another node.
 	stale := func() bool { return n.raft.Status().Stale }
 	n.serving.Go(func() { n.gateway.DismissReadersWhile(stale) })
 	n.webhooks = streams.NewWebhooks(api.Subscriptions, n.raft, api.WebhookTargets, c.log)
@@ -193,8 +197,8 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	return n.tracer.Handler(n.gateway), nil
 }
 
-// exportRuns starts the export of runs, if it is wanted. Otherwise it forgets how far an earlier export has come, so that a
-// later one does not count the runs in between as dropped.
+// exportRuns starts the export of ended runs as traces, if it is wanted. The file "exported" has the export's checkpoint. If the export
+// is off, the file is removed. Otherwise a later export would begin at the old checkpoint, and count all runs since then as dropped.
 func (n *Node) exportRuns(registry *prometheus.Registry) error {
 	file := filepath.Join(n.cfg.Dir, "exported")
 	if n.cfg.TraceRuns && n.tracer != nil {
@@ -266,7 +270,9 @@ func (n *Node) close(drain time.Duration) error {
 	if n.gateway != nil {
 		n.gateway.Drain()
 	}
-	n.delivering.Wait() // not used after a serious error, because a hanging disk could block this
+	// The caller has ended the delivery of webhooks. It reads the state, so wait for it before the state is closed. After a serious
+	// error, close is not called, because a hanging disk could block this wait.
+	n.delivering.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), drain)
 	defer cancel()
 	for _, p := range n.ports {

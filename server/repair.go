@@ -33,6 +33,7 @@ func openRepaired(ctx context.Context, c *Config) (n *Node, err error) {
 		if err == nil || ctx.Err() != nil {
 			return n, err
 		}
+		// If the error is damage that can be repaired, Condemn records it in the directory, and the next open repairs it.
 		part, markErr := damage.Condemn(c.Dir, err)
 		if part == damage.None || markErr != nil {
 			return nil, errors.Join(err, markErr)
@@ -42,7 +43,8 @@ func openRepaired(ctx context.Context, c *Config) (n *Node, err error) {
 	return nil, err
 }
 
-// repair replaces damaged data, if there is any. The caller must have the lock of the directory.
+// repair replaces damaged data, if the directory has a record of damage. Meanwhile the node's ports serve only the reason and the
+// metrics. The caller must have the lock of the directory.
 func (c *Config) repair(ctx context.Context) error {
 	damaged, err := damage.Noted(c.Dir)
 	if err != nil || damaged == nil {
@@ -61,6 +63,7 @@ func (c *Config) repair(ctx context.Context) error {
 		return err
 	}
 	return serveWhile(ctx, ports, func(ctx context.Context) error {
+		// The lenders are the other nodes, from which the repair fetches a snapshot.
 		sources := raftlog.NewLenders(c.Dir, c.Level, c.Security.Between())
 		defer sources.Close()
 		return repair.Run(ctx, repair.Config{
@@ -80,8 +83,8 @@ func (n *Node) failState(err error) {
 	n.fail(err)
 }
 
-// openState opens the state machine. Some damage ends the process at once. Therefore a file records that the
-// state is being opened.
+// openState opens the state machine. Some damage crashes the process during the opening, so that no error can be recorded. Therefore
+// a file records each attempt until it returns. If several processes have died in an attempt, the state counts as damaged.
 func openState(dir string, cfg fsm.Config) (*fsm.Machine, error) {
 	opened, err := damage.Opening(dir, damage.State)
 	if err != nil {

@@ -44,6 +44,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if folder := c.Security.Folder; folder != nil {
 		watch.Go(func() { folder.Watch(ctx) })
 	}
+	// Each pass opens the node and runs it. Only a full disk leads to another pass.
 	for {
 		if c.disk.Read().Level == diskspace.Full {
 			if err := c.suspend(ctx); err != nil || ctx.Err() != nil {
@@ -116,8 +117,8 @@ func (n *Node) run(ctx context.Context) error {
 	}
 }
 
-// abandon closes the connections of a failed node, and returns err. During a hanging system call the kernel would keep
-// the process and its open sockets, and other nodes would wait for them.
+// abandon closes the connections of a failed node, and returns err. Ending the process is not enough: while a system call hangs on
+// a failed disk, the kernel keeps the process and its open sockets, and the other nodes would wait for them.
 func (n *Node) abandon(err error) error {
 	if n.cfg.OnAbandon != nil {
 		n.cfg.OnAbandon()

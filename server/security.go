@@ -63,7 +63,8 @@ func (s Security) required() *bool {
 	return new(s.Folder != nil)
 }
 
-// markDir records whether the node needs a folder from now on. Transition ends this.
+// markDir writes the file [securedMark] when the node requires credentials. A start in transition removes the file, so that is
+// the way to make a secure node open again on purpose.
 func (s Security) markDir(dir string) error {
 	path := filepath.Join(dir, securedMark)
 	_, err := os.Lstat(path)
@@ -80,6 +81,7 @@ func (s Security) markDir(dir string) error {
 
 // nodeOf returns the id of the node whose certificate the client of a request showed, or "".
 func (s Security) nodeOf(r *http.Request) string {
+	// The CAs can have changed since the connection was opened. Covers fails if they no longer accept its certificate.
 	if r.TLS == nil || s.Folder.Covers(*r.TLS) != nil {
 		return ""
 	}
@@ -99,6 +101,7 @@ func (s Security) withTLS(l net.Listener) net.Listener {
 	if s.Folder == nil || s.PlainHTTP {
 		return l
 	}
+	// Greeted is the limit of connections whose TLS handshake has not ended.
 	return s.Folder.Listen(l, s.Transition, openfiles.Own().Greeted)
 }
 

@@ -34,6 +34,7 @@ func (c throttledLog) WithGroup(name string) slog.Handler {
 
 // Handle writes or counts the line.
 func (c throttledLog) Handle(ctx context.Context, r slog.Record) error {
+	// The library's warnings about a peer begin with "failed to", and name the peer in one of three attributes.
 	if r.Level >= slog.LevelWarn && strings.HasPrefix(r.Message, "failed to ") {
 		peer := ""
 		r.Attrs(func(a slog.Attr) bool {
@@ -72,7 +73,8 @@ type peerWarning struct {
 func (p *peerWarnings) count(peer string, now time.Time) (suppressed int, write bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// The library names a peer by its address, by its id, or as {Suffrage:Voter ID:n3 Address:host:port}.
+	// The library names a peer by its address, by its id, or as {Suffrage:Voter ID:n3 Address:host:port}. All three forms must share
+	// one count, so they are mapped to the address. The third form tells which address an id has.
 	if f := strings.Fields(strings.Trim(peer, "{}")); len(f) == 3 {
 		peer = strings.TrimPrefix(f[2], "Address:")
 		p.address[strings.TrimPrefix(f[1], "ID:")] = peer

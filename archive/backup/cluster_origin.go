@@ -36,10 +36,12 @@ func (s *Shipper) NoteOrigin(ctx context.Context, origin datadir.Origin) error {
 
 var errUsed = errors.New("a client has written")
 
-// unusedUntil returns up to which index after origin the log shows that no client has written. No log object has these
-// first entries, because the backup begins with a base.
+// unusedUntil returns the index up to which no client has written to the restored cluster, or 0 if that is not known. It reads
+// the Raft log from the entry after origin up to last. The backup of the new cluster begins with a base (a copy of the state), so
+// the bucket never gets these first entries. [Summarize] needs the result to tell that nobody has used the copy.
 func unusedUntil(log Log, origin, last uint64) (index uint64) {
 	_ = log.Read(origin+1, last, func(stored applied.Entry) error { // an error only ends the search
+		// An entry without data has changed the members, which is no write of a client.
 		if len(stored.Data) > 0 {
 			if e, err := event.DecodeEntry(stored.Data); err != nil || slices.ContainsFunc(e.Commands, isWrite) {
 				return errUsed

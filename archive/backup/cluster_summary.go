@@ -9,7 +9,8 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
-// Summary helps an operator to choose among the clusters of an archive.
+// Summary helps an operator to choose among the clusters of an archive, for example between an original and a restored copy.
+// The backup of a cluster consists of bases, which are copies of the state, and log objects, which are ranges of Raft entries.
 type Summary struct {
 	// LastWrite is the log time at which a client last wrote or deleted data. 0: not known. If OrEarlier is set, the log
 	// objects have no such write, and LastWrite is only the latest possible time.
@@ -47,18 +48,21 @@ func Summarize(ctx context.Context, src Source) (s Summary, err error) {
 	return s, err
 }
 
-// findLastWrite reads the log objects backwards. The time of the last entry would mislead: a copy that nobody uses still
-// elects leaders, copies packs and ends runs.
+// findLastWrite sets LastWrite, OrEarlier and Damaged. It reads the log objects from the newest to the oldest, until one has a
+// client's write. The time of the last entry would mislead: a copy that nobody uses still elects leaders, copies packs and
+// ends runs. If no write is found, LastWrite gets the earliest time that is known to be after all writes.
 func (s *Summary) findLastWrite(ctx context.Context, objects downloads, l listing) error {
 	decoder := newLogDecoder()
 	defer decoder.close()
-	unread := l.end() // no write is known after this index
+	unread := l.end() // the highest index that is not examined yet; the search has found no write after it
 	s.OrEarlier = true
 	logs := l.logs[max(0, len(l.logs)-maxSearched):]
-	fetched := len(logs) // the objects from here on
+	fetched := len(logs) // logs[fetched:] are downloaded
 	for i, o := range slices.Backward(logs) {
+		// The log objects can have a gap that only a base covers, as after an outage of the bucket. Clients may have written in
+		// the gap, so a write in an older object need not be the last one. The search ends here.
 		if slices.ContainsFunc(l.bases, func(b baseName) bool { return o.last < b.index && b.index <= unread }) {
-			break // only that base has the writes after this object
+			break
 		}
 		if i < fetched { // first one object, because that is usually enough, and then twice as many each time
 			fetched = max(0, i-(len(logs)-fetched))
@@ -74,21 +78,26 @@ func (s *Summary) findLastWrite(ctx context.Context, objects downloads, l listin
 			s.LastWrite, s.OrEarlier = write, false
 			return nil
 		case first > 0:
+			// The object has no write. So the last write is not later than the object's first entry.
 			s.LastWrite = first
 			fallthrough
 		default:
+			// The object is examined. Without the case above, it has only changes of the members, which have no time.
 			unread = min(unread, o.first-1)
 		}
 	}
+	// A restored cluster that no client has used: the search has covered the log back to UnusedUntil, and the origin says that
+	// nobody wrote before that. So the last write is not later than the restored state, whose time is o.LogTime.
 	if o := s.Origin; o != nil && o.LogTime > 0 && unread <= o.UnusedUntil {
-		s.LastWrite = event.Time(o.LogTime) // all writes are those of the old cluster
+		s.LastWrite = event.Time(o.LogTime)
 		return nil
 	}
 	return s.limitByBase(ctx, objects, l.bases, unread)
 }
 
-// limitByBase lowers LastWrite to the time of the first base that includes the entries up to unread. If no other time is known,
-// it takes that of the newest base.
+// limitByBase lowers LastWrite to the time of the oldest base that includes all entries up to the index unread. The last write
+// is among these entries, so it is not later than that base. If there is no such base and LastWrite is still unknown, the time of
+// the newest base is used.
 func (s *Summary) limitByBase(ctx context.Context, objects downloads, bases []baseName, unread uint64) error {
 	if len(bases) == 0 {
 		return nil

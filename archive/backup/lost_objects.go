@@ -11,8 +11,10 @@ import (
 )
 
 // A bucket can lose objects that it has acknowledged: a directory is unmounted, an older copy replaces the folder, or another
-// program deletes objects. The shipper notices this in two ways. With each log object it reads a byte of the object before it,
-// which finds a lost end at once. A survey lists the whole backup, and finds all other losses.
+// program deletes objects. The backup consists of bases (copies of the state) and log objects (ranges of Raft entries), and the
+// [Shipper] that writes them notices a loss in two ways. With each new log object, it reads one byte of the previous object
+// (ship_log.go), so it learns at once if the end of the backup is lost. A survey, which is in this file, lists the whole backup
+// and finds all other losses.
 
 // Check lists the backup, and corrects the status if objects are missing or have another size. [Shipper.Run] then writes a
 // new base. Check returns the number of listed objects. It does nothing while a base is written or the backup is pruned,
@@ -52,9 +54,11 @@ func (s *Shipper) survey(ctx context.Context) (listing, error) {
 			return f.listing, err
 		}
 	}
+	// An unmounted directory also gives an empty listing. So believe the listing only if the store still shows the cluster's folder.
 	if err := s.cfg.CheckFolder(ctx); err != nil {
 		return f.listing, err
 	}
+	// Compare the status before and after the survey, so that a gap is logged only once.
 	_, alreadyLost := errors.AsType[lostEntries](s.Status().Err)
 	s.progress.recordSurvey(f)
 	if lost, found := errors.AsType[lostEntries](s.Status().Err); found && !alreadyLost {
@@ -63,19 +67,24 @@ func (s *Shipper) survey(ctx context.Context) (listing, error) {
 	return f.listing, nil
 }
 
-// findReach finds how far a restore from the newest base gets.
+// findReach sets f.reach, f.end and f.baseAt: how far a restore from the newest base gets. It leaves them zero if that base
+// cannot be used.
 func (s *Shipper) findReach(ctx context.Context, f *surveyResult, newest baseName) error {
 	base := f.object(newest.key(), newest.index)
 	if s.progress.changed(base) {
+		// The base no longer has the size with which it was written or first listed.
 		return nil
 	}
-	if base != s.readBase { // a request for the header can make the server send much more
+	// Read the header of each base only once, because the request for it can make the server send much more of the base.
+	// A LogTime of 0 is the result for a base that is missing or damaged.
+	if base != s.readBase {
 		info, err := baseInfo(ctx, s.cfg.Store, newest)
 		if err != nil || info.LogTime == 0 {
 			return err
 		}
 		s.readBase, s.readBaseAt = base, event.Time(info.LogTime)
 	}
+	// A log object counts as lost if it has no entries after its header, or if its size has changed.
 	intact := listing{logs: slices.DeleteFunc(slices.Clone(f.logs), func(l logName) bool {
 		o := f.object(l.key(), l.last)
 		return o.size <= int64(logHeaderBytes) || s.progress.changed(o)

@@ -9,8 +9,9 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 )
 
-// The key of a base or a log object says which Raft indexes it covers. So a listing of the bucket is enough to tell how far
-// a restore gets, and which objects can be deleted.
+// The backup consists of bases, which are copies of the state, and log objects, which are ranges of Raft entries. The key of
+// each object says which Raft indexes it covers. So a listing of the bucket is enough to tell how far a restore gets, and which
+// objects can be deleted. This file builds and parses the keys, and computes these results from a [listing].
 
 const (
 	baseFolder = "base/"
@@ -20,8 +21,9 @@ const (
 	indexDigits = 20
 )
 
-// baseName names a base. An idle cluster has two bases of the same index, so that the base before them can be deleted.
-// They differ in copy, which starts at 1.
+// baseName names a base by the index of its last entry. The backup always keeps its two newest bases. To get rid of an older
+// base, an idle cluster must therefore write a second base of the same index. Such bases differ in copy, which starts at 1.
+// Their keys are base/<index> and base/<index>.2.
 type baseName struct{ index, copy uint64 }
 
 func (b baseName) key() string {
@@ -52,6 +54,7 @@ func listBases(ctx context.Context, store bucket.Store) ([]baseName, error) {
 func basesAmong(objects []bucket.Object) (bases []baseName) {
 	for _, o := range objects {
 		b := baseName{copy: 1}
+		// The first copy has no ".<copy>", so Sscanf then fills only the index. Building the key again rejects all other names.
 		if n, _ := fmt.Sscanf(o.Key, baseFolder+"%d.%d", &b.index, &b.copy); n > 0 && b.key() == o.Key {
 			bases = append(bases, b)
 		}
@@ -84,7 +87,8 @@ type listing struct {
 	sizes map[string]int64 // by key
 }
 
-// list lists the bases last. If the leader deletes log objects meanwhile, the listing has the bases that replace them.
+// list lists the log objects first, and then the bases. The leader can write a base and delete older log objects between the
+// two requests. In this order, the listing then has the base that replaces the deleted objects.
 func list(ctx context.Context, store bucket.Store) (l listing, err error) {
 	logs, err := store.List(ctx, logFolder)
 	if err != nil {
@@ -125,7 +129,8 @@ func (l listing) end() (index uint64) {
 	return index
 }
 
-// unneeded returns the objects that the two newest bases do not need.
+// unneeded returns the objects that the two newest bases do not need: all older bases, and the log objects that have no entry
+// after the second newest base.
 func (l listing) unneeded() listing {
 	older := len(l.bases) - 2
 	if older < 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
-// A point-in-time restore is given a time, but a replay needs a Raft index. This file finds that index.
+// A point-in-time restore is given a time, but a replay needs a Raft index. This file finds that index. It begins at a base (a
+// copy of the state), and reads the log objects (ranges of Raft entries) after it.
 
 // searchedAtOnce is how many log objects the search for a time downloads together.
 const searchedAtOnce = 64
@@ -18,7 +19,8 @@ const searchedAtOnce = 64
 // indexAt returns the last index whose log time is not after t. If objects are lost before an entry with a later time, it
 // returns a [*LossError], because these objects can have writes that belong to the result.
 //
-// It reads the log in order and does not bisect. The log time is the highest time so far, and the time of an entry can be lower.
+// A binary search is not possible, because an entry can have a lower time than the entry before it. The log time at an index is
+// the highest time of all entries up to there. So indexAt reads the entries in order, and stops at the first one after t.
 func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (uint64, error) {
 	index, err := baseAt(ctx, objects, l, t)
 	if err != nil {
@@ -26,10 +28,11 @@ func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (u
 	}
 	decoder := newLogDecoder()
 	defer decoder.close()
-	var damage error // of an object that no other has replaced
+	var damage error // the error of the last object that was read. Objects can overlap, so the next one may make up for it
 	logs := slices.DeleteFunc(slices.Clone(l.logs), func(o logName) bool { return o.last <= index })
 	for i, o := range logs {
 		if o.first > index+1 {
+			// No object has the entry after index: the backup has a gap.
 			break
 		}
 		if i%searchedAtOnce == 0 {
@@ -38,6 +41,7 @@ func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (u
 			}
 		}
 		if o.last <= index {
+			// An overlapping object has had all these entries.
 			continue
 		}
 		later := false
@@ -51,6 +55,7 @@ func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (u
 			return index, nil
 		}
 	}
+	// No entry after t was found. That is right if the backup ends before t. Otherwise a gap or damage has stopped the search.
 	if index == l.end() {
 		return index, nil
 	}

@@ -19,12 +19,14 @@ func (s *Shipper) Prune(ctx context.Context) error {
 		return err
 	}
 	defer s.basesLock.release()
-	// First ship the log up to the newest base. Otherwise a log object with erased text could arrive after the listing.
+	// The purpose of pruning is that deleted text leaves the bucket. If the upload of log objects is behind the newest base, a log
+	// object with deleted text could still arrive after the listing below, and would stay. So first upload the log up to that base.
 	for newest := s.Status().BaseIndex; s.progress.next() <= newest; {
 		if err := s.logs.ship(ctx); err != nil {
 			return fmt.Errorf("prune the backup: %w", err)
 		}
 	}
+	// A survey lists the backup and updates the status. The second one makes the status show the deletions.
 	l, err := s.survey(ctx)
 	if unneeded := l.unneeded(); err == nil && !unneeded.empty() {
 		if err = remove(ctx, s.cfg.Store, unneeded); err == nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A replay turns the continuous backup into a backup file. It restores a base, and applies the log objects after it.
+// A replay turns the continuous backup into a backup file. It restores a base, which is a copy of the state, and applies the log
+// objects after it, which are ranges of Raft entries.
 
 // Source says which backup is read.
 type Source struct {
@@ -101,6 +102,8 @@ func replay(ctx context.Context, src Source, w io.Writer, target func(downloads,
 	if err := state.write(ctx, w); err != nil {
 		return how, err
 	}
+	// A log object has a state hash only for its last entry. If until is inside an object, the state that was just written is
+	// not proved yet. confirm applies the rest of that object and compares the hash, so it must come after the write.
 	if err := state.confirm(ctx); err != nil {
 		return how, cmp.Or[error](ctx.Err(), &LossError{LastGood: state.verifiedIndex, End: until, Cause: err})
 	}
@@ -147,6 +150,7 @@ func rebuild(ctx context.Context, objects downloads, cluster string, l listing, 
 	case until > 0 && until < l.bases[0].index:
 		return nil, how, fmt.Errorf("the backup begins at index %d, after index %d", l.bases[0].index, until)
 	}
+	// Try the bases from the newest to the oldest. loss collects how far the attempts get, and is the error if all of them fail.
 	loss := &LossError{End: cmp.Or(until, l.end())}
 	for _, base := range slices.Backward(l.bases) {
 		if base.index > loss.End {
@@ -169,7 +173,9 @@ func rebuild(ctx context.Context, objects downloads, cluster string, l listing, 
 			return nil, how, cmp.Or(ctx.Err(), err)
 		}
 		how.Skipped = append(how.Skipped, err)
-		if state != nil && !errors.Is(err, errDiverged) { // an older base needs the same log objects
+		// An older base can help if this base could not be opened (state is nil), or if it has led to a wrong state hash. Any other
+		// error is a missing or damaged log object, which an older base would need too.
+		if state != nil && !errors.Is(err, errDiverged) {
 			break
 		}
 	}

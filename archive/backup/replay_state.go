@@ -18,7 +18,8 @@ var errDiverged = errors.New("the entries do not lead to the state that the clus
 // errNewerLevel means that this build could misread the backup.
 var errNewerLevel = errors.New("the cluster has reached a level that this build does not know: use a newer version of runlog")
 
-// replayState is a state that is being rebuilt from a base and log objects. It must be closed.
+// replayState is a state that is being rebuilt from a base (a copy of the state) and log objects (ranges of Raft entries). Each
+// log object has the leader's state hash after its last entry, which proves the rebuilt state. A replayState must be closed.
 type replayState struct {
 	*fsm.Machine
 	dir     string
@@ -78,8 +79,10 @@ func (r *replayState) close() {
 // advance applies the log objects, which were fetched, up to the entry at target. If that entry is inside an object,
 // only [replayState.confirm] checks the state hash.
 func (r *replayState) advance(ctx context.Context, logs []logName, target uint64) error {
-	var damage error // of an object that no other has replaced
+	// Log objects can overlap. So a damaged object is skipped, and its error counts only if no other object has its entries.
+	var damage error
 	for _, o := range logs {
+		// Stop at the target, or at a gap before this object.
 		if r.verifiedIndex >= target || o.first > r.verifiedIndex+1 {
 			break
 		}
@@ -113,7 +116,8 @@ type gapError struct{ index uint64 }
 
 func (e *gapError) Error() string { return fmt.Sprintf("no log object has entry %d", e.index) }
 
-// confirm applies the rest of the last log object. The state hash after it also proves the earlier states.
+// confirm checks a state whose target was inside a log object. It applies the rest of that object and compares the state hash,
+// which also proves the state at the target. The state then is beyond the target, so the caller must use it before.
 func (r *replayState) confirm(ctx context.Context) error {
 	if r.partialLog == (logName{}) {
 		return nil

@@ -15,7 +15,7 @@ import (
 // A base is a copy of the state, from which a restore begins. The shipper writes one when its caller asks for it, and
 // whenever the log objects after the newest base have a gap.
 
-// WriteBase writes a base, unless [Status.Settled] is true.
+// WriteBase writes a base, unless the two newest bases both contain the present state ([Status.Settled]).
 func (s *Shipper) WriteBase(ctx context.Context) error {
 	return s.writeBaseIf(ctx, func() bool { return !s.Status().Settled })
 }
@@ -27,6 +27,8 @@ const freeRepairs = 8
 // repairGaps writes a base whenever the backup needs one, until ctx ends.
 func (s *Shipper) repairGaps(ctx context.Context) {
 	every := maxPause * s.cfg.Interval
+	// allowed is the earliest time of the next repair. It works like a token bucket with freeRepairs tokens: each repair moves it
+	// forward by one interval, and it lags behind the present by at most freeRepairs intervals.
 	for allowed := (time.Time{}); ctx.Err() == nil; {
 		needed := false
 		err := s.writeBaseIf(ctx, func() bool { needed = s.progress.needsBase(); return needed })
@@ -46,13 +48,14 @@ func (s *Shipper) repairGaps(ctx context.Context) {
 	}
 }
 
-// writeBaseIf writes a base if it is wanted. It lists the backup first, because an upload that has failed can have arrived.
-// The base counts only when another listing shows it.
+// writeBaseIf writes a base if wanted returns true. Before it writes, it lists the backup (a survey) and asks wanted again: an
+// earlier upload that returned an error can have arrived all the same. The new base counts only when a second listing shows it.
 func (s *Shipper) writeBaseIf(ctx context.Context, wanted func() bool) error {
 	if err := s.basesLock.acquire(ctx); err != nil {
 		return err
 	}
 	defer s.basesLock.release()
+	// If the status already rests on a listing, it is enough to decide that no base is needed.
 	if s.Status().Listed && !wanted() {
 		return nil
 	}
@@ -81,6 +84,8 @@ func (s *Shipper) uploadBase(ctx context.Context) (baseName, error) {
 	context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) }) // releases the state, even if the store hangs
 	export.Go(func() { w.CloseWithError(s.cfg.State.Base(ctx, w, s.cfg.Secure)) })
 
+	// The key contains the index of the base, which only the header of the stream tells. So read the header first, and keep its
+	// bytes for the upload.
 	var header bytes.Buffer
 	info, err := stored.ReadBackupInfo(io.TeeReader(r, &header))
 	if err != nil {

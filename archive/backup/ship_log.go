@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
-// logShipper writes the log objects.
+// logShipper uploads ("ships") the log objects of the continuous backup. Each object has the Raft entries that were applied
+// since the previous one.
 //
 // It reads the entries from the Raft log, so appends do no work for it. It builds each object in a file, so its memory
 // does not depend on the load or on the length of an outage.
@@ -44,10 +45,13 @@ func (s *logShipper) run(ctx context.Context) {
 		s.progress.recordApplied()
 		err := s.ship(ctx)
 		recordAttempt(ctx, s.cfg.Logger, s.progress, &s.progress.logErr, "log objects", err)
-		if err == nil || bucket.Refused(err) { // other failures are repeated in each interval
+		// A rejection, such as a missing permission, lasts until an operator acts, so the pauses grow. A success resets them.
+		// Other failures get no extra pause, and ship repeats them once in each interval.
+		if err == nil || bucket.Refused(err) {
 			s.rejectedPause.after(ctx, err)
 		}
 	}
+	// Take the lock without a context, because ctx may have ended.
 	s.lock <- struct{}{}
 	defer s.lock.release()
 	s.dropPending()
@@ -66,6 +70,7 @@ func (s *logShipper) ship(ctx context.Context) error {
 		return err
 	}
 	defer s.lock.release()
+	// Raft trims its log. Ask it to keep the entries that are not in a log object yet.
 	if s.pending == nil {
 		s.cfg.Log.Keep(s.progress.next())
 	}
@@ -73,20 +78,22 @@ func (s *logShipper) ship(ctx context.Context) error {
 		return err
 	}
 	if s.pending == nil {
-		s.notBefore = time.Now().Add(s.cfg.Interval) // in case that it fails
+		s.notBefore = time.Now().Add(s.cfg.Interval) // so that a failure of prepare is not repeated at once
 		if err := s.prepare(); err != nil || s.pending == nil {
 			return err
 		}
 	}
 	p := s.pending
 	s.notBefore = time.Now().Add(s.cfg.Interval)
-	if err := s.checkEnd(ctx); err != nil { // so that nothing is written to the wrong location
+	// The previous object is checked before and after the upload. The first check avoids a write to the wrong location, such as an
+	// empty mount point. The second one keeps the status from counting the new object as backed up if there is a gap before it.
+	if err := s.checkEnd(ctx); err != nil {
 		return err
 	}
 	if err := s.cfg.Store.Put(ctx, p.name.key(), io.NewSectionReader(p.file, 0, p.size)); err != nil {
 		return err
 	}
-	if err := s.checkEnd(ctx); err != nil { // so that the status does not pass a gap
+	if err := s.checkEnd(ctx); err != nil {
 		return err
 	}
 	s.progress.recordLog(object{p.name.key(), p.size, p.name.last}, p.newestAt)
@@ -106,6 +113,8 @@ func (s *logShipper) checkEnd(ctx context.Context) error {
 	if _, err := bucket.Read(reading, s.cfg.Store, end.key, end.size-1, 1); !absent(err) {
 		return nil
 	}
+	// The object is gone. If the whole folder is gone, keep the object as the end, so that each later upload fails in the same
+	// way. If only the object is lost, forget it: uploads then continue, and a new base closes the gap.
 	s.progress.recordLoss()
 	if err := s.cfg.CheckFolder(ctx); err != nil {
 		return err

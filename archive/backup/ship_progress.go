@@ -32,25 +32,29 @@ type Status struct {
 	Err error
 }
 
-// progress is what a shipper knows about the bucket.
+// progress is what a shipper knows about the backup in the bucket. The backup consists of bases (copies of the state) and log
+// objects (ranges of Raft entries). The shipper learns about them from its own uploads, and from surveys, which are listings of
+// the whole backup.
 //
 // The shipper has written the entries from `from` to `shipped` without a gap. The bucket's other objects lead to the
-// state at `reach`. If the two parts meet, the backup is complete. Otherwise it needs a new base.
+// state at `reach`. If the two parts meet, the backup is complete. Otherwise it needs a new base. For example, with reach 100
+// and shipped 150, a restore gets to entry 150 if from is 101, but only to entry 100 if from is 120.
 type progress struct {
 	state State
 	gap   chan struct{} // capacity 1: the backup may need a base
 
 	mu            sync.Mutex
-	from, shipped uint64 // Invariant: from <= shipped+1
-	reach         uint64 // 0: there is no usable base, or the bucket is not listed yet
-	shippedAt     time.Time
-	behindSince   time.Time // zero: the backup includes all applied entries
+	from, shipped uint64    // Invariant: from <= shipped+1
+	reach         uint64    // 0: there is no usable base, or the bucket is not listed yet
+	shippedAt     time.Time // when the entry at shipped was the newest one
+	behindSince   time.Time // the time from which Status.Lag counts. Zero: the backup includes all applied entries
 
 	highestBackedUp uint64           // the highest index that the backup is known to have had
 	end             object           // the last object that a restore needs
 	sizes           map[string]int64 // of the objects, when they were written or first listed
 	losses          int              // how often the end was missing
 
+	// These fields are from the last survey. See the fields Listed, BaseAt and Erased of [Status].
 	listed bool
 	bases  []baseName // the newest one last
 	baseAt event.Time
@@ -70,6 +74,8 @@ func (p *progress) status() Status {
 	s := Status{
 		Listed: p.listed, BackedUpIndex: p.backedUp(), BaseAt: p.baseAt, Erased: p.erased, Err: cmp.Or(p.logErr, p.baseErr),
 	}
+	// A restore now gets less far than it once did, so the bucket has lost objects. Before the first survey, reach is 0 only
+	// because it is not known. That is no loss, unless an upload has found one.
 	if (p.listed || p.losses > 0) && s.BackedUpIndex < p.highestBackedUp {
 		s.Err = lostEntries{reach: s.BackedUpIndex, highestBackedUp: p.highestBackedUp, repair: p.baseErr}
 	}
@@ -178,7 +184,8 @@ func (p *progress) lastObject() object {
 	return p.end
 }
 
-// recordLoss records that the last object is missing. Nothing counts until a survey shows what is left.
+// recordLoss records that the last object of the backup is missing. Until a survey shows what is left, the status assumes that
+// nothing can be restored.
 func (p *progress) recordLoss() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,20 +217,26 @@ func (p *progress) beginSurvey() surveyResult {
 	return surveyResult{next: p.shipped + 1, losses: p.losses}
 }
 
-// recordSurvey replaces what is known about the bucket, except the log objects that were written during the survey.
+// recordSurvey replaces what is known about the bucket with the result of a survey. Uploads continue while a survey runs, so its
+// listing can lack the log objects from the entry f.next on. What is known about these objects is kept.
 func (p *progress) recordSurvey(f surveyResult) {
 	applied, _ := p.state.StateHash()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.listed, p.bases, p.baseAt = true, f.bases, f.baseAt
+	// The bucket has nothing from before f.start(). But the entries from f.next on may still arrive, with deleted text in them.
 	p.erased = min(f.start(), f.next-1)
 	p.from, p.reach = max(p.from, f.next), f.reach
-	if p.losses != f.losses { // the listing can be older than the loss
+	// An upload has found a loss during the survey. The listing can be older than that loss, so its reach is not believed.
+	if p.losses != f.losses {
 		p.reach = 0
 	}
+	// Take the end from the listing, unless an upload during the survey has gone further.
 	if p.shipped < f.next || f.end.last >= p.end.last {
 		p.end = f.end
 	}
+	// An object keeps the size that was known first, so that [progress.changed] notices another size. Objects that the listing
+	// lacks are forgotten, except those that were uploaded during the survey. Their keys sort after the key `written`.
 	sizes, written := maps.Clone(f.sizes), logName{first: f.next}.key()
 	for key, size := range p.sizes {
 		if _, listed := sizes[key]; listed || key > written {
@@ -252,6 +265,7 @@ func (p *progress) caughtUp(applied uint64) {
 	case p.backedUp() >= applied:
 		p.behindSince = time.Time{}
 	case p.complete():
+		// The backup has all entries that were applied at shippedAt. So the oldest entry that it lacks is not older than that.
 		p.behindSince = latest(p.behindSince, p.shippedAt)
 	}
 }

@@ -28,6 +28,8 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The backup ends with the newest base (a copy of the state), or with a log object (a range of Raft entries) that reaches
+	// further. end is the index of that last entry, or 0 if the backup is empty.
 	var term uint64 // of the entry at end. 0: not known
 	end := last.last
 	if n := len(bases); n > 0 && bases[n-1].index >= end {
@@ -42,7 +44,8 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(bases) == 0 { // the first base will include everything up to here
+	// Without a base, nothing can be restored. The first base will include all entries up to index, so they need no log objects.
+	if len(bases) == 0 {
 		end = index
 	} else {
 		s.progress.recordEarlierEnd(end)
@@ -56,7 +59,8 @@ func (s *Shipper) Resume(ctx context.Context) error {
 // if there is none.
 //
 // A backup can have more than 40,000 log objects. Listing them takes seconds, and no entry would be shipped in this time.
-// So lastLog lists the keys that have all but the last two digits of index, then all but four, and so on.
+// So lastLog lists the keys that have all but the last two digits of index, then all but four, and so on. For the index 123456,
+// it looks for objects that begin at 1234xx, then at 12xxxx, and then at any index below a million.
 func lastLog(ctx context.Context, store bucket.Store, index uint64) (logName, error) {
 	digits := fmt.Sprintf("%0*d", indexDigits, index)
 	for rest := index; rest > 0; rest /= 100 {

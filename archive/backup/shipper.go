@@ -51,9 +51,11 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Shipper writes the backup during one term of a leader. Call [Shipper.Resume] until it succeeds, and then
-// [Shipper.Run]. [Shipper.WriteBase], [Shipper.Prune] and [Shipper.Check] can be called while Run runs, and
-// [Shipper.Status] and [Shipper.Retry] at any time.
+// Shipper uploads ("ships") the continuous backup during one term of a leader. The backup consists of bases, which are copies of
+// the state, and log objects, which are ranges of Raft entries.
+//
+// Call [Shipper.Resume] until it succeeds, and then [Shipper.Run]. [Shipper.WriteBase], [Shipper.Prune] and [Shipper.Check] can
+// be called while Run runs, and [Shipper.Status] and [Shipper.Retry] at any time.
 type Shipper struct {
 	cfg      Config
 	progress *progress
@@ -96,6 +98,8 @@ func (s *Shipper) Finish(ctx context.Context) error {
 	if err := s.logs.finish(ctx); err != nil {
 		return err
 	}
+	// Without a base that the log objects continue, a restore cannot use the entries that were just written. Whether there is such
+	// a base is known only after the bucket was listed.
 	if s.Status().Listed && s.progress.needsBase() {
 		return errors.New("the backup needs a new base")
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// This file is the work of `runlog verify --archive`: a trial restore, and a check of each object in the archive.
+// This file is the work of `runlog verify --archive`: a trial restore, and a check of each object in the archive. The backup in
+// the archive consists of bases (copies of the state) and log objects (ranges of Raft entries).
 
 // Report is the result of [Verify].
 type Report struct {
@@ -30,7 +31,8 @@ type Report struct {
 	Notes []string
 }
 
-// errProblems makes [withListing] check again if the leader has changed the backup meanwhile.
+// errProblems is only a signal to [withListing], and is never returned to the caller. In a running cluster, an object can be
+// missing because the leader has just deleted it. After this error, withListing repeats the check if the listing has changed.
 var errProblems = errors.New("the report has problems")
 
 // Verify restores the newest state of a backup in a temporary directory, as [Replay] and a restore do. It checks all
@@ -65,7 +67,7 @@ type verifier struct {
 	src         Source
 	objects     downloads
 	intactPacks map[string]bool // by key. They are not read again if the check begins again
-	tabled      []tabledPack    // of the newest state
+	tabled      []tabledPack    // the packs of the newest state that should have table files
 }
 
 // addProblem adds a problem, unless the report has it. A damaged object can stop a replay and also fail its own check.
@@ -112,12 +114,13 @@ func (v *verifier) checkListing(ctx context.Context, l listing) error {
 func (v *verifier) checkNewest(ctx context.Context, l listing) (baseName, error) {
 	state, how, err := rebuild(ctx, v.objects, v.src.Cluster, l, 0)
 	loss, lost := errors.AsType[*LossError](err)
+	// The newest state cannot be rebuilt. Rebuild the last good one instead, so that at least its packs are checked.
 	if lost {
 		v.addProblem(loss)
 		if loss.LastGood == 0 {
 			return baseName{}, nil
 		}
-		state, _, err = rebuild(ctx, v.objects, v.src.Cluster, l, loss.LastGood) // for its packs
+		state, _, err = rebuild(ctx, v.objects, v.src.Cluster, l, loss.LastGood)
 	}
 	if err != nil {
 		return baseName{}, err
@@ -161,8 +164,8 @@ func (v *verifier) restore(ctx context.Context, state *replayState) error {
 	return err
 }
 
-// checkOtherBase restores a base that the newest state does not need, and replays the log up to the next base. So a restore
-// can use it if the next base is damaged.
+// checkOtherBase checks a base that the trial restore has not used. It restores the base, and replays the log up to the next
+// base. This proves that a restore can fall back on it if the next base is damaged.
 func (v *verifier) checkOtherBase(ctx context.Context, l listing, i int) error {
 	base := l.bases[i]
 	state, err := openBase(ctx, v.objects, v.src.Cluster, base)

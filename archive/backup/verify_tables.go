@@ -50,8 +50,10 @@ func (v *verifier) packsWithTables(ctx context.Context, state *fsm.Machine) (pac
 	return packs, err
 }
 
-// missing returns the keys of the pack's table files that are not among the files. expected is true if the leader may be
-// at work on exactly these files, or was when the cluster stopped.
+// missing returns the keys of the pack's table files that are not among the files. expected is true if their absence is no
+// damage, because the leader may be at work on them, or was when the cluster stopped. There are two such cases:
+//   - The pack has deleted or changed runs (StaleSince is set). The leader deletes its files when it replaces the pack.
+//   - The pack is the newest one, and only its last files are missing. The leader writes the files in the order of their keys.
 func (p *tabledPack) missing(files map[string]bool) (keys []string, expected bool) {
 	inOrder := true
 	for _, key := range tables.Keys(p.LastEnd, p.ID.Name()) {
@@ -104,7 +106,8 @@ func (v *verifier) checkTables(ctx context.Context) error {
 // ErrTableMissing is the problem of a table file that should exist.
 var ErrTableMissing = errors.New("the table file is missing")
 
-// updateTabled replays the backup again, to learn which packs the leader is replacing or has replaced.
+// updateTabled replays the backup again and refreshes v.tabled, the list of packs that should have table files. So the check
+// learns which packs the leader is replacing or has replaced meanwhile.
 func (v *verifier) updateTabled(ctx context.Context) error {
 	err := withListing(ctx, v.objects.store, func(l listing) error {
 		state, _, err := rebuild(ctx, v.objects, v.src.Cluster, l, 0)
@@ -115,7 +118,7 @@ func (v *verifier) updateTabled(ctx context.Context) error {
 		v.tabled, err = v.packsWithTables(ctx, state.Machine)
 		return err
 	})
-	if _, lost := errors.AsType[*LossError](err); lost && len(v.Problems) > 0 { // the report has it
+	if _, lost := errors.AsType[*LossError](err); lost && len(v.Problems) > 0 { // the first replay has reported the loss already
 		return nil
 	}
 	return err

@@ -23,7 +23,9 @@ const (
 	tryPause = time.Second
 )
 
-// errTrial is the error of a reader that makes Put begin an upload in parts, which it then gives up.
+// errTrial is the error of a trialReader. [Try] uses it to test multipart uploads without sending a large object. On this error,
+// the S3 store begins a multipart upload, sends the few bytes that it has, and aborts the upload. So Put returns errTrial if
+// these requests are allowed.
 var errTrial = errors.New("the upload was only a trial")
 
 type trialReader struct{}
@@ -43,7 +45,8 @@ func Try(ctx context.Context, s Store, key string) (err error) {
 		{"read objects", func() error { return expectBytes(ctx, s, key, 1, first[1:]) }},
 		{"list objects", func() error { return expectListed(ctx, s, key, true) }},
 		{"replace objects", func() error {
-			if err := s.Swap(ctx, key, first, second); err != nil && !errors.Is(err, ErrChanged) { // a response can get lost
+			// ErrChanged can mean that an earlier attempt has succeeded, and its response was lost. The read below decides.
+			if err := s.Swap(ctx, key, first, second); err != nil && !errors.Is(err, ErrChanged) {
 				return err
 			}
 			return expectBytes(ctx, s, key, 0, second)
@@ -63,7 +66,7 @@ func Try(ctx context.Context, s Store, key string) (err error) {
 				break
 			}
 			if Refused(err) || attempt == tryAttempts || sleep.For(ctx, tryPause) != nil {
-				_ = remove() // the next trial replaces an object that stays
+				_ = remove() // if the object stays, the next trial overwrites it
 				return fmt.Errorf("the archive must be able to %s: %w", step.what, err)
 			}
 		}

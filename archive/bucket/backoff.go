@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// permanentError marks an error as one that a retry does not cure. It is for causes that have no exported error, as ErrDenied is.
+// permanentError marks an error that a retry does not cure. It is for the causes that have no exported error like ErrDenied.
 type permanentError struct{ error }
 
 // Refused reports whether the store has rejected a request, and will do so until an operator changes something.
+// A missing S3 bucket counts as a rejection. A missing directory (ErrNoDirectory, which wraps ErrNoBucket) does not.
 func Refused(err error) bool {
 	_, permanent := errors.AsType[permanentError](err)
 	return permanent || errors.Is(err, ErrDenied) || errors.Is(err, ErrLocked) || errors.Is(err, ErrNoBucket) && !errors.Is(err, ErrNoDirectory)

@@ -86,6 +86,7 @@ func (a cancellableStore) Put(ctx context.Context, key string, r io.Reader) erro
 	revocable := &revocableReader{r: r}
 	defer revocable.revoke()
 	var content io.Reader = revocable
+	// The S3 store sends a section (data with a size that can be read again) without copying it. The wrapper must keep that ability.
 	if data, ok := r.(section); ok {
 		content = revocableSection{revocable, data}
 	}
@@ -119,6 +120,7 @@ func (a cancellableStore) Warnings(ctx context.Context, prefix string) ([]string
 // Get passes the object through a pipe, because reading and closing a file can hang, too.
 func (a cancellableStore) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
 	r, w := io.Pipe()
+	// The context reading ends with ctx, or when the caller closes the reader. That closes the pipe, so neither side stays blocked.
 	reading, cancel := context.WithCancel(ctx)
 	context.AfterFunc(reading, func() { w.CloseWithError(a.timeoutError(reading)) })
 	opened := make(chan error, 1)

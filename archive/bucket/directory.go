@@ -99,7 +99,8 @@ func (d directory) write(ctx context.Context, key string, r io.Reader, allowed f
 	return durable.SyncDir(folder)
 }
 
-// makeFolder durably creates a folder and its missing parents, except root.
+// makeFolder durably creates a folder and its missing parents, except root. If the archive's own directory is missing, writes
+// must fail instead of beginning an empty archive. With an empty root, all parents are created.
 func makeFolder(folder, root string) error {
 	_, err := os.Stat(folder)
 	parent := filepath.Dir(folder)
@@ -132,6 +133,7 @@ func (d directory) Get(ctx context.Context, key string, offset, length int64) (i
 	case info.IsDir():
 		err = ErrNotFound
 	case offset+max(length, 1) > info.Size() && (offset > 0 || length != ToEnd):
+		// The file lacks a requested byte. With ToEnd, the byte at offset must exist, but an empty file can be read as a whole.
 		err = ErrTooShort
 	case length == ToEnd:
 		length = info.Size() - offset

@@ -54,6 +54,8 @@ func (s *s3) Put(ctx context.Context, key string, r io.Reader) error {
 	return s.failed("write", key, s.putAny(ctx, key, r))
 }
 
+// putAny writes an object with one request if it can, and otherwise with a multipart upload. If the size of r is unknown, it
+// reads the first part into memory to find out.
 func (s *s3) putAny(ctx context.Context, key string, r io.Reader) error {
 	if err := CheckKey(key); err != nil {
 		return err
@@ -65,7 +67,8 @@ func (s *s3) putAny(ctx context.Context, key string, r io.Reader) error {
 	part.Grow(partBytes + bytes.MinRead) // growing in steps would need three times the memory
 	n, err := part.ReadFrom(io.LimitReader(r, partBytes))
 	switch {
-	case errors.Is(err, errTrial): // r returns it again after the first part
+	case errors.Is(err, errTrial):
+		// [Try] tests whether multipart uploads are allowed. So begin one. r fails again after the first part, which aborts it.
 	case err != nil:
 		return err
 	case n < partBytes:
@@ -85,8 +88,10 @@ func (s *s3) put(ctx context.Context, key string, data section, options minio.Pu
 	if err == nil {
 		_, err = s.core.PutObject(ctx, s.bucket, key, io.NewSectionReader(data, from, size), size, sum, "", options)
 	}
+	// A bucket that locks its objects rejects a second write of the same key. The client repeats a request whose response was
+	// lost. So if the object has the right content, the first attempt has succeeded.
 	if locked(responseOf(err)) && s.hasMD5(ctx, key, sum) {
-		return nil // an earlier attempt has written the object, and its response was lost
+		return nil
 	}
 	return err
 }
@@ -106,6 +111,8 @@ func (s *s3) Swap(ctx context.Context, key string, old, next []byte) error {
 	return s.failed("replace", key, s.swap(ctx, key, old, next))
 }
 
+// swap is a compare-and-swap. It reads and compares the object. Then it writes under the condition that the object still has the
+// ETag that was read, or still does not exist.
 func (s *s3) swap(ctx context.Context, key string, old, next []byte) error {
 	found, etag, err := s.readSmall(ctx, key)
 	if err := compare(old, found, err); err != nil {
@@ -118,6 +125,8 @@ func (s *s3) swap(ctx context.Context, key string, old, next []byte) error {
 		options.SetMatchETag(etag)
 	}
 	err = s.put(ctx, key, bytes.NewReader(next), options)
+	// The first case has the statuses with which servers reject a condition, because it is false or because they do not support
+	// it. A success and all other errors are final.
 	switch responseOf(err).StatusCode {
 	case http.StatusPreconditionFailed, http.StatusConflict, http.StatusNotFound, http.StatusBadRequest, http.StatusNotImplemented:
 	default:
@@ -190,9 +199,11 @@ func checkContentRange(header string, size, offset, length int64) error {
 		}
 	}
 	if length == ToEnd {
+		// At least the byte at offset must exist.
 		length = max(total-offset, 1)
 	}
 	switch {
+	// The total is negative if the response has no length.
 	case total >= 0 && offset+length > total:
 		return ErrTooShort
 	case first != offset || last != offset+length-1:
@@ -228,7 +239,8 @@ func (s *s3) Folders(ctx context.Context, folder string) ([]string, error) {
 		return nil, err
 	}
 	slices.Sort(listed)
-	for _, name := range listed { // SeaweedFS also lists folders whose objects were deleted
+	// SeaweedFS also lists folders whose objects were deleted. So a folder counts only if a second listing finds an object in it.
+	for _, name := range listed {
 		err := s.list(ctx, minio.ListObjectsOptions{Prefix: folder + name + "/", Recursive: true, MaxKeys: 10}, func(o minio.ObjectInfo) bool {
 			if CheckKey(o.Key) != nil {
 				return true

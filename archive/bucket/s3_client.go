@@ -77,7 +77,9 @@ func newClient(c Config, bucket string) (*minio.Client, error) {
 // dual-stack host of the region, which VPC endpoints do not serve. For a region that it does not know, it takes us-east-1.
 func keepEndpoint(client *minio.Client, endpoint url.URL, bucket string) {
 	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, "dualstack"))
-	// The library uses this host unchanged. But it then rejects buckets with a dot, and S3 Express needs several hosts.
+	// The library has no option that pins an Amazon host, but it uses the host for transfer acceleration unchanged. So that
+	// option serves as a workaround. It is not used in two cases: with it, the library rejects a bucket with a dot in its name,
+	// and S3 Express needs several hosts.
 	if s3utils.GetRegionFromURL(endpoint) != "" && !strings.Contains(bucket, ".") && !strings.HasPrefix(endpoint.Host, "s3express-") {
 		client.SetS3TransferAccelerate(endpoint.Host)
 	}

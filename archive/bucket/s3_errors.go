@@ -49,6 +49,7 @@ func (s *s3) explain(err error) error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Errorf("%s did not respond in time: %w", server, err)
 	case r.StatusCode == 0:
+		// The error is no response of the server, for example a refused connection.
 		return err
 	case !hasS3ErrorBody(r):
 		return fmt.Errorf("%s responded %d %s, without an S3 error: check the endpoint and any proxy before it", server, r.StatusCode, http.StatusText(r.StatusCode))

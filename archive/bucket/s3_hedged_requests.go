@@ -61,6 +61,7 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 		})
 	}
 	first := awaitFirst(results, send, hedgeAfter+time.Duration(len(body))*time.Second/hedgeRate)
+	// Cancel the copies that have lost. The winner keeps its context until the caller closes the body, unless it has failed.
 	for number, cancel := range cancels {
 		if number != first.number || first.err != nil {
 			cancel()
@@ -73,7 +74,9 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 			loser.resp.Body.Close()
 		}
 	}
-	if len(cancels) > 1 && first.number == 0 && first.err == nil { // the server is slow, and copies only add to its work
+	// Copies were sent, but the original request has won all the same. So the server is slow for every request, and copies only
+	// add to its work. Send none for a while.
+	if len(cancels) > 1 && first.number == 0 && first.err == nil {
 		h.restUntil.Store(new(time.Now().Add(hedgeRest)))
 	}
 	if first.err == nil {
@@ -82,7 +85,7 @@ func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
 	return first.resp, first.err
 }
 
-// awaitFirst calls send now and after each pause, at most maxCopies times, until there is a reply.
+// awaitFirst calls send now and after each pause, at most maxCopies times, until there is a result.
 func awaitFirst(results <-chan copyResult, send func(), pause time.Duration) copyResult {
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()

@@ -26,6 +26,7 @@ type lifecycleRule struct {
 // selects reports whether the rule selects all objects below prefix, and whether it can select some.
 func (r lifecycleRule) selects(prefix string) (all, some bool) {
 	for _, selected := range r.prefixes {
+		// For the prefix "a/b/", a rule for "a/" selects all objects, and a rule for "a/b/packs/" selects some.
 		all = all || strings.HasPrefix(prefix, selected)
 		some = some || all || strings.HasPrefix(selected, prefix)
 	}
@@ -44,6 +45,7 @@ func parseRules(document []byte) (rules []lifecycleRule, err error) {
 		return nil, fmt.Errorf("the response is not understood: %w", err)
 	}
 	for i, written := range config.Rule {
+		// Each rule is decoded in both formats at once. Only Google's format has the element Action.
 		r, applies := written.amazonRule.effect()
 		if written.Action != nil {
 			r, applies = written.googleRule.effect()
@@ -98,6 +100,7 @@ func (a amazonRule) effect() (r lifecycleRule, applies bool) {
 			r.classes = append(r.classes, transition.StorageClass)
 		}
 	}
+	// With NewerNoncurrentVersions, the newest old versions stay for ever. So such a rule does not count as a removal.
 	if old := a.NoncurrentVersionExpiration; old.NewerNoncurrentVersions == 0 {
 		r.oldVersionDays = old.NoncurrentDays
 	}
@@ -139,9 +142,13 @@ func (g googleRule) effect() (r lifecycleRule, applies bool) {
 	if r.prefixes = valuesOf(c.MatchesPrefix); len(r.prefixes) == 0 {
 		r.prefixes = []string{""}
 	}
+	// Conditions on the suffix, the storage class, a date or the number of versions leave some objects out.
 	r.narrow = len(suffixes)+len(c.MatchesStorageClass) > 0 || c.CreatedBefore+c.NoncurrentTimeBefore != "" || c.NumberOfNewerVersions > 0
+	// Google calls the current version of an object "live". onlyOld says that the rule cannot match a live version.
 	onlyOld := c.IsLive != nil && !*c.IsLive || c.NumberOfNewerVersions > 0 || c.DaysSinceNoncurrentTime != nil || c.NoncurrentTimeBefore != ""
 	r.deletes = !onlyOld
+	// Unless the rule is only for live versions, it removes old versions: when its conditions on the age are met, but not sooner
+	// than after one day.
 	if c.IsLive == nil || !*c.IsLive {
 		r.oldVersionDays = max(c.Age, *cmp.Or(c.DaysSinceNoncurrentTime, new(0)), 1)
 	}

@@ -73,7 +73,8 @@ func (s *s3) complete(ctx context.Context, key string, size int64, request func(
 	defer requests.Wait()
 	ctx, cancel := context.WithTimeout(ctx, completeWithin)
 	defer cancel()
-	// An earlier object of the same size would look like the new one.
+	// The watch recognises the new object by its size. If an object of that size exists already, or if that is not known, only the
+	// response can tell the result.
 	earlier, err := s.hasSize(ctx, key, size)
 	if earlier || err != nil {
 		return request(ctx)
@@ -81,6 +82,9 @@ func (s *s3) complete(ctx context.Context, key string, size int64, request func(
 	results := make(chan error, 1)
 	send := func() { requests.Go(func() { results <- request(ctx) }) }
 	send()
+	// Each pass waits for the response or for the next check, and then looks for the object. err is the error of the last request,
+	// or nil while a request runs. The backoff gives the growing pauses between the checks, and ErrNotFound only tells it that the
+	// object has not appeared yet.
 	for checks := (Backoff{First: time.Second, Most: time.Minute}); ; {
 		select {
 		case err = <-results:
@@ -88,6 +92,7 @@ func (s *s3) complete(ctx context.Context, key string, size int64, request func(
 				return nil
 			}
 		case <-time.After(time.Until(checks.After(ErrNotFound))):
+			// The last request has failed, but the server may still complete the upload. Send the request again.
 			if err != nil {
 				err = nil
 				send()
@@ -97,6 +102,7 @@ func (s *s3) complete(ctx context.Context, key string, size int64, request func(
 		case appeared:
 			return nil
 		case err != nil && (checkErr != nil || !mayStillComplete(err)):
+			// The request has failed, and waiting is useless: the object cannot be watched, or the error is final.
 			return err
 		}
 	}
@@ -109,7 +115,8 @@ func mayStillComplete(err error) bool {
 		(status/100 != 4 || status == http.StatusRequestTimeout || status == http.StatusConflict || status == http.StatusTooManyRequests)
 }
 
-// hasSize reports whether an object exists and has the given size, which is positive.
+// hasSize reports whether an object exists and has the given size, which is positive. It reads from the offset size-1 to the
+// end, which gives exactly one byte for an object of that size.
 func (s *s3) hasSize(ctx context.Context, key string, size int64) (bool, error) {
 	body, _, err := s.get(ctx, key, size-1, ToEnd)
 	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrTooShort) {
@@ -136,6 +143,7 @@ func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time
 	}
 	for _, upload := range uploads {
 		// SeaweedFS does not say when an upload began, so all its uploads look old.
+		// Skip the uploads that this process is writing, those outside the prefix, and those that are too young.
 		if _, running := s.uploads.Load(upload.UploadID); running || !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
 			continue
 		}

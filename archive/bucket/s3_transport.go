@@ -22,8 +22,9 @@ const (
 	xmlBytes = 5 << 20
 )
 
-// transport is the HTTP transport of minio-go. It hedges small requests, and allows a longer stall for the request that
-// completes a multipart upload.
+// transport is the HTTP transport of minio-go. It has three jobs. It hedges small requests: if one gets no response, a copy is
+// sent. It fails a request that makes no progress (a stall), with a longer limit for the request that completes a multipart
+// upload. And it stores the raw body of a response if the caller has asked for it with [captureResponseBody].
 type transport struct {
 	usual, completion http.RoundTripper
 	hedged            *hedger
@@ -45,9 +46,12 @@ func newTransport(secure bool) (*transport, error) {
 func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	switch ofUpload := r.URL.Query().Has("uploadId"); {
 	case ofUpload && r.Method == http.MethodPost:
+		// This request completes a multipart upload.
 		return t.completion.RoundTrip(r)
 	case ofUpload, r.Method == http.MethodPost, r.ContentLength < 0, r.ContentLength > hedgedBytes:
-		return t.usual.RoundTrip(r) // a late copy of a part could change its ETag
+		// These requests are not hedged. A late copy of an upload's part could change the part's ETag. A POST begins an upload, so
+		// a copy would begin a second one. And the hedger keeps the body in memory, so it must have a known, small size.
+		return t.usual.RoundTrip(r)
 	}
 	resp, err = t.hedged.RoundTrip(r)
 	if body, ok := r.Context().Value(responseBodyKey{}).(*[]byte); ok && err == nil {

@@ -20,7 +20,7 @@ type settings struct {
 	rules       []lifecycleRule
 	versioning  string // "", "Enabled" or "Suspended"
 	lockDays    int    // for which Object Lock keeps each new version
-	lockUnknown bool
+	lockUnknown bool   // the credentials may not read the Object Lock configuration
 	// unread has a warning for each setting that the credentials may not read.
 	unread []string
 }
@@ -40,6 +40,7 @@ func (s *s3) readSettings(ctx context.Context) (found settings, err error) {
 		switch r := responseOf(err); {
 		case otherDocument, r.StatusCode == http.StatusNotFound && hasS3ErrorBody(r) && r.Code != minio.NoSuchBucket,
 			r.StatusCode == http.StatusNotImplemented, r.StatusCode == http.StatusMethodNotAllowed:
+			// The bucket has no such setting (404), or the server does not know this kind of setting.
 			return nil
 		case r.Code == minio.AccessDenied:
 			found.unread = append(found.unread, fmt.Sprintf("The credentials may not read the bucket's %s. Allow %s, so that runlog can check this setting.", setting, permission))
@@ -90,6 +91,7 @@ func (s settings) warnings(prefix string) []string {
 			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %s moves objects of the archive to %s. Check that all storage classes of the rule can be read at once: runlog cannot read GLACIER or DEEP_ARCHIVE.", r.name, strings.Join(r.classes, " and ")))
 		}
 		if all && r.oldVersionDays > 0 {
+			// Keep the lowest number of days. cmp.Or keeps the initial 0, which means "no rule", out of the minimum.
 			oldVersionDays = min(r.oldVersionDays, cmp.Or(oldVersionDays, r.oldVersionDays))
 		}
 	}

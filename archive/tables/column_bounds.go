@@ -7,7 +7,8 @@ import "github.com/parquet-go/parquet-go"
 // of these texts. That is enough for the page index, which has their first 16 bytes. [withoutLongBounds] removes from the footer
 // what was shortened here.
 
-// shortBoundsSchema is a row whose columns of text have short bounds.
+// shortBoundsSchema is the schema of a row whose text columns have short bounds. The only method that matters is
+// [shortBoundsPage.Bounds]. The other wrappers lead there: schema, field, type, column buffer, page.
 type shortBoundsSchema struct{ parquet.Node }
 
 // Fields returns the columns.
@@ -40,7 +41,8 @@ func (b shortBoundsBuffer) Page() parquet.Page { return shortBoundsPage{b.Column
 
 type shortBoundsPage struct{ parquet.Page }
 
-// Bounds returns the beginnings of the smallest and the largest text. A shortened text is still too long for the footer.
+// Bounds returns the beginnings of the smallest and the largest text. A shortened text has one byte more than the footer allows,
+// so that [withoutLongBounds] recognises and removes it.
 func (p shortBoundsPage) Bounds() (lower, upper parquet.Value, ok bool) {
 	shorten := func(v parquet.Value) parquet.Value {
 		if text := v.ByteArray(); len(text) > maxBoundBytes {

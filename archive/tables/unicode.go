@@ -47,7 +47,9 @@ func wholeCharacters(raw []byte) string {
 		}
 		out.Write(raw[:i])
 		raw = raw[i:]
-		n := min(2, len(raw)) // also skips the second character of \\
+		// raw now begins with an escape. n is how many bytes are copied unchanged: the backslash and the next character, so that the
+		// second backslash of \\ does not begin an escape. A complete surrogate pair is copied as a whole.
+		n := min(2, len(raw))
 		if unit := escapedUnit(raw); utf16.IsSurrogate(unit) {
 			if utf16.DecodeRune(unit, escapedUnit(raw[escape:])) == utf8.RuneError {
 				out.WriteString(`\ufffd`)

@@ -46,7 +46,8 @@ type Writer struct {
 
 // NewWriter returns a writer without rows.
 func NewWriter() *Writer {
-	// The library's own codec shares encoders, whose channels must not pass from the synctest bubble of one test to that of another.
+	// Each writer has its own codec, because of tests. The library's default codec shares its encoders in the whole process, and
+	// their channels must not pass from the synctest bubble of one test to that of another.
 	codec := pageCodec{&zstd.Codec{Level: zstd.SpeedFastest}}
 	return &Writer{
 		runs:     newTable[runRow]("runs", codec),
@@ -63,6 +64,7 @@ func (w *Writer) Add(r Run) error {
 	}
 	if err == nil && r.Transcript != nil {
 		w.json = r.Transcript.AppendJSON(w.json[:0])
+		// A message's row has its text twice: in the column text, and in the column json.
 		err = w.messages.add(messageRows(&r.Run, w.json), 2*len(w.json))
 	}
 	if err == nil && r.Tools != nil {

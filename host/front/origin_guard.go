@@ -41,6 +41,8 @@ func loopbackName(host string) bool {
 // isCrossOrigin reports whether a browser sends the request for a web page of another origin. Other programs do not send
 // an origin.
 func isCrossOrigin(r *http.Request) bool {
+	// Current browsers say in Sec-Fetch-Site where a request comes from. "none" means that the user has entered the address. Without
+	// this header, the header Origin decides.
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "same-origin", "none":
 		return false

@@ -25,8 +25,8 @@ const (
 	maxDeaths = 50
 )
 
-// Relay is a reverse proxy in front of the current worker. If a worker dies during a request, the relay sends the
-// request to the next worker.
+// Relay is a reverse proxy in front of the current worker, which is the child process that runs the agent. If a worker dies during
+// a request, the relay sends the request to the next worker. The relay also keeps the agent's login for later workers.
 type Relay struct {
 	worker *http.Client
 	login  atomic.Pointer[string] // the last LoginHeader of a worker
@@ -60,6 +60,7 @@ func (l *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			response.write(w)
 			return
 		}
+		// errNoWorker says that the request has reached no worker. After any other error, a worker has died while it had the request.
 		if !errors.Is(err, errNoWorker) {
 			deaths++
 		}

@@ -12,8 +12,9 @@ import (
 	"syscall"
 )
 
-// Handoff passes connections to the current worker through a pair of sockets that the worker inherits. So
-// there is no address to which others could connect, and no file that could be left behind.
+// Handoff passes connections from the parent process to the current worker process. The worker inherits one end of a pair of
+// control sockets. For each connection, Dial creates another pair, and sends the file descriptor of one end over the control
+// socket. So there is no address to which others could connect, and no file that could be left behind.
 type Handoff struct {
 	mu      sync.Mutex
 	control *net.UnixConn // to the current worker; nil: none is running
@@ -66,6 +67,7 @@ func (h *Handoff) Dial(context.Context, string, string) (net.Conn, error) {
 		conn.Close()
 		return nil, errNoWorker
 	}
+	// A file descriptor can only be sent together with data, so the message has one byte without a meaning.
 	if _, _, err := control.WriteMsgUnix([]byte{0}, syscall.UnixRights(int(far.Fd())), nil); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("%w: %w", errNoWorker, err)
@@ -73,6 +75,7 @@ func (h *Handoff) Dial(context.Context, string, string) (net.Conn, error) {
 	return conn, nil
 }
 
+// socketPair returns two connected sockets: near for this process, and far for the worker.
 func socketPair() (near, far *os.File, err error) {
 	syscall.ForkLock.RLock() // so that no other child process inherits the sockets
 	defer syscall.ForkLock.RUnlock()
@@ -110,6 +113,7 @@ func Listen(f *os.File) (*Listener, error) {
 
 // Accept waits for a connection. It fails when the parent process has ended.
 func (l *Listener) Accept() (net.Conn, error) {
+	// The message of Dial has one byte of data, and a control message with one file descriptor of 4 bytes.
 	rights := make([]byte, syscall.CmsgSpace(4))
 	n, size, _, _, err := l.control.ReadMsgUnix(make([]byte, 1), rights)
 	if err != nil {

@@ -26,6 +26,7 @@ func (l *Relay) stream(w http.ResponseWriter, r *http.Request) {
 	StreamHeader(w.Header())
 	w.WriteHeader(http.StatusOK)
 	to := &client{w: w, flush: http.NewResponseController(w).Flush, lastEventID: r.Header.Get("Last-Event-ID")}
+	// Each pass reads the stream of one worker. While no worker runs, the request is repeated after a short pause.
 	for to.err = to.flush(); to.err == nil && r.Context().Err() == nil; pause(r.Context()) {
 		resp, err := l.send(r, nil, to.lastEventID)
 		if err != nil {
@@ -71,6 +72,7 @@ func (c *client) copy(from io.Reader) {
 		if _, c.err = c.w.Write(event.Bytes()); c.err != nil {
 			return
 		}
+		// The event is passed on. The client gets it at once, unless more input is waiting.
 		c.lastEventID, lineStart = id, 0
 		if event.Reset(); in.Buffered() == 0 {
 			c.err = c.flush()

@@ -41,8 +41,8 @@ type Conn struct {
 	writing sync.Mutex // held while a line is written
 
 	mu      sync.Mutex
-	lastID  int // the id of the last request
-	pending map[string]func(Message)
+	lastID  int                           // the id of the last request
+	pending map[string]func(Message)      // by id: gets the response to a request of this side
 	serving map[string]context.CancelFunc // requests of the other side that have no response yet
 }
 

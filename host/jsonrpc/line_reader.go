@@ -48,14 +48,17 @@ func split(line []byte) (messages []Message, rest []byte, err error) {
 	if json.Unmarshal(line, &whole) == nil && whole.isMessage() {
 		return []Message{whole.message()}, nil, nil
 	}
+	// The line is not exactly one message. Try to decode a JSON value at each "{". A failed attempt can read to the end of the line,
+	// so the work could grow with the square of its length. The budget limits the bytes that failed attempts may read.
 	todo := line
-	for budget := 16 * len(line); budget > 0; { // limits the work, because each attempt can read to the end of the line
+	for budget := 16 * len(line); budget > 0; {
 		at := bytes.IndexByte(todo, '{')
 		if at < 0 {
 			break
 		}
 		var value json.RawMessage
 		var m incoming
+		// n is how many bytes this attempt consumes: the whole value, or only the "{" if no value begins here.
 		n := 1
 		if err := json.NewDecoder(bytes.NewReader(todo[at:])).Decode(&value); err == nil {
 			n = len(value)
@@ -64,6 +67,7 @@ func split(line []byte) (messages []Message, rest []byte, err error) {
 		} else {
 			budget -= len(todo)
 		}
+		// Among other text, an object counts as a message only if it has the field "jsonrpc".
 		if json.Unmarshal(value, &m) == nil && m.Version != "" && m.isMessage() {
 			messages, rest = append(messages, m.message()), append(rest, todo[:at]...)
 		} else {
@@ -84,6 +88,8 @@ func isDamaged(text []byte) bool {
 	return messageStart.Match(text) && json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)) != nil
 }
 
+// messageStart matches the usual beginnings of a message: {"jsonrpc", {"method":"session/, or a numeric id that is followed by
+// one of a message's fields, as in {"id":7,"result".
 var messageStart = regexp.MustCompile(`^\{\s*("jsonrpc"|"method":\s*"session/|"id":\s*\d+,\s*"(jsonrpc|method|result)")`)
 
 // incoming is a JSON object that may be a message.
@@ -96,7 +102,8 @@ type incoming struct {
 	Error   json.RawMessage `json:"error"`
 }
 
-// isMessage tells a message from a line of a log in JSON, which can have an id, too.
+// isMessage tells a message from a line of a log in JSON. Such a line can have an id, too. So without a method, an object also
+// needs a version, a result or an error.
 func (in *incoming) isMessage() bool {
 	return in.Method != "" || in.ID != nil && (in.Version != "" || in.Result != nil || in.Error != nil)
 }

@@ -22,8 +22,9 @@ import (
 // their own sessions, and a signal to a process group does not reach those.
 func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) } // exists since Linux 3.4
 
-// collectOrphans waits for adopted processes when they end, until ctx is done. Otherwise they stay in the process table,
-// and a command that waits for their end never returns. The returned function starts a child that the caller waits for.
+// collectOrphans reaps adopted processes when they end, until ctx is done. Otherwise they stay in the process table as zombies,
+// and a command that waits for their end never returns. The agent must be started with the returned function. That exempts its
+// process from the reaping, because the caller waits for it and needs its exit status.
 func collectOrphans(ctx context.Context) (start func(*exec.Cmd) error) {
 	var mu sync.Mutex
 	agentPID := 0
@@ -75,6 +76,7 @@ func endChildren() {
 	}
 }
 
+// children returns the ids of this process's direct children. Linux lists them for each thread.
 func children() []int {
 	var all []int
 	lists, _ := filepath.Glob("/proc/self/task/*/children") // the pattern is valid

@@ -24,9 +24,12 @@ func collectOrphans(context.Context) (start func(*exec.Cmd) error) { return (*ex
 
 // endChildren kills all processes below this one, and all processes that they have started.
 func endChildren() {
+	// A mark has four words: the machine, the process id and the start time of the host's parent process, and the host's name. The
+	// first three identify the process. If this process is a worker, it has inherited the mark of its parent (given[1] is the
+	// parent's id), and so have its children. That mark is then the one to look for.
 	me, mark := strconv.Itoa(os.Getpid()), thisProcess().String()
 	if given := strings.Fields(os.Getenv(markVariable)); len(given) > 3 && given[1] == strconv.Itoa(os.Getppid()) {
-		mark = strings.Join(given[:3], " ") // the children of a worker have the mark of its parent
+		mark = strings.Join(given[:3], " ")
 	}
 	endMarked(func(_ int, parent string, environment []string) bool {
 		return parent == me || hasMark(environment, markVariable+"="+mark+" ")
@@ -46,6 +49,7 @@ func hasMark(environment []string, prefix string) bool {
 // endMarked kills this user's processes for which ends returns true, until there are none left.
 func endMarked(ends func(pid int, parent string, environment []string) bool) {
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		// -x includes processes without a terminal, -E appends the environment to the command, and -ww keeps lines whole.
 		ps := exec.Command("ps", "-xEww", "-o", "pid=,ppid=,command=")
 		list, err := ps.Output()
 		if err != nil {
@@ -72,7 +76,8 @@ func endMarked(ends func(pid int, parent string, environment []string) bool) {
 	}
 }
 
-// markIn returns the mark in a line of ps. In such a line, only spaces separate the variables.
+// markIn returns the mark that begins at an offset in a line of ps, as an environment with one variable. In such a line, only
+// spaces separate the variables. So it takes the four words of a mark, and ignores the rest.
 func markIn(line string, at int) []string {
 	if at < 0 {
 		return nil

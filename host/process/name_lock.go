@@ -68,6 +68,7 @@ func (l *nameLock) acquireOrReclaim(ctx context.Context) error {
 		return err
 	}
 	if other, ok := parseProcess(string(held.Holder)); ok && other.dead() {
+		// Only its holder can release a lock. So acquire the lock in the name of the dead process, and release it.
 		staleLock, err := l.cl.Lock(ctx, l.lock, client.Acquisition{Holder: held.Holder, LeaseMs: nameLeaseMs})
 		if err != nil {
 			return err

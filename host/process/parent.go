@@ -61,10 +61,12 @@ func (p *Parent) Run(ctx context.Context) error {
 		return err
 	}
 	defer lock.release()
+	// This process has the name now. Kill what a dead host of this name has left running, so that its tools do not run on.
 	endLeftovers(p.Name)
 	cluster, err := p.Client.Cluster(ctx)
 	var problem *client.Problem
-	permitted := !errors.As(err, &problem) || problem.Code != "forbidden" // a host's key may not allow it to see the cluster
+	// A host's key may not allow it to see the cluster. The host then runs all the same, but does not count the nodes as private.
+	permitted := !errors.As(err, &problem) || problem.Code != "forbidden"
 	if err != nil && permitted {
 		return err
 	}
@@ -163,6 +165,8 @@ func (w *workers) run(ctx context.Context, lost <-chan error) error {
 	}
 }
 
+// start starts a worker. The worker inherits the socket through which it gets connections, and an environment variable that marks
+// all its descendants as processes of this host.
 func (w *workers) start(self string) (*exec.Cmd, error) {
 	far, err := w.handoff.Renew()
 	if err != nil {

@@ -36,8 +36,9 @@ func (p processID) dead() bool {
 	return p.machine == machineID() && startOf(p.pid) != p.started
 }
 
-// markVariable is an environment variable of all processes that a host starts. Its value names the host and
-// its process.
+// markVariable is an environment variable of all processes that a host starts. With it, a later host finds the processes that a
+// dead host has left behind. Its value is "<machine> <pid> <start time> <host name>", and the first three words are the
+// [processID] of the host.
 const markVariable = "RUNLOG_HOST_PROCESS"
 
 func markOf(host string) string {

@@ -30,6 +30,7 @@ func Work(ctx context.Context, cfg host.Config) error {
 		return fmt.Errorf("a worker is started by runlog host: %w", err)
 	}
 	adoptOrphans()
+	// The reaping of orphaned processes must continue after ctx has ended, while the running turns finish.
 	working, done := context.WithCancel(context.WithoutCancel(ctx))
 	defer done()
 	cfg.Sweep, cfg.Start = endChildren, collectOrphans(working)

@@ -12,7 +12,7 @@ const ProtocolVersion = 1
 
 // Capabilities say what an agent can do.
 type Capabilities struct {
-	Load, Resume, Close bool // the methods for sessions
+	Load, Resume, Close bool // whether the agent has session/load, session/resume and session/close
 	// Offered is the response to a client's initialize. It announces only what works through the host.
 	Offered json.RawMessage
 
@@ -29,6 +29,7 @@ func CapabilitiesOf(initialized json.RawMessage) (Capabilities, error) {
 	session := fieldsOf(agent["sessionCapabilities"])
 	c := Capabilities{Load: has(agent["loadSession"]), Resume: has(session["resume"]), Close: has(session["close"]), prompt: fieldsOf(agent["promptCapabilities"])}
 
+	// Build what the host offers to its clients. It passes on only the listed capabilities of the agent, and adds its own.
 	sessions := pickFields(agent["sessionCapabilities"], "additionalDirectories", "systemPrompt")
 	sessions["resume"], sessions["close"] = object(), object() // the host does these from the log, for every agent
 	offered["protocolVersion"] = encode(ProtocolVersion)

@@ -45,6 +45,7 @@ func Fit(e event.Event, limit int) event.Event {
 			return event.Event{Raw: raw}
 		}
 	}
+	// Nothing has helped. Only a placeholder with the original size is left.
 	return event.Event{Raw: rawEvent(object("cut", len(e.Raw)))}
 }
 
@@ -58,11 +59,14 @@ func Reduce(e event.Event) (_ event.Event, ok bool) {
 	const reason = "a proxy has rejected it"
 	fields := fieldsOf(e.Raw)
 	kind := text(fields["type"])
+	// These events cannot be reduced: the placeholder and the error that Reduce itself makes, and the mark acp.handed, which a
+	// later host must find.
 	if text(fields["source"]) == "runlog" || text(fields["code"]) == event.CodeTooLarge || text(fields["name"]) == handedName {
 		return e, false
 	}
 	cut := Fit(e, min(len(e.Raw)/2, SmallEvent))
-	if fieldsOf(cut.Raw)["metadata"] != nil { // otherwise Fit has kept nothing
+	// A shortened event has metadata.cut. Without metadata, Fit has returned its placeholder, and the forms below keep more.
+	if fieldsOf(cut.Raw)["metadata"] != nil {
 		return cut, true
 	}
 	if kind == "RUN_FINISHED" || kind == "RUN_ERROR" {
@@ -115,6 +119,7 @@ func promptForLog(prompt json.RawMessage, limit int) json.RawMessage {
 	if json.Unmarshal(prompt, &blocks) != nil || len(blocks) > 1000 {
 		return encode([]json.RawMessage{TextBlock(fmt.Sprintf("(a prompt of %d bytes, too large for the log)", len(prompt)))})
 	}
+	// Each block gets an equal share of the limit, less some room for its JSON.
 	share := limit/len(blocks) - 100
 	for i, b := range blocks {
 		if len(b) <= share {

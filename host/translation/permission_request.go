@@ -10,7 +10,7 @@ import (
 )
 
 // This file translates the agent's session/request_permission into an AG-UI interrupt, and a decision on that
-// interrupt into the response for the agent.
+// interrupt into the response for the agent. In the exported names, Ask means to raise the interrupt, and Answer is the decision.
 
 // permission has the parts of a session/request_permission that the host reads.
 type permission struct {
@@ -29,7 +29,7 @@ type raisedInterrupt struct {
 	id       string // of the interrupt
 	params   json.RawMessage
 	call     *call           // nil if the permission request names none
-	decision json.RawMessage // while a turn is recalled: the decision in the input of the present run
+	decision json.RawMessage // only for [Scribe.Recall]: the decision in the input of the run that it reads
 }
 
 // Announce records the call that a permission request is about. An agent need not have sent an update about it.
@@ -42,6 +42,7 @@ func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	}
 	var out []event.Event
 	u.Status = "pending" // whatever the agent says, the call waits for the decision
+	// The request begins a new call if the id is unknown, or if the earlier call with this id has its result already.
 	if c := s.calls[u.ToolCallID]; c == nil || c.result != "" {
 		out = s.begin(u, nil)
 	} else {
@@ -64,6 +65,7 @@ func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMes
 			fields = append(fields, "message", c.title)
 		}
 		fields = append(fields, "toolCallId", c.id)
+		// After a takeover, a call has another id in the log than in the agent. Clients must see the id of the log.
 		if c.id != p.ToolCall.ToolCallID {
 			params = withField(params, "toolCall", withField(fieldsOf(params)["toolCall"], "toolCallId", encode(c.id)))
 		}
@@ -141,6 +143,7 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 	}
 	_ = json.Unmarshal(payload, &given) // another payload has none of these fields
 	denied := deniesCall(payload)
+	// The payload is not ACP's response, but {"optionId":…} or {"approved":…}. Convert it.
 	if absent(given.Outcome) {
 		if given.Approved != nil && given.OptionID == "" {
 			given.OptionID = optionFor(*given.Approved, params)
@@ -157,7 +160,8 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 	return payload, nil
 }
 
-// deniesCall reports whether no tool may run after a decision. Forms and databases turn false into the other values.
+// deniesCall reports whether a payload has a field "approved" that means no. Besides false, that is null, 0, "" and "false",
+// because forms and databases turn false into these values.
 func deniesCall(payload json.RawMessage) bool {
 	var approved any
 	return json.Unmarshal(fieldsOf(payload)["approved"], &approved) == nil && slices.Contains([]any{false, nil, 0.0, "", "false"}, approved)

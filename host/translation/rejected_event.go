@@ -6,9 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Remark returns the replacement for an event that the run has rejected. It is the same update as a RAW event,
-// which is always valid. If that was rejected too, it is a note. If the rejected event was the end of the run,
-// the run ends with an error.
+// Remark returns the replacement for an event that the cluster has rejected as invalid. Usually that is a RAW event with the agent's
+// original update, because a RAW event needs no particular order. If the rejected event was RAW itself or has no update, the
+// replacement is a placeholder that gives the reason. If it was the end of the run, the run ends with an error.
 func Remark(rejected event.Event, reason string) event.Event {
 	var e loggedEvent
 	_ = json.Unmarshal(rejected.Raw, &e) // this package has created the event

@@ -10,7 +10,8 @@ import (
 )
 
 // After a restart, the agent does not know how far its turn had come. This file rebuilds the state of the turn from
-// the log, and writes the text that tells the agent about it.
+// the log, and writes the text that tells the agent about it. That state is in a [Scribe], which translates the agent's updates
+// into events: s.waiting has the tool calls without a result, and s.cut those that were interrupted.
 
 // describedCalls is how many interrupted calls the agent is told about.
 const describedCalls = 20
@@ -25,6 +26,7 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 	if e.Type == "TOOL_CALL_START" {
 		s.recallStart(e)
 	}
+	// An event can contain the agent's original update. Add it to its tool call, as the earlier scribe did.
 	var u update
 	if json.Unmarshal(updateOf(e), &u) == nil && e.Type != "TOOL_CALL_RESULT" {
 		if c := s.recalled(u.ToolCallID); c != nil {
@@ -40,10 +42,12 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 			s.lastInterrupt.decision, _ = Answer(status, payload, s.lastInterrupt.params) // an invalid decision allows nothing
 		}
 	case e.Type == "CUSTOM" && e.Name == handedName:
+		// The host writes this event before it gives the run's input to the agent. So the decision counts as delivered from here on.
 		s.Answered(s.lastInterrupt.decision)
 	case e.Type == "RUN_FINISHED", e.Type == "RUN_ERROR":
 		s.recallEnd(e)
 	case c == nil:
+		// The remaining cases are about a tool call that has no result yet.
 	case e.Type == "TOOL_CALL_ARGS":
 		c.loggedInput += text(e.Delta)
 	case e.Type == "TOOL_CALL_END":
@@ -69,15 +73,18 @@ func (s *Scribe) recallStart(e loggedEvent) {
 	c := s.recalled(e.ToolCallID)
 	if c == nil {
 		c = &call{id: e.ToolCallID}
+		// An event without the agent's update is of a call that only a permission request has named. Its name stands for the title.
 		if absent(e.RawEvent) {
 			c.firstTitle = e.ToolCallName
 		}
+		// After a takeover, the id in the log is <the agent's id>~<epoch>.
 		agentID, _, _ := strings.Cut(c.id, "~")
 		s.calls[agentID], s.waiting = c, append(s.waiting, c)
 	}
 	c.open, c.loggedName, c.loggedInput = true, e.ToolCallName, ""
 }
 
+// recallEnd reads the end of a run. If the run has ended with an interrupt, that becomes the turn's last interrupt.
 func (s *Scribe) recallEnd(e loggedEvent) {
 	for _, c := range s.waiting {
 		c.open = false

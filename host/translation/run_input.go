@@ -73,8 +73,8 @@ func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status strin
 	return object(fields...)
 }
 
-// Answers reports whether the run resumes an interrupt. Other messages in the input are the earlier
-// conversation.
+// Answers reports whether the run only carries a decision on an interrupt, and no new prompt of an ACP client. Messages in the input
+// of such a run are the earlier conversation.
 func (in Input) Answers() bool {
 	r := in.ForwardedProps.ACP
 	return len(in.Resume) > 0 && (r == nil || absent(r.Prompt))
@@ -165,6 +165,8 @@ func contentBlocks(content json.RawMessage) []json.RawMessage {
 	_ = json.Unmarshal(content, &parts) // other content has no parts
 	var blocks []json.RawMessage
 	for _, p := range parts {
+		// A part of the type binary has its data or URL in other fields. Convert it to the form with a source, and take its type from
+		// the MIME type: image/png becomes image.
 		if p.Type == "binary" {
 			p.Type, _, _ = strings.Cut(p.MimeType, "/")
 			p.Source.Type, p.Source.Value, p.Source.MimeType = "data", p.Data, p.MimeType

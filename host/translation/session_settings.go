@@ -49,6 +49,7 @@ func SettingsIn(raw json.RawMessage) Settings {
 		}
 		return Settings{Mode: m.Mode}
 	case "config_option_update", "":
+		// The kind is empty in the response to a request.
 		return Settings{Options: m.Options, list: fieldsOf(raw)["configOptions"]}
 	}
 	return Settings{}

@@ -19,6 +19,7 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 		StopReason string `json:"stopReason"`
 	}
 	_ = json.Unmarshal(response, &r) // a response without a reason counts as a success
+	// The user has stopped the turn, but the agent has responded with another reason. The turn still ends as cancelled.
 	if s.stopped && r.StopReason != "cancelled" {
 		if r.StopReason = "cancelled"; fieldsOf(response) == nil {
 			response = object()
@@ -32,6 +33,7 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 		out = s.Interrupt("cancelled")
 		fields = append(fields, "outcome", object("type", "cancelled"))
 	case s.broken:
+		// The agent has reported a failure in a status (see readCodexStatus). Its last text describes the error.
 		return s.Fail("agent_failed", errors.New(cmp.Or(strings.TrimSpace(text(s.lastText)), "the agent reported an error")))
 	default:
 		out = s.Close()

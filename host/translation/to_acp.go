@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-// Reader turns the events of a session into messages for one client. It only remembers which prompt the
+// Reader turns the AG-UI events of a session back into ACP messages for one client. Most events become the agent's original update.
+// The end of a run becomes the response to the prompt, or a permission request. The reader only remembers which prompt the
 // current run executes, and which message is the user's.
 type Reader struct {
 	session    string
@@ -17,7 +18,7 @@ type Reader struct {
 	fromUser   string   // the id of the last message that the run has taken from its inbox
 }
 
-// NewReader returns a reader for a connection. If reading begins inside a run, asked is the prompt that the
+// NewReader returns a reader for a connection. If reading begins inside a run, prompt is the prompt that the
 // run executes.
 func NewReader(session, connection string, prompt *Request) *Reader {
 	return &Reader{session: session, connection: connection, prompt: prompt}
@@ -129,16 +130,19 @@ func (r *Reader) started(raw json.RawMessage) Input {
 	var in Input
 	_ = json.Unmarshal(raw, &in) // a run without input has no prompt
 	r.noInput = absent(raw)
+	// Keep the earlier prompt for a run without input, and for a run that resumes an interrupt without naming a prompt.
 	if !r.noInput && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
 		r.prompt = in.ForwardedProps.ACP
 	}
 	return in
 }
 
-// update is like updateOf, but knows the user's messages inside a run. An agent with steps can have taken them.
+// update is like updateOf, but also recognises user messages inside a run. Another agent, which uses steps, can have taken such
+// messages from the thread's inbox into its run. Their text must not look like a reply.
 func (r *Reader) update(e loggedEvent) json.RawMessage {
 	switch {
 	case !absent(e.RawEvent):
+		// The event contains the agent's original update, so it is no user message.
 	case e.Type == "TEXT_MESSAGE_START" && e.Role == "user":
 		r.fromUser = e.MessageID
 	case e.Type == "TEXT_MESSAGE_CONTENT" && e.MessageID == r.fromUser && r.fromUser != "":
@@ -149,7 +153,8 @@ func (r *Reader) update(e loggedEvent) json.RawMessage {
 	return updateOf(e)
 }
 
-// updateOf returns the update in an event, or nil.
+// updateOf returns the agent's update that an event stands for, or nil. An event has the original in rawEvent, unless the update
+// can be rebuilt from the event's own fields.
 func updateOf(e loggedEvent) json.RawMessage {
 	if !absent(e.RawEvent) {
 		return e.RawEvent
@@ -198,6 +203,7 @@ func (r *Reader) isOwnPrompt() bool {
 func (r *Reader) finished(e loggedEvent) json.RawMessage {
 	switch {
 	case e.Outcome.Type == "interrupt" && (r.isOwnPrompt() || r.prompt != nil && r.prompt.Unprompted):
+		// The client that has sent the prompt gets the permission request. If the agent works without a prompt, all clients do.
 		for _, q := range e.Outcome.Interrupts {
 			if m := r.request(q); m != nil {
 				return m
@@ -207,6 +213,7 @@ func (r *Reader) finished(e loggedEvent) json.RawMessage {
 	case !r.isOwnPrompt():
 		return nil
 	case absent(e.Result) && e.Outcome.Type == "cancelled":
+		// The run has no stored response of the agent, for example because the cluster has ended it. A response is made up.
 		e.Result = json.RawMessage(`{"stopReason":"cancelled"}`)
 	case absent(e.Result):
 		e.Result = json.RawMessage(`{"stopReason":"end_turn"}`)

@@ -11,12 +11,15 @@ import (
 // maxKnownCalls is how many calls of earlier turns a scribe remembers.
 const maxKnownCalls = 1000
 
-// Scribe translates the ACP updates of one run into AG-UI events. It keeps track of the open message, and of the tool
-// calls of the turn.
+// Scribe translates the ACP updates of one run into AG-UI events. It keeps track of the open message, and of the tool calls of the
+// turn. A turn is the agent's work on one prompt, and has a further run after each permission request.
+//
+// ACP clients must later get the same updates again ([Reader]). So an event carries the original update in its field rawEvent,
+// unless the update can be rebuilt from the event.
 type Scribe struct {
 	run           event.RunID
 	epoch         event.Epoch
-	ids           int
+	ids           int // how many message ids were made
 	message       openMessage
 	calls         map[string]*call // by the agent's id
 	waiting       []*call          // calls without a result, in the order of their start
@@ -54,6 +57,7 @@ func (s *Scribe) Continue(run event.RunID, epoch event.Epoch) *Scribe {
 func (s *Scribe) Next(run event.RunID, epoch event.Epoch) *Scribe {
 	next := NewScribe(run, epoch)
 	for id, c := range s.calls {
+		// Keep the calls that have a result, which a late report can correct. If there are too many calls, forget all of them.
 		if c.result != "" && len(s.calls) <= maxKnownCalls {
 			next.calls[id] = c
 		}
@@ -139,6 +143,7 @@ func SubjectOf(raw json.RawMessage) (Subject, string) {
 func (s *Scribe) chunk(kind string, u update, raw json.RawMessage) []event.Event {
 	var content map[string]json.RawMessage
 	if json.Unmarshal(u.Content, &content) != nil || text(content["type"]) != "text" || !isString(content["text"]) {
+		// The chunk is no text, but for example a picture. It is stored whole in a CUSTOM event.
 		return append(s.EndSpeech(), event.Event{Raw: object("type", "CUSTOM", "name", "acp.content", "value", raw)})
 	}
 	var out []event.Event
@@ -149,7 +154,8 @@ func (s *Scribe) chunk(kind string, u update, raw json.RawMessage) []event.Event
 		out = append(out, event.Event{Raw: object("type", kind+"_START", "messageId", s.message.id, "role", role(kind))})
 	}
 	fields := []any{"type", kind + "_CONTENT", "messageId", s.message.id, "delta", content["text"]}
-	// The event has the update's kind, and the content's type and text. Any other field needs the whole update.
+	// A plain chunk has two fields (sessionUpdate and content), and its content has two (type and text). It can be rebuilt from the
+	// event. With any further field, the event must carry the whole update.
 	if len(content) > 2 || len(fieldsOf(raw)) > 2 {
 		fields = append(fields, "rawEvent", raw)
 	}
@@ -199,6 +205,7 @@ func (s *Scribe) plan(raw json.RawMessage) json.RawMessage {
 		entries = json.RawMessage("[]")
 	}
 	out := []any{"type", "ACTIVITY_SNAPSHOT", "messageId", string(s.run) + "-plan", "activityType", "PLAN", "replace", true, "content", object("entries", entries)}
+	// Only an update with exactly the fields sessionUpdate and entries can be rebuilt from the event.
 	if len(fields) != 2 || absent(fields["entries"]) {
 		out = append(out, "rawEvent", raw)
 	}

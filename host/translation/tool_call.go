@@ -8,11 +8,14 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file translates ACP's tool_call and tool_call_update into the TOOL_CALL_* events of AG-UI.
+// This file translates ACP's tool_call and tool_call_update into the TOOL_CALL_* events of AG-UI. In ACP, any update can change the
+// name, the input and the output of a call. AG-UI wants START, ARGS, END and RESULT in this order. So the scribe sums up the updates
+// in a [call], and writes the input only when it seems complete. Updates that cause no other event are stored as RAW events.
 
 // toolCall returns the events of a tool_call or a tool_call_update.
 func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 	c := s.calls[u.ToolCallID]
+	// A tool_call_update with an unknown id also begins a call, if it says enough: a title, a name, an input or the end.
 	begins := c == nil && (u.Title != "" || u.Name != "" || hasValue(u.RawInput) || finished(u.Status))
 	if u.Kind == "tool_call" {
 		begins = c == nil || c.result != "" // after a result, the id begins another call
@@ -20,6 +23,7 @@ func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 	if begins && u.ToolCallID != "" {
 		return s.begin(u, raw)
 	}
+	// Clients get the stored update, so it must have the id that the call has in the log.
 	id := s.newCallID(u.ToolCallID)
 	if c != nil {
 		id = c.id
@@ -27,6 +31,7 @@ func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 	if id != u.ToolCallID {
 		raw = withField(raw, "toolCallId", encode(id))
 	}
+	// The call is unknown, or the agent has reported its end already. The update is only stored.
 	if c == nil || c.final {
 		return events(rawEvent(raw))
 	}
@@ -53,8 +58,8 @@ func (s *Scribe) begin(u update, raw json.RawMessage) []event.Event {
 	return append(out, c.progress()...)
 }
 
-// newCallID returns the id of a new call in the log. It is different in each epoch of the run, because a new session
-// of the agent counts from the start again.
+// newCallID returns the id of a new call in the log. After a takeover, the agent may have a new session, and may then use the same
+// ids again. So from a run's second lease on, the id gets the suffix ~<epoch>.
 func (s *Scribe) newCallID(id string) string {
 	if s.epoch.Leases() <= 1 || id == "" {
 		return id
@@ -82,12 +87,15 @@ func (c *call) progress() []event.Event {
 func (c *call) writeInput() []event.Event {
 	var out []event.Event
 	name, input := c.displayName(), c.arguments()
+	// c.open says that the log has the call's START, but not yet its END.
 	switch {
 	case !c.open && name == c.loggedName && input == c.loggedInput:
 		return nil
 	case !c.open:
+		// The call was written completely, but has changed since.
 		out = append(out, c.start(nil))
 	case name != c.loggedName:
+		// The START in the log has an outdated name.
 		out = append(out, EndCall(c.id), c.start(nil))
 	}
 	end := EndCall(c.id)
@@ -117,6 +125,8 @@ func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
 
 // result returns a call's result with all the output that it has.
 func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
+	// A call that the user has rejected counts as failed, unless the agent says that it has completed. Its result says that it was
+	// rejected, unless the agent has reported the failure with a text of its own.
 	failed := c.status == "failed" || c.consent == rejected && c.status != "completed"
 	content := c.output.text(!failed)
 	if failed && c.consent == rejected && (c.status != "failed" || len(content) == 0) {
@@ -126,7 +136,8 @@ func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
 	if failed {
 		marks = append(marks, "failed", true)
 	}
-	if s.stopped && c.mayHaveRun() { // agents also report a command that they have killed as completed
+	// In a stopped turn, a result may be incomplete whatever its status: agents also report a killed command as completed.
+	if s.stopped && c.mayHaveRun() {
 		marks = append(marks, "interrupted", true)
 	}
 	fields := []any{"type", "TOOL_CALL_RESULT", "messageId", s.resultID(c), "toolCallId", c.id, "role", "tool", "content", quoted(content)}
@@ -154,6 +165,7 @@ func (s *Scribe) Interrupt(reason string) []event.Event {
 			continue
 		}
 		content := []any{"status", "interrupted", "reason", reason}
+		// Include the output so far only if the call has begun to run: its status says so, or it has written to its terminal.
 		if soFar := c.output.text(false); len(soFar) > 0 && (c.status == "in_progress" || len(c.output.terminal) > 0) {
 			content = append(content, "output", quoted(soFar))
 		}

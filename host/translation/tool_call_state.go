@@ -37,7 +37,7 @@ const (
 	rejected
 )
 
-// mayHaveRun reports whether the agent was free to run the call.
+// mayHaveRun reports whether the call may have had an effect: the agent was free to run it, or it has written to its terminal.
 func (c *call) mayHaveRun() bool {
 	return c.consent == notAsked || c.consent == allowed || len(c.output.terminal) > 0
 }
@@ -53,6 +53,7 @@ func (c *call) awaitDecision() {
 func (c *call) merge(u update) {
 	c.name, c.kind, c.status = cmp.Or(u.Name, c.name), cmp.Or(u.ToolKind, c.kind), cmp.Or(u.Status, c.status)
 	c.firstTitle, c.title = cmp.Or(c.firstTitle, u.Title), cmp.Or(u.Title, c.title)
+	// A new input replaces the old one, unless it is empty or only repeats some of its fields.
 	if hasValue(u.RawInput) && !partOf(u.RawInput, c.input) {
 		c.input = u.RawInput
 	}
@@ -95,7 +96,9 @@ func (c *call) arguments() string {
 // the first one, unless it only repeats the input: then the first one usually names the tool.
 func (c *call) displayName() string {
 	switch {
-	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name): // a name alone is no reason to write the input again
+	// If the agent sends a name only after the call was written under another one, the name is ignored. It alone is no reason to
+	// write the call again.
+	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name):
 		return c.name
 	case c.title != "" && !contains(c.arguments(), c.title):
 		return c.title

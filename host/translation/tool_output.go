@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// output is what a call has produced so far. Its texts are the bodies of JSON strings, which are never decoded.
+// output is what a tool call has produced so far. Agents report it in three ways: as rawOutput, as content, and as terminal output.
+// The texts are kept as bodies of JSON strings, which means without the quotes and with their escapes. They are never decoded.
 type output struct {
 	raw      json.RawMessage // rawOutput
 	content  []byte          // the text of the last content
@@ -93,14 +94,18 @@ func (b block) text() []byte {
 // text returns the output for the transcript. withDiffs is false if the changes were not made.
 func (o *output) text(withDiffs bool) []byte {
 	var parts [][]byte
+	// Take the best source of text. raw is the JSON of rawOutput, escaped as a text.
 	switch raw := body(encode(string(o.raw))); {
 	case len(body(o.raw)) > 0:
+		// rawOutput is a string.
 		parts = append(parts, body(o.raw))
 	case len(o.terminal) > 0:
 		parts = append(parts, o.terminal)
 	case !hasValue(o.raw):
+		// There is no rawOutput.
 		parts = append(parts, o.content)
 	case bytes.Contains(o.raw, o.content):
+		// rawOutput is structured, and includes the text of the content.
 		parts = append(parts, raw)
 	default:
 		parts = append(parts, o.content, raw)
@@ -157,5 +162,6 @@ func lines(parts ...[]byte) []byte {
 // endsLine reports whether the body of a JSON string ends with a line break.
 func endsLine(body []byte) bool {
 	rest, ok := bytes.CutSuffix(body, []byte("n"))
+	// The final n is an escape only after an odd number of backslashes: \n is a line break, but \\n is a backslash and an n.
 	return ok && (len(rest)-len(bytes.TrimRight(rest, `\`)))%2 == 1
 }

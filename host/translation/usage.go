@@ -36,6 +36,8 @@ func (u *usage) add(object json.RawMessage) {
 	var t tokens
 	_ = json.Unmarshal(fieldsOf(object)["usage"], &t) // a count that is not a number stays 0
 	cached, base := t.CachedRead+t.CachedWrite, t.Input+t.Output
+	// The cached tokens are separate if the total counts them in addition, or if they exceed the input. For example, input 10,
+	// output 5, cached 100 and total 115 give an input of 110. The same test follows for reasoning and the output.
 	if t.Total == base+cached || t.Total == base+cached+t.Thought || cached > t.Input {
 		t.Input += cached
 	}
@@ -51,6 +53,7 @@ func (u *usage) add(object json.RawMessage) {
 // the agent's response to the prompt, if there is one.
 func (s *Scribe) usageFields(response json.RawMessage) []any {
 	var u usage
+	// The counts in the response have priority. Without them, use the sum of what the turn's message chunks have reported.
 	if u.add(response); u.Total == 0 {
 		u = s.used
 	}

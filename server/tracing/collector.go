@@ -100,8 +100,8 @@ func (c *collector) UploadTraces(ctx context.Context, all []*otlp.ResourceSpans)
 	return rejection
 }
 
-// upload sends spans, and halves each request that is too large. refused gets the spans of each request of which the
-// collector will never take all. An error means that a later attempt can succeed.
+// upload sends spans, and halves each request that is too large. If the collector rejects a request or some of its spans for good,
+// upload calls rejected with all spans of that request, and continues. An error means that a later attempt can succeed.
 func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*otlp.Span, rejected func([]*otlp.Span, error)) error {
 	if len(spans) == 0 {
 		return nil
@@ -109,6 +109,7 @@ func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*
 	// On the wire, TracesData is the same as the protocol's ExportTraceServiceRequest.
 	scope := &otlp.ScopeSpans{Scope: &common.InstrumentationScope{Name: scopeName}, Spans: spans}
 	data := &otlp.TracesData{ResourceSpans: []*otlp.ResourceSpans{{Resource: of, ScopeSpans: []*otlp.ScopeSpans{scope}}}}
+	// A request above requestBytes counts as too large without being sent, unless it has only one span.
 	err, half := errTooLarge, len(spans)/2
 	if half == 0 || proto.Size(data) <= requestBytes {
 		err = c.deliver(ctx, data)
@@ -135,9 +136,11 @@ func (c *collector) deliver(ctx context.Context, data *otlp.TracesData) error {
 	ctx, cancel := context.WithTimeout(ctx, max(retryFor, c.http.Timeout))
 	defer cancel()
 	defer context.AfterFunc(c.open, cancel)()
+	// This is the error if the time ends before the first attempt, because the collector has asked for a longer pause.
 	err = errors.New("the time of its Retry-After has not come")
 	for pause := time.Duration(0); !errors.Is(err, errRejected); pause = min(max(2*pause, firstPause), longestPause) {
 		retryAfter := time.Until(time.UnixMilli(c.busyUntil.Load()))
+		// Wait for the collector's Retry-After, or for the backoff with up to 50% of jitter, whichever is longer.
 		if sleep.For(ctx, max(retryAfter, pause+rand.N(pause/2+1))) != nil {
 			break
 		}
@@ -150,6 +153,7 @@ func (c *collector) deliver(ctx context.Context, data *otlp.TracesData) error {
 
 func (c *collector) encode(data *otlp.TracesData) ([]byte, error) {
 	body, err := proto.Marshal(data)
+	// Protobuf rejects strings that are not valid UTF-8. That is rare, so they are repaired only after a failure.
 	if err != nil {
 		makeValidUTF8(data.ProtoReflect())
 		body, err = proto.Marshal(data)
@@ -181,6 +185,7 @@ func (c *collector) send(ctx context.Context, body []byte) error {
 		c.logger.Warn("the collector has accepted spans with a warning", "warning", warning)
 	}
 	if err != nil && !errors.Is(err, errRejected) {
+		// A Retry-After counts only up to keepFor, the time for which a run waits for its export.
 		c.busyUntil.Store(time.Now().Add(min(retryAfter(resp.Header.Get("Retry-After")), keepFor)).UnixMilli())
 	}
 	return err

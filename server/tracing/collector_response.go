@@ -35,7 +35,8 @@ func readResponse(req *http.Request, resp *http.Response) (warning string, err e
 		return "", errors.New(resp.Status) // OTLP calls these retryable
 	case http.StatusRequestEntityTooLarge:
 		return "", errTooLarge
-	case http.StatusBadRequest: // the bodies of other errors often quote the URL or the credential
+	// Only the body of a 400 goes into the error. The bodies of other errors often quote the URL or the credential.
+	case http.StatusBadRequest:
 		reason := reasonOf(resp.Header.Get("Content-Type"), body)
 		return "", fmt.Errorf("%s: %w: %.500s", resp.Status, errRejected, withoutSecrets(reason, req))
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
@@ -78,18 +79,21 @@ func withoutSecrets(text string, req *http.Request) string {
 // reasonOf reads the message of a google.rpc.Status. Some collectors respond with other texts.
 func reasonOf(contentType string, body []byte) string {
 	if strings.Contains(contentType, "protobuf") {
+		// Field 2 of a Status is its message.
 		message, _ := protowire.ConsumeString(fieldOf(body, 2, protowire.BytesType))
 		return message
 	}
 	return cmp.Or(gjson.GetBytes(body, "message").Str, string(body))
 }
 
-// partialSuccess reads an ExportTraceServiceResponse. The package of its generated type imports gRPC.
+// partialSuccess reads an ExportTraceServiceResponse. It decodes the fields by their numbers, because the package with the generated
+// type would import gRPC.
 func partialSuccess(contentType string, body []byte) (rejected uint64, message string) {
 	if strings.HasPrefix(contentType, "application/json") {
 		partial := gjson.GetBytes(body, "partialSuccess")
 		return partial.Get("rejectedSpans").Uint(), partial.Get("errorMessage").Str
 	}
+	// Field 1 is partial_success. In it, field 1 is rejected_spans, and field 2 is error_message.
 	partial, _ := protowire.ConsumeBytes(fieldOf(body, 1, protowire.BytesType))
 	rejected, _ = protowire.ConsumeVarint(fieldOf(partial, 1, protowire.VarintType))
 	message, _ = protowire.ConsumeString(fieldOf(partial, 2, protowire.BytesType))

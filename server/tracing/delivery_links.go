@@ -13,9 +13,9 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// deliveries connects reads with the traced writes of the same events. A tail often reads an event before this node
-// learns that its write was traced, so both are kept for a moment. Each pair meets once, when the second of the two
-// arrives.
+// deliveries adds a span "deliver" to the trace of a write for each read of the written events. The write can be on another node,
+// which then tells this node about it. A tail often reads an event before that message arrives. So the latest writes and the latest
+// reads are both kept, and each new one is compared with those of the other kind. Each pair meets once, when the second one arrives.
 type deliveries struct {
 	spans api.Tracer
 
@@ -68,7 +68,8 @@ func (d *deliveries) read(run event.RunID, from, to event.Offset, began time.Tim
 	}
 }
 
-// match makes a span if r has events of w.
+// match makes a span if r has read events of w: both are of the same run, and their ranges of offsets overlap. A range excludes its
+// upper end.
 func (d *deliveries) match(w *write, r *read) {
 	if w.Run != string(r.run) || uint64(r.from) >= w.To || uint64(r.to) <= w.From || w.spanCount == maxSpansPerWrite {
 		return

@@ -31,7 +31,8 @@ func setting(name string) string {
 
 const endpointVariable = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 
-// endpointSetting returns the URL that gets the spans. The environment can name another path, but no other collector.
+// endpointSetting returns the URL that gets the spans. base is the value of --traces, and gets the path /v1/traces unless it ends
+// with it. The environment can name another path, but no other collector.
 func endpointSetting(base string, logger *slog.Logger) (*url.URL, error) {
 	u, err := url.Parse(base)
 	if err != nil {

@@ -18,7 +18,9 @@ import (
 	"github.com/runlog/runlog/projection/runtrace"
 )
 
-// The leader exports each run that ends as a tree of spans. It finds these runs in the stream of changes.
+// The leader exports each run that ends as a tree of spans. It finds these runs in the stream of changes. Its checkpoint is the
+// offset in that stream up to which the export is done. The leader shares the checkpoint with the other nodes, so that the next leader
+// continues there.
 
 // State is the part of a node's own state from which runs are exported. fsm.Machine implements it.
 type State interface {
@@ -89,12 +91,14 @@ func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 	return e, errors.Join(runs.Registerer.Register(e.exported), runs.Registerer.Register(e.dropped), runs.Registerer.Register(e.behind))
 }
 
-// run exports until ctx is done. It stays one round behind, so a run that one append has created and ended has its trace by then.
+// run exports until ctx is done. Each round exports only the changes that the previous round has seen already. The delay is for a run
+// that one append creates and ends: its parent span is stored by a second command, which must have arrived before the export.
 func (e *exporter) run(ctx context.Context) {
 	var tail event.Offset // of the last round
 	var shared time.Time
 	for sleep.For(ctx, exportEvery) == nil {
 		leads := e.Leads()
+		// A read of no changes returns only the tail of the stream.
 		page, err := e.State.Changes(ctx, 0, 0)
 		if err == nil {
 			if e.checkpoint.initialize(page.Tail, leads); leads {
@@ -124,6 +128,7 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 		case err != nil:
 			return err
 		case from < page.First:
+			// The stream no longer has the changes at the checkpoint. page.First is the oldest one that it keeps.
 			e.logger.Warn("runs that ended more than a day ago or before a restore are no longer exported")
 			e.advance(page.First)
 		case len(page.Changes) == 0:
@@ -137,8 +142,8 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 	return nil
 }
 
-// exportSome exports the first of the changes, until a request is full. After an error, the checkpoint is before the runs that
-// were not sent.
+// exportSome exports the runs of the first changes, until a request is full. from is the offset of changes[0]. After an error, the
+// checkpoint is before the runs that were not sent.
 func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []event.Change) error {
 	var runs [][]*otlp.Span
 	var unreadable, size int
@@ -147,7 +152,10 @@ func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []
 	for i := 0; i < len(changes) && size < requestBytes; i, from = i+1, from+1 {
 		switch c := &changes[i]; {
 		case c.Change != event.ChangeEnded && c.Change != event.ChangeWaiting:
-		case now-c.Time > event.Time(keepFor.Milliseconds()): // the changes before it are older, so they have no spans
+			// The change is not the end of a run. ChangeWaiting is an end with an interrupt.
+		case now-c.Time > event.Time(keepFor.Milliseconds()):
+			// The run has waited too long for the collector. The checkpoint can pass it at once: all earlier changes are even
+			// older, so no spans before it wait to be sent.
 			e.dropped.WithLabelValues(droppedLate).Inc()
 			e.checkpoint.set(from + 1)
 		default:

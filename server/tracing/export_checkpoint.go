@@ -20,7 +20,7 @@ type exportCheckpoint struct {
 
 	mu      sync.Mutex
 	next    event.Offset
-	known   bool
+	known   bool   // false while there is no file, and no checkpoint was set
 	saved   string // the content of the file
 	savedAt time.Time
 }
@@ -46,8 +46,9 @@ func (p *exportCheckpoint) set(next event.Offset) {
 	p.next, p.known = next, true
 }
 
-// initialize moves the checkpoint to the tail of the changes if the export is new. It also does so if a leader's checkpoint is
-// beyond the tail. A leader has all changes, so this happens only if the cluster was recovered without some.
+// initialize moves the checkpoint to the tail of the changes in two cases. If the export is new, it skips the runs that have ended
+// before. And a leader's checkpoint can be beyond the tail, if the cluster was recovered from a node that lacked the last changes.
+// On a follower that is normal, because it can be behind.
 func (p *exportCheckpoint) initialize(tail event.Offset, leads bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

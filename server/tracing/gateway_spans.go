@@ -16,6 +16,7 @@ import (
 
 // Wrap makes the gateway of a configuration trace its writes and the reads of written events.
 func (t *Tracer) Wrap(c *gateway.Config) {
+	// If ended runs are exported as traces (endExport is set), each new run must also store its parent span.
 	if t.endExport != nil {
 		c.Log, c.Reader = parentSettingLog{c.Log, c.Reader, t.sampler}, parentAddingReader{c.Reader, t.sampler}
 	}
@@ -56,7 +57,8 @@ func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result
 	return result, err
 }
 
-// wrote tells this node and the others that a traced request wrote events.
+// wrote tells this node and the others that a traced request wrote events. Each node then adds its reads of these events to the
+// trace.
 func (t *Tracer) wrote(ctx context.Context, run event.RunID, a event.Appended) {
 	carrier := propagation.MapCarrier{}
 	header.Inject(ctx, carrier)

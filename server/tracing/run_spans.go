@@ -32,7 +32,8 @@ type runReader struct {
 	callers map[event.RunID]*caller
 }
 
-// caller has the step records of a run before next.
+// caller is the cache entry of a run that has called children. It has the spans of the calling steps, from the run's step records
+// before the offset next.
 type caller struct {
 	runtrace.CallSpans
 	next event.Offset
@@ -52,6 +53,8 @@ func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, er
 	if err := r.each(ctx, id, b.Add); err != nil {
 		return nil, err
 	}
+	// A run that resumes an interrupt or retries a run can execute tool calls that the earlier run has made. The names and arguments
+	// of these calls are only in the earlier run.
 	earlier := r.continued(ctx, &run, b.Answers())
 	for i := 0; i < len(earlier) && b.LacksCalls(); i++ {
 		_ = r.each(ctx, earlier[i].RunID, b.AddEarlier) // after an error, a tool has no name
@@ -60,6 +63,7 @@ func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, er
 		parent.Span = step
 	}
 	spans := encodeSpans(parent.Trace, b.Spans(parent.Span), r.state.Clock())
+	// Link the span of the run itself, which is the first one, to the runs that it continues.
 	for _, e := range earlier {
 		trace, span := r.sampler.parentOf(ctx, r.state, &e).Trace, traceparent.OfRun(string(e.RunID))
 		spans[0].Links = append(spans[0].Links, &otlp.Span_Link{TraceId: trace[:], SpanId: span[:]})
@@ -101,7 +105,8 @@ func (r *runReader) continued(ctx context.Context, run *event.Run, interruptID s
 			earlier = append(earlier, failed)
 		}
 	}
-	if interruptID != "" { // a later run can have raised an interrupt with the same id
+	// Asker returns the run that has raised the interrupt. Ids of interrupts can be used again, so the result must be an earlier run.
+	if interruptID != "" {
 		if interrupted, _ := r.state.Asker(ctx, run.ThreadID, interruptID); interrupted != nil && interrupted.RunID != run.RunID && interrupted.StartedAt <= run.StartedAt {
 			earlier = append(earlier, *interrupted)
 		}
@@ -114,6 +119,7 @@ func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span tra
 	if child.CallerRunID == "" || !event.IsCallThread(child.ThreadID) {
 		return span, false
 	}
+	// The thread of a child is the caller's thread, a slash, and the id of the call in hex.
 	var call event.CallID
 	_, _ = hex.Decode(call[:], []byte(child.ThreadID[len(event.CallerThread(child.ThreadID))+1:])) // IsCallThread has checked it
 	c := r.callers[child.CallerRunID]
@@ -125,6 +131,7 @@ func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span tra
 		r.callers[child.CallerRunID] = c
 	}
 	run, err := r.state.RunHead(ctx, child.CallerRunID)
+	// Read more step records of the caller until one names the call, or there are no more.
 	for span, ok = c.Of(call); !ok && err == nil && c.next < run.Tail; span, ok = c.Of(call) {
 		var page event.StepRecordPage
 		if page, err = r.state.StepRecords(ctx, run.RunID, c.next, pageRecords, pageBytes); err == nil {
@@ -138,10 +145,12 @@ func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span tra
 }
 
 func encodeSpans(trace [16]byte, spans []runtrace.Span, clock event.Clock) []*otlp.Span {
+	// The cluster's clock can be ahead of the time of day, by AheadMs. Spans need the time of day, in nanoseconds.
 	nanos := func(t event.Time) uint64 { return uint64(int64(t)-clock.AheadMs) * 1e6 }
 	encoded := make([]*otlp.Span, len(spans))
 	for i := range spans {
 		s := &spans[i]
+		// The flag 1 means "sampled".
 		e := &otlp.Span{
 			TraceId: trace[:], SpanId: s.ID[:], Flags: 1, Name: s.Name, Kind: otlp.Span_SPAN_KIND_INTERNAL,
 			StartTimeUnixNano: nanos(s.Start), EndTimeUnixNano: nanos(s.End), Attributes: encodeAttributes(s.Attributes),
@@ -149,6 +158,7 @@ func encodeSpans(trace [16]byte, spans []runtrace.Span, clock event.Clock) []*ot
 		if s.Parent != (traceparent.SpanID{}) {
 			e.ParentSpanId = s.Parent[:]
 		}
+		// Remote marks the call of a model.
 		if s.Remote {
 			e.Kind = otlp.Span_SPAN_KIND_CLIENT
 		}

@@ -14,14 +14,17 @@ import (
 )
 
 // A run stores its parent span as a field of its metadata, in the form of a traceparent header. Nodes of all versions store
-// that field, a retry inherits it, and hosts get it with the run.
+// that field, a retry inherits it, and hosts get it with the run. This file chooses the parent of each new run and stores it. It
+// also computes the parent of a run that has none stored.
 
 // heads reads runs without their events.
 type heads interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 }
 
-// parentOf returns the span below which a run belongs. Schedules and Apply create runs that store no parent.
+// parentOf returns the span below which a run belongs. Usually the run stores it. But the runs of schedules, and other runs that
+// Apply creates, store none. Such a run belongs below its caller, or else begins a trace. A retry shares the trace of the first
+// attempt (FirstRunID).
 func (s sampler) parentOf(ctx context.Context, runs heads, run *event.Run) traceparent.Parent {
 	if p, ok := traceparent.In(run.Metadata); ok {
 		return p
@@ -46,6 +49,7 @@ func (s sampler) belowCaller(ctx context.Context, runs heads, id event.RunID) (t
 
 // withParent returns metadata that has p. The other fields keep their bytes. Metadata without room for it stays as it is.
 func withParent(metadata []byte, p traceparent.Parent) []byte {
+	// Copy each field as "name":value, except an earlier parent. Then add the new parent as the last field.
 	with := []byte{'{'}
 	fields := scan.Members(metadata)
 	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
@@ -84,6 +88,7 @@ func (l parentSettingLog) Propose(ctx context.Context, cmd event.Command) (event
 	}
 	result, err := l.Log.Propose(ctx, cmd)
 	wroteFirstEvent := err == nil && result.Refusal == nil && result.Appended.FirstOffset == 0 && !result.Appended.Duplicate
+	// An append without an epoch that writes the first event has created its run.
 	if a, ok := cmd.(*event.Append); ok && a.Epoch == nil && wroteFirstEvent {
 		l.setParentLater(ctx, a.Run, result.Index)
 	}
@@ -97,12 +102,14 @@ func (l parentSettingLog) parentFor(ctx context.Context, c *event.CreateRun) tra
 		return p
 	}
 	sender, traced := ctx.Value(senderKey{}).(traceparent.Parent)
+	// The interrupted run gives the parent if it is a child (it has a caller), or if the request has no trace.
 	if interruptedRun := l.interruptedRun(ctx, c); interruptedRun != nil && (interruptedRun.CallerRunID != "" || !traced) {
 		return l.sampler.parentOf(ctx, l.runs, interruptedRun)
 	}
 	if traced {
 		return sender
 	}
+	// The client can also put a traceparent into the metadata itself.
 	if given, ok := traceparent.In(c.Metadata); ok {
 		return given
 	}
@@ -111,12 +118,13 @@ func (l parentSettingLog) parentFor(ctx context.Context, c *event.CreateRun) tra
 
 // interruptedRun returns the run that a new run resumes. After an error it is nil, because a trace must not fail a request.
 func (l parentSettingLog) interruptedRun(ctx context.Context, c *event.CreateRun) *event.Run {
+	// Dialogue.Answers are the interrupts that the run's RUN_STARTED resumes, and Asker returns the run that has raised one.
 	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Answers) == 0 {
 		return nil
 	}
 	interruptID := c.Started.Header.Dialogue.Answers[0].InterruptID
 	interruptedRun, _ := l.runs.Asker(ctx, c.Thread, interruptID)
-	if interruptedRun == nil && l.ReadIndex(ctx) == nil { // the run can have raised the interrupt a moment ago
+	if interruptedRun == nil && l.ReadIndex(ctx) == nil { // this node may not have applied the interrupt yet
 		interruptedRun, _ = l.runs.Asker(ctx, c.Thread, interruptID)
 	}
 	return interruptedRun

@@ -23,7 +23,9 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// Tracer makes the spans of one node. Its methods can be called from any goroutine.
+// Tracer makes the spans of one node: for HTTP requests, for their writes, and for the reads of the written events. It can also
+// export each ended run as a trace. Nodes share two things for this: their traced writes, and the checkpoint of the leader's export.
+// Its methods can be called from any goroutine.
 type Tracer struct {
 	provider *trace.TracerProvider
 	spans    api.Tracer
@@ -72,7 +74,9 @@ func newTracer(to trace.SpanProcessor, nodeID, version string) *Tracer {
 	}, resource.Environment().Attributes()...)
 	node := resource.NewSchemaless(service...)
 	options := []trace.TracerProviderOption{trace.WithSpanProcessor(to), trace.WithResource(node)}
-	if os.Getenv("OTEL_TRACES_SAMPLER") == "" { // the variable can also begin traces for requests without one
+	// By default, only requests with a sampled traceparent get spans. With OTEL_TRACES_SAMPLER, the SDK uses that sampler instead,
+	// which can also begin traces for other requests.
+	if os.Getenv("OTEL_TRACES_SAMPLER") == "" {
 		options = append(options, trace.WithSampler(trace.ParentBased(trace.NeverSample())))
 	}
 	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256), giveUp: func() {}, resource: node, sampler: newSampler()}
@@ -93,6 +97,7 @@ func (t *Tracer) ShareWith(share func(raftlog.Traced)) {
 
 // Learn tells the tracer what another node has shared.
 func (t *Tracer) Learn(w raftlog.Traced) {
+	// A message without a run has the checkpoint of the leader's export. All others describe a traced write.
 	if w.Run == "" {
 		t.checkpoint.set(event.Offset(w.Exported))
 	} else {
