@@ -31,15 +31,19 @@ func setCondition(c *gin.Context, r *route) error {
 	condition, err := request.ReadCondition(c.Request.Header, nil)
 	operation, ofRun := strings.CutPrefix(r.path, "/v1/runs/:runId")
 	switch {
-	case !ofRun, operation == "/lease" && r.method == http.MethodPut, operation == "/replay": // a renewal proposes no command, and a replay proposes many
+	// These routes cannot check a condition: they are about no run, or they propose no command (a renewal), or many (a replay).
+	// RefuseCondition rejects Expected-Offset and an If-Match with ETags.
+	case !ofRun, operation == "/lease" && r.method == http.MethodPut, operation == "/replay":
 		err = request.RefuseCondition(c.Request)
 	case operation == "/events":
 		condition.Tail = nil // the append carries Expected-Offset itself
 	}
-	condition.Exists = condition.Exists && operation == "/events" // only an append creates its run
+	// Exists is set by If-Match, and requires that the run exists. Only an append needs this, because it could create the run.
+	condition.Exists = condition.Exists && operation == "/events"
 	if err == nil && ofRun {
 		condition.Run, err = request.RunID(c)
 	}
+	// The routes that create a run or a schedule get the condition, too. There, If-None-Match: * means "only if it is new".
 	if ofRun || r.path == "/v1/runs" || r.path == "/v1/schedules/:scheduleId" {
 		request.SetCondition(c, condition)
 	}

@@ -45,14 +45,19 @@ func (p *crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	switch {
+	// The operator has listed the allowed origins, and the request comes from one of them.
 	case len(p.origins) > 0 && len(origins) > 0:
 		response.AllowPages(h, origins[0])
+	// All origins are allowed, but only for the API, and not for the web UI or the manual.
 	case len(p.origins) == 0 && (strings.HasPrefix(r.URL.Path, "/v1") || strings.HasPrefix(r.URL.Path, "/streams")):
 		response.AllowPages(h, "")
 		if len(origins) == 0 && r.Method == http.MethodPost {
-			delete(h, "Access-Control-Expose-Headers") // long, and only for web pages, which never get this response from a cache
+			// No web page has sent this POST, and no cache gives its response to one. So save the bytes of this long header.
+			delete(h, "Access-Control-Expose-Headers")
 		}
-		if len(origins) > 0 && !isLoopbackOrigin(origins[0]) && !streams.IsPath(r.URL.Path) { // open nodes show streams to all pages
+		// With --transition, the node still serves requests without a credential. The mark keeps a page of another site from
+		// reading those responses. Streams are exempt, because a node without access control shows them to all pages, too.
+		if len(origins) > 0 && !isLoopbackOrigin(origins[0]) && !streams.IsPath(r.URL.Path) {
 			r = r.WithContext(access.ForeignPage(r.Context()))
 		}
 	}

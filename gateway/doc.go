@@ -7,6 +7,11 @@
 //   - tail: the events of a run, stored and live; the stream of changes
 //   - threads: the runs of one conversation
 //   - leases: the leases of runs, and locks
+//   - claims: ready runs for hosts
+//   - waits: what a run waits for: a time, its inbox, or its children
+//   - schedules: runs that the leader creates at fixed times
+//   - search: searches and statistics
+//   - skip: the clock of a test node
 //   - agents: the settings of agents, and their pauses
 //   - replay: a host's whole stream, sent again
 //   - streams: the Durable Streams protocol

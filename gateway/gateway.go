@@ -70,6 +70,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if wantsCompression(r) {
 		next = g.compressed
 	}
+	// In HTTP/1.0, a response that is cut off would look complete: see http10.go.
 	if !r.ProtoAtLeast(1, 1) && r.Method == http.MethodGet {
 		serveUnframed(next, w, r)
 		return

@@ -20,6 +20,7 @@ func silenceGin() (restore func()) {
 	if !gin.IsDebugging() {
 		return ginMode.Unlock
 	}
+	// The test mode is as silent as the release mode, but restore can tell it from a switch by the embedding program.
 	gin.SetMode(gin.TestMode)
 	return func() {
 		defer ginMode.Unlock()

@@ -29,6 +29,7 @@ func serveUnframed(next http.Handler, w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, r)
 		return
 	}
+	// With a linger time of 0, any close of the socket sends a reset. -1 restores the normal close.
 	_ = tcp.SetLinger(0)
 	returned := false
 	defer func() {

@@ -24,8 +24,8 @@ import (
 // Other programs are not affected. They send neither Origin nor Sec-Fetch-Site, and they use an address or a
 // name of this machine.
 //
-// It also guards a [published] port, such as that of a container. There, programs and the web UI may also use the host
-// names of the node's network.
+// It also guards a published port, which is one that a container or a similar system forwards to the node. There, programs
+// and the web UI may also use the host names of the node's network.
 type originGuard struct {
 	next    http.Handler
 	origins []Origin // allowed in addition to those of this machine
@@ -93,12 +93,14 @@ func allowPreflight(h http.Header, r *http.Request) {
 
 // check returns the reason why a request is rejected, or nil.
 func (g *originGuard) check(r *http.Request) *originRefused {
+	// Three headers can show that another site's page has sent the request. First, Host has a name that a site could own.
 	host := hostname(r.Host)
 	advertised, isPublished := forwardedport.Address(r.Context())
 	known := g.knowsHost(host) || isPublished && (strings.EqualFold(host, hostname(advertised)) || isPrivateName(host))
 	if !known {
 		return &originRefused{"Host"}
 	}
+	// Second, Origin names a page that is not the node's own web UI, not from this machine, and not allowed by --origins.
 	origins := r.Header["Origin"]
 	for _, o := range origins {
 		_, site, _ := strings.Cut(o, "://")
@@ -107,6 +109,7 @@ func (g *originGuard) check(r *http.Request) *originRefused {
 			return &originRefused{"Origin"}
 		}
 	}
+	// Third, a browser sends no Origin for an image or a script tag, but marks the request as cross-site.
 	if len(origins) == 0 && r.Header.Get("Sec-Fetch-Site") == "cross-site" && !navigates(r) {
 		return &originRefused{"Sec-Fetch-Site"}
 	}
@@ -146,7 +149,8 @@ var sampleDomains = []string{"example", "invalid", "test"}
 func isPrivateName(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	suffix, public := publicsuffix.PublicSuffix(host)
-	// A suffix of two letters is a country. The public suffix list has some countries only with their second level.
+	// An unknown top-level domain gives a suffix of one label that is not public. A suffix with a dot is a listed domain, such as
+	// github.io. A suffix of two letters is a country: the public suffix list has some countries only with their second level.
 	return !public && !strings.Contains(suffix, ".") && len(suffix) > 2 && !slices.Contains(sampleDomains, suffix)
 }
 

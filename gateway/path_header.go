@@ -16,6 +16,7 @@ const pathHeader = "Runlog-Path"
 // The header is used only if decoding it gives the request's path. So a client cannot use it to bypass a proxy's path rules.
 func withSentPath(w http.ResponseWriter, r *http.Request) *http.Request {
 	sent := r.Header[pathHeader]
+	// If the path still has a "%2F", no proxy has decoded it, and the header is not needed.
 	if len(sent) != 1 || strings.Contains(strings.ToUpper(r.URL.RawPath), "%2F") {
 		return r
 	}

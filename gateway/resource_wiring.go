@@ -54,6 +54,8 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		}
 	}
 	folds := flow.NewFolds(cfg.ReadWait)
+	// A write passes two layers before Raft. replica.Log checks the caller's grants. review.Proposer then checks that an approval
+	// still refers to the tool call that the person has seen.
 	reviewed := &review.Proposer{Next: cfg.Log, Reader: cfg.Reader, State: state, Folds: folds}
 	log, clock := replica.Log{Proposer: reviewed, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
 	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
@@ -88,6 +90,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	if cfg.Waits != nil {
 		waiting := &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds}
+		// When a host reads the steps that its run continues from earlier runs, their deferred children are created again.
 		all, tails.Continue = append(all, waiting), waiting.RenewDeferred
 	}
 	if cfg.Threads != nil {

@@ -36,6 +36,7 @@ func (g *Gateway) routes() (all []route) {
 
 // guarded returns the handler of a route. On a secure node it first checks what the route needs.
 func (g *Gateway) guarded(r *route) request.Handler {
+	// The wrappers run from the outside in. They check for unknown names, conditional headers, and filters that the route lacks.
 	handler := nameChecked(r, conditioned(r, filtered(r)))
 	if g.access == nil {
 		return handler
@@ -63,6 +64,7 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			}
 		}()
 		if c.Request.Header["Prefer"] != nil {
+			// "Prefer: wait" limits the waits for the archive. "Prefer: handling=strict" is confirmed in the response.
 			request.LimitDetours(c)
 			confirmStrict(c)
 		}
@@ -85,6 +87,7 @@ const statusClientGone = 499
 // recovered responds to a request whose handler panicked. The log gets the position in the code, and no content of
 // the request.
 func (g *Gateway) recovered(c *gin.Context, r any) {
+	// A handler has aborted its response on purpose. net/http must get this panic, to close the connection.
 	if r == http.ErrAbortHandler {
 		panic(r)
 	}

@@ -27,7 +27,8 @@ func newAudit(log *slog.Logger) audit {
 	return audit{log, rate.NewLimiter(rejectionsPerSecond, rejectionsPerSecond), new(atomic.Int64)}
 }
 
-// Audited marks a request that changes something that the audit log lists. on is the id of what it changes.
+// Audited makes the audit log record a request also if it succeeds. Handlers call it for changes such as a deletion or a
+// new key. The parameter on is the id of the changed object, or "". Without access control, Audited does nothing.
 func Audited(c *gin.Context, on string) {
 	if s, _ := c.Request.Context().Value(sessionKey{}).(*session); s != nil {
 		s.audited, s.target = true, on

@@ -12,23 +12,30 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// This file has the checks that handlers call, such as whether the caller may read a run. A check is named after its
+// object (Run, Thread, Stream), and returns nil if the caller may use it. The file also derives from the grants what
+// a list may show, and the prefix and the idempotency scope of a new run's id.
+//
+// A grant allows verbs (read, write, create, delete, ...) on one run, thread or stream, or on all ids with a prefix. A
+// permission is the set of grants of one key or ticket. The errors named lacks... are 403 responses.
+
 // Caller is who sent a request, and what this credential allows. A nil Caller is one on a node without access control:
 // it may do everything.
 type Caller struct {
 	// Key is the id of the key, or of the key that signed the ticket. It is empty for a caller without a credential.
 	Key event.KeyID
-	// Ticket says that the credential is a ticket. Subject is the ticket's, for the audit log.
+	// Ticket says that the credential is a ticket. Subject is the ticket's claim sub, for the audit log.
 	Ticket  bool
 	Subject string
 	// Node is the id of a node that showed its certificate and has no other credential.
 	Node    string
 	Expires time.Time // zero: never
 
-	root      bool
+	root      bool        // the key is a root key: it is in the node's own files, and may do everything
 	created   bool        // the key was created by a key that is no root key
-	woken     bool        // the caller has the valid token of a subscription's wake
-	generated event.RunID // see Generated
-	fixed     fixedValues // see FixRun
+	woken     bool        // the caller has the token that a subscription has sent to its consumer
+	generated event.RunID // the id that the node has chosen for the request's new run: see Generated
+	fixed     fixedValues // the values that the grants have given to the request's new run: see FixRun
 	// permissions has the grants of the ticket, of its key and of the key's creator. Each set must allow a request.
 	permissions []permission
 	checker     *Checker
@@ -63,6 +70,8 @@ func (c *Caller) Whole(verb event.Verb) error {
 	if verb == event.MayKeys && c.Ticket {
 		return errNeedsKey // a ticket must not create access that lasts longer
 	}
+	// The right to manage keys is passed on only once: a key that a non-root key has created cannot manage keys,
+	// whatever its grants say.
 	if verb == event.MayKeys && c.created || !c.all(func(p permission) bool { return p.whole(verb) }) {
 		return lacksWhole(verb)
 	}
@@ -107,6 +116,8 @@ func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error
 	if c == nil || c.all(func(p permission) bool { return p.run(verb, id) }) {
 		return nil
 	}
+	// Some permission does not cover the run's own id. It can still cover the run's thread: with a grant that names a
+	// thread, or, for read and create, with a prefix. If it has no such grant, the lookup cannot help.
 	mayCoverByThread := func(p permission) bool {
 		return p.anyThread(verb) || followsThreads(verb) && p.prefixes(verb) != nil
 	}
@@ -116,8 +127,10 @@ func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error
 	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool {
 		return c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
 	})
+	// The run is missing, or its thread is not covered. A caller with grants for threads gets "not found" in both cases.
+	// A caller that relies on a prefix gets "forbidden" in both cases.
 	if errors.Is(err, event.ErrRunNotFound) && !c.all(func(p permission) bool { return p.run(verb, id) || p.anyThread(verb) }) {
-		return lacksRun(verb, id) // a caller with a prefix gets the same error for all ids outside it
+		return lacksRun(verb, id)
 	}
 	return err
 }
@@ -142,10 +155,10 @@ func (c *Caller) findThread(ctx context.Context, id event.RunID, accept func(eve
 	return node.FindThread(ctx, id, accept)
 }
 
-// ThreadOf checks the whole thread of a run that the caller may use.
+// ThreadOf checks that the caller has the verb for the whole thread of a run. A grant for that one run is not enough.
 func (c *Caller) ThreadOf(ctx context.Context, verb event.Verb, id event.RunID) error {
 	if c == nil || c.all(func(p permission) bool { return p.id(verb, "") }) {
-		return nil
+		return nil // the empty prefix covers all threads, so no lookup is needed
 	}
 	if !c.all(func(p permission) bool { return p.anyThread(verb) || len(p.prefixes(verb)) > 0 }) {
 		return lacksThread(verb, event.ThreadID(id))
@@ -160,12 +173,13 @@ func (c *Caller) Everything(verb event.Verb) bool { return c.ID(verb, "") == nil
 // Prefixes returns the id prefixes that the caller covers with a verb, for lists. If it covers everything, the result is
 // a single empty prefix. If it covers none, the error says so.
 func (c *Caller) Prefixes(verb event.Verb) ([]string, error) {
+	// Intersect the prefixes of all permissions, beginning with the prefix that covers everything.
 	both := []string{""}
 	if c == nil {
 		return both, nil
 	}
 	for _, p := range c.permissions {
-		both = common(both, p.prefixes(verb))
+		both = intersectPrefixes(both, p.prefixes(verb))
 	}
 	if len(both) == 0 || len(c.permissions) == 0 {
 		return nil, lacks(event.Grant{Prefix: new(string)}, verb)
@@ -180,7 +194,7 @@ func (c *Caller) List(prefix string) (longest string, visible func(id string) bo
 	if err != nil {
 		return "", nil, err
 	}
-	covered = common(covered, []string{prefix})
+	covered = intersectPrefixes(covered, []string{prefix})
 	if len(covered) == 0 {
 		return prefix, nil, nil
 	}
@@ -204,6 +218,8 @@ func (c *Caller) RunPrefix(thread event.ThreadID) string {
 	best := event.Tenant(thread)
 	prefixes, _ := c.Prefixes(event.MayCreate) // none: then the thread's grant counts
 	for _, p := range prefixes {
+		// Without a thread, the first granted prefix is used. With one, it is the longest granted prefix of the thread's id.
+		// For example, the thread acme:user-7/chat and the grant acme:user-7/ give acme:user-7/.
 		if thread == "" {
 			best = p
 			break
@@ -215,7 +231,8 @@ func (c *Caller) RunPrefix(thread event.ThreadID) string {
 	return best
 }
 
-// Generated says that the node has chosen the id of the request's run. So a grant for its thread is enough.
+// Generated records that the node, and not the caller, has chosen the id of the request's new run. The caller then needs
+// only a grant for the run's thread, and none for this id.
 func (c *Caller) Generated(id event.RunID) {
 	if c != nil {
 		c.generated = id
@@ -227,12 +244,14 @@ func (c *Caller) Generated(id event.RunID) {
 // backend. The result must stay stable, because run ids are derived from it.
 func (c *Caller) KeyScope(thread event.ThreadID) string {
 	switch {
+	// There is no access control. The id of the run gets no prefix (see RunPrefix), so the scope names the tenant.
 	case c == nil:
 		return "tenant " + event.Tenant(thread)
+	// A ticket that may not write the thread. If the request names no thread, the prefix of the new run's id is tested.
 	case c.Ticket && c.Thread(event.MayWrite, cmp.Or(thread, event.ThreadID(c.RunPrefix("")))) != nil:
 		return "thread " + string(thread)
 	}
-	return "prefix" // the id begins with the tenant
+	return "prefix" // RunPrefix has already put the tenant into the id, so a constant is enough
 }
 
 // Joins checks that the caller may add a node with this id. A node may add itself with its certificate.
@@ -243,7 +262,8 @@ func (c *Caller) Joins(node string) error {
 	return c.Whole(event.MayOperate)
 }
 
-// Write checks a write to a run. epoch is the one that the caller's grants prescribe, or nil if they prescribe none.
+// Write checks a write to a run. A grant for a run can be limited to one epoch, so that it is useless once another host
+// has acquired the run. Write then returns this epoch, and the command must use it. Otherwise epoch is nil.
 func (c *Caller) Write(ctx context.Context, id event.RunID) (epoch *event.Epoch, err error) {
 	if c == nil {
 		return nil, nil

@@ -40,7 +40,8 @@ type Config struct {
 // Node is what a checker needs to know from an open node.
 type Node struct {
 	Keys Source
-	// Led reports whether the node knows a leader. If it is nil, the node's files are closed.
+	// Led reports whether the node knows a leader. The function is nil while the node's files are closed, for example
+	// during a repair: see [Checker.Closed].
 	Led func() bool
 	// FindThread returns the thread of a run. If the run does not exist or its thread is not accepted, the error is
 	// event.ErrRunNotFound, after the same steps.
@@ -65,19 +66,21 @@ type Source interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// Checker checks the requests to a secure node. It lives as long as the process. While the node's files are closed, it
-// uses the keys as they were last.
+// Checker checks the requests to a secure node. It lives as long as the process. The node can close its files and open
+// them again, for example for a repair. Meanwhile the Checker uses the keys as they were last.
+//
+// This file has its state. credential.go verifies credentials, and request_session.go serves a request.
 type Checker struct {
 	cfg       Config
-	node      atomic.Pointer[Node]
-	freshness keyFreshness
+	node      atomic.Pointer[Node] // nil before the first Open
+	freshness keyFreshness         // how old the node's keys can be
 	now       func() time.Time
-	verified  simplelru.LRUCache[[sha256.Size]byte, *credential]
-	lookups   *lookups
-	requests  openRequests
+	verified  simplelru.LRUCache[[sha256.Size]byte, *credential] // by the hash of the credential's text
+	lookups   *lookups                                           // requests to the leader for the last change of a key
+	requests  openRequests                                       // the running requests, which must end with their credentials
 	streams   openStreams
 	audit     audit
-	open      *prometheus.CounterVec
+	open      *prometheus.CounterVec // requests that were served only because of Config.Transition
 }
 
 // maxVerified is how many verified credentials a node caches. Verifying one costs as much as a small append.
@@ -111,8 +114,8 @@ func (k *Checker) Open(n Node, registry prometheus.Registerer) error {
 	return registry.Register(k.open)
 }
 
-// AddRoute creates the route's counter of open requests. Monitoring can only see the first increase of a counter that
-// existed before.
+// AddRoute creates the route's counter of the requests that only [Config.Transition] allows. Monitoring can only see the
+// first increase of a counter that existed before.
 func (k *Checker) AddRoute(route string) { k.open.WithLabelValues(route) }
 
 // Closed says that the node has closed its files. Its last keys still count.
@@ -140,7 +143,7 @@ func Expired(keys Keys, id event.KeyID, now time.Time) bool {
 // Key returns a key in this node's state, or nil.
 func (k *Checker) Key(id event.KeyID) *event.Key { return k.key(id) }
 
-// maxStreams is how many streams a ticket can have open on a node.
+// maxStreams is how many live responses and long polls a ticket can have open on a node.
 const maxStreams = 32
 
 // openStreams counts the open streams of each ticket.
@@ -169,7 +172,7 @@ func (s *openStreams) free(id [sha256.Size]byte) {
 
 type uncheckedKey struct{}
 
-// Unchecked marks the requests of a port that serves everybody.
+// Unchecked returns a context whose requests skip all access checks. It is for a port that serves everybody.
 func Unchecked(ctx context.Context) context.Context {
 	return context.WithValue(ctx, uncheckedKey{}, true)
 }

@@ -10,16 +10,20 @@ import (
 
 // This file applies a caller's grants to queues: which runs its claims can get, and how it may queue new runs.
 
-// Reach returns the runs that a claim of the caller can get: those that it may write, in threads that it may write and whose
-// ids begin with prefix. If there are none, the error says so, because such a host would wait for ever.
+// Reach returns the runs that a claim of the caller can get: those that it may write, in threads that it may write. prefix
+// is the claim's own filter for the ids of threads. Each element of the result describes a set of runs by two prefixes:
+// one of the threads' ids, and one of the runs' ids. If there is none, the error says so, because such a host would wait
+// for ever.
 func (c *Caller) Reach(prefix string) ([]event.Reach, error) {
 	var reach []event.Reach
 	granted, _ := c.Prefixes(event.MayWrite) // none: there may be grants for threads
+	// A grant for a prefix must cover both the run and its thread. The claim's filter narrows only the threads.
 	for _, g := range granted {
-		for _, threads := range common([]string{g}, []string{prefix}) {
+		for _, threads := range intersectPrefixes([]string{g}, []string{prefix}) {
 			reach = appendNew(reach, event.Reach{Threads: threads, Runs: g})
 		}
 	}
+	// A grant for one thread adds that thread.
 	for _, thread := range c.grantedThreads() {
 		if strings.HasPrefix(string(thread), prefix) {
 			for _, runs := range runsIn(c.permissions, thread) {
@@ -53,12 +57,13 @@ func (c *Caller) grantedThreads() (threads []event.ThreadID) {
 	return threads
 }
 
-// runsIn returns the prefixes of the runs in a thread that all of the permissions allow to write.
+// runsIn returns the id prefixes of those runs of a thread that all permissions allow to write. A permission that names
+// the thread allows all its runs. Any other permission allows only the runs with its prefixes.
 func runsIn(permissions []permission, thread event.ThreadID) []string {
 	prefixes := []string{""}
 	for _, p := range permissions {
 		if !p.inThread(event.MayWrite, thread) {
-			prefixes = common(prefixes, p.prefixes(event.MayWrite))
+			prefixes = intersectPrefixes(prefixes, p.prefixes(event.MayWrite))
 		}
 	}
 	return prefixes
@@ -87,8 +92,13 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 	return nil
 }
 
-// checkQueueing checks the limit and the priority of a new run. Both affect the whole tenant, so a frontend must not use
-// them to take the slots of others. If a grant has fixed the value, only the keys above that grant must allow it.
+// checkQueueing checks that the caller may choose the concurrency limit and the priority of a new run. Both affect the
+// whole tenant, so a frontend must not use them to take the slots of others. Choosing them needs create on the whole
+// tenant, or write on the thread.
+//
+// The permissions are in the order ticket, key, creator of the key. If a grant of the ticket has fixed the limit, the
+// frontend has not chosen it, so only the key and its creator must allow it. limitFrom and priorityFrom are the indexes
+// of the first permission that must allow the value.
 func checkQueueing(c *Caller, cmd *event.CreateRun) error {
 	for i, p := range c.permissions {
 		choosesLimit := cmd.Limit.Key != "" && i >= c.fixed.limitFrom

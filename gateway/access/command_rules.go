@@ -30,6 +30,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, c.appendRunStream(ctx, cmd)
 	case event.CreateRun:
 		var err error
+		// cmd.Caller is not the sender of the request. It is the run that creates this run as its child.
 		if cmd.Caller != "" {
 			err = checkCreateChild(ctx, c, &cmd)
 		} else {
@@ -50,7 +51,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case event.DeleteThread:
 		return cmd, c.Thread(event.MayDelete, cmd.Thread)
 	case event.CancelWithQuestions:
-		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
+		return cmd, c.Run(ctx, event.MayCreate, cmd.Run) // a cancel needs only create, so that a frontend can stop the runs that it has started
 	case event.CancelRun:
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
 	case event.AcquireLease:
@@ -108,6 +109,7 @@ func checkCreateChild(ctx context.Context, c *Caller, cmd *event.CreateRun) erro
 func (c *Caller) control(cmd event.Command) (event.Command, error) {
 	switch cmd := cmd.(type) {
 	case *event.Subscribe:
+		// The subscription gets an owner only if a key other than a root key creates it.
 		if err := c.Subscribes(cmd.ID, &cmd.Config); err != nil || c.root || c.Key == "" {
 			return cmd, err
 		}
@@ -120,12 +122,13 @@ func (c *Caller) control(cmd event.Command) (event.Command, error) {
 		return cmd, c.ID(event.MayCreate, string(cmd.ID))
 	case *event.LinkStreams:
 		if c.Ticket && len(cmd.Add) > 0 {
-			return cmd, errNeedsKey // the subscription would tell about the streams after the ticket's end
+			return cmd, errNeedsKey // the subscription would still report on the added streams after the ticket has expired
 		}
 		return cmd, errors.Join(c.ID(event.MayCreate, string(cmd.ID)), c.checkReads(cmd.Add))
 	case event.ClaimWake:
 		return cmd, c.ID(event.MayWrite, string(cmd.ID))
 	case *event.AckWake:
+		// Only the consumer with the wake's token may acknowledge it. Anybody else gets the error below.
 		if c.woken {
 			return cmd, nil
 		}
@@ -152,6 +155,7 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 	if epoch != nil {
 		b.Epoch = epoch
 	}
+	// An append that begins with RUN_STARTED can create its run.
 	if len(b.Events) > 0 && b.Events[0].Header.Type == event.TypeRunStarted {
 		if err := c.checkCreateByAppend(ctx, b.Run, b.Events[0].Header.ThreadID); err != nil {
 			return err
@@ -163,7 +167,8 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 	return checkThreadEffects(ctx, c, b.Run, b.Events)
 }
 
-// checkThreadEffects checks events that change more than their run: they take queued runs, or decide on interrupts.
+// checkThreadEffects checks events that change more than their own run. A step record can take the messages of a queued
+// run of the thread (event.AnyTakes), and a RUN_STARTED can decide on the interrupts of earlier runs.
 func checkThreadEffects(ctx context.Context, c *Caller, id event.RunID, events []event.Event) error {
 	if event.AnyTakes(events) {
 		if err := c.ThreadOf(ctx, event.MayWrite, id); err != nil {
@@ -186,6 +191,8 @@ func (c *Caller) checkCreateByAppend(ctx context.Context, id event.RunID, thread
 	if denied == nil {
 		return checkUnfixedOrExists(ctx, c, id, thread)
 	}
+	// The caller may not create the run, so the append is allowed only if the run exists. If it is missing, a wrong tenant
+	// is reported as such. A missing grant is reported as "run not found".
 	_, err := c.findThread(ctx, id, func(event.ThreadID) bool { return true })
 	if errors.Is(err, event.ErrRunNotFound) && response.IsInvalid(denied) {
 		return denied
@@ -193,7 +200,9 @@ func (c *Caller) checkCreateByAppend(ctx context.Context, id event.RunID, thread
 	return err
 }
 
-// checkUnfixedOrExists checks a command that creates its run if that does not exist, and cannot carry the values of a grant.
+// checkUnfixedOrExists is for a command that creates its run if that does not exist, such as an append. Such a command has
+// no fields for the values that a grant can fix (agent, limit, ...). So a caller with such a grant may use it only for
+// an existing run.
 func checkUnfixedOrExists(ctx context.Context, c *Caller, id event.RunID, thread event.ThreadID) error {
 	denied := checkUnfixed(c, thread)
 	if denied == nil {
@@ -251,7 +260,7 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 	}
 	if epoch != nil {
 		if cmd.Holder != "" {
-			return lacks(event.Grant{Run: cmd.Run}, event.MayWrite) // a grant with an epoch names the writer
+			return lacks(event.Grant{Run: cmd.Run}, event.MayWrite) // a holder asks for a lease, which a grant with an epoch does not allow
 		}
 		cmd.Epoch = epoch
 	}
@@ -260,6 +269,8 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 
 // createRun checks POST /v1/runs. If the caller has chosen the run's id, it must cover this id, too.
 func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
+	// covered checks a verb for the new run. If the node has chosen the id, as it always does for a retry, a grant for the
+	// thread is enough.
 	covered := func(verb event.Verb) error { return c.ID(verb, string(cmd.Run)) }
 	if cmd.Run == c.generated || cmd.Retry {
 		covered = func(verb event.Verb) error { return c.Thread(verb, cmd.Thread) }
@@ -267,11 +278,14 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := errors.Join(c.Thread(event.MayCreate, cmd.Thread), covered(event.MayCreate)); err != nil {
 		return cmd, err
 	}
+	// FixRun has recorded the run to which it has applied the values that grants fix. If it has not seen this run, the
+	// caller must have no such grants.
 	if cmd.Run != c.fixed.run && !cmd.Retry {
 		if err := checkUnfixed(c, cmd.Thread); err != nil {
 			return cmd, err
 		}
 	}
+	// With a holder, the request also acquires the lease, which needs write.
 	if cmd.Holder != "" {
 		if err := covered(event.MayWrite); err != nil {
 			return cmd, err
@@ -280,6 +294,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := checkQueueing(c, &cmd); err != nil {
 		return cmd, err
 	}
+	// The run's own retention time decides when it is purged, so it needs delete.
 	if cmd.RetainMs != nil {
 		if err := covered(event.MayDelete); err != nil {
 			return cmd, err
@@ -297,6 +312,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 
 // openRunStream checks PUT on a run.
 func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) error {
+	// Find the run's thread: it is in the request's header, or else in RUN_STARTED, or else it has the id of the run.
 	thread := cmd.Thread
 	if events := cmd.Messages.Events; thread == "" && len(events) > 0 && events[0].Header.Type == event.TypeRunStarted {
 		thread = events[0].Header.ThreadID
@@ -320,6 +336,7 @@ func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) er
 	return err
 }
 
+// patchRun checks PATCH on a run. Changing the retention time also needs delete, because it decides when the run is purged.
 func (c *Caller) patchRun(ctx context.Context, cmd event.PatchRun) (event.Command, error) {
 	epoch, err := c.Write(ctx, cmd.Run)
 	if err == nil && cmd.Retain != nil {
@@ -383,10 +400,12 @@ func (c *Caller) Subscribes(id event.SubscriptionID, cfg *event.SubscriptionConf
 	if err := c.checkReads(cfg.Streams); err != nil {
 		return err
 	}
+	// A subscription to ready runs reports on the threads with its prefix, and has no pattern or stream for wakes.
 	if cfg.Ready != nil {
 		return c.ID(event.MayRead, cfg.Ready.Prefix)
 	}
 	if cfg.Pattern != "" {
+		// All streams that the pattern matches begin with the text before its first "*".
 		fixed, _, _ := strings.Cut(cfg.Pattern, "*")
 		if err := c.ID(event.MayRead, fixed); err != nil {
 			return err

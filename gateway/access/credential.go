@@ -17,8 +17,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file verifies credentials and signs tickets. An access key is an Ed25519 private key, of which the cluster stores
-// only the public half. A ticket is a JWT that an access key has signed.
+// This file verifies credentials, computes what they allow, and signs tickets. An access key is an Ed25519 private key,
+// of which the cluster stores only the public half. A ticket is a JWT that an access key has signed.
+//
+// A rotation gives a key a new pair of halves. The old public half stays valid for a grace period, so a key can have
+// several. A root key is in the files of each node instead of the replicated state, and may do everything.
 
 // Limits of tickets.
 const (
@@ -43,7 +46,7 @@ type credential struct {
 	subject       string
 	begins, until time.Time // of a ticket
 
-	last atomic.Pointer[allowance]
+	last atomic.Pointer[allowance] // the cached result of Checker.allowed
 }
 
 // claims are the content of a ticket.
@@ -63,6 +66,7 @@ func (k *Checker) read(text string) (*credential, error) {
 	switch {
 	case len(text) > maxCredentialBytes:
 		return nil, errInvalid
+	// extractCredential uses this placeholder for a malformed credential, such as one with another scheme than Bearer.
 	case text == wrongForm:
 		return nil, errForm
 	case event.IsAccessKey(text):
@@ -85,6 +89,7 @@ func (k *Checker) readKey(text string) (*credential, error) {
 	return nil, errUnknownKey
 }
 
+// readTicket verifies the signature of a ticket, and reads its claims. The header field kid names the signing key.
 func (k *Checker) readTicket(text string) (*credential, error) {
 	cred := &credential{id: hashOf(text)}
 	var content claims
@@ -104,6 +109,8 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 	}
 	token, err := tickets.ParseWithClaims(text, &content, find)
 	switch {
+	// This node lacks the key, or none of its halves fits the signature. The key can have been created or rotated a moment
+	// ago, so the caller may try again after the node has caught up.
 	case unknown, errors.Is(err, jwt.ErrTokenSignatureInvalid) && cred.key != "":
 		return nil, errUnknownKey
 	case err != nil:
@@ -112,6 +119,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 	if err := cred.fill(&content); err != nil {
 		return nil, err
 	}
+	// The JWT library does not say which half has matched. It is needed, because the ticket ends together with that half.
 	signed, _, _ := cutLast(text, '.')
 	for _, half := range k.publicKeys(cred.key) {
 		if token.Method.Verify(signed, token.Signature, ed25519.PublicKey(half[:])) == nil {
@@ -119,7 +127,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 			return cred, nil
 		}
 	}
-	return nil, errUnknownKey // replaced meanwhile
+	return nil, errUnknownKey // the key has changed since the signature was verified above
 }
 
 // fill checks the claims of a ticket with a valid signature, and copies them into c.
@@ -190,6 +198,7 @@ func (k *Checker) allowed(c *credential, now time.Time) (*allowance, error) {
 	if c.ticket != nil && now.Add(clockSkew).Before(c.begins) {
 		return nil, errTooEarly
 	}
+	// Find the key and its creator. For a root key, both stay nil. A key is not valid any more if its creator was revoked.
 	var key, creator *event.Key
 	if root, ok := k.root(c.key); ok {
 		if root != c.public {
@@ -202,6 +211,7 @@ func (k *Checker) allowed(c *credential, now time.Time) (*allowance, error) {
 			return nil, errUnknownKey
 		}
 	}
+	// A key in the state is never changed, but replaced. So equal pointers mean that the cached allowance is still right.
 	a := c.last.Load()
 	if a == nil || a.key != key || a.creator != creator {
 		if a = c.allowance(key, creator); a == nil {
@@ -215,7 +225,8 @@ func (k *Checker) allowed(c *credential, now time.Time) (*allowance, error) {
 	return a, nil
 }
 
-// allowance returns nil if the key was replaced since the credential was verified.
+// allowance combines the grants and the expiry times of the ticket, its key and the key's creator. key is nil for a root
+// key. The result is nil if the key no longer has the public half with which the credential was verified.
 func (c *credential) allowance(key, creator *event.Key) *allowance {
 	a := &allowance{key: key, creator: creator, expires: c.until}
 	if c.ticket != nil {
@@ -225,6 +236,7 @@ func (c *credential) allowance(key, creator *event.Key) *allowance {
 		a.all = append(a.all, everything)
 		return a
 	}
+	// ends moves the expiry to an earlier time, and never to a later one.
 	ends := func(at event.Time) {
 		if t := time.UnixMilli(int64(at)); a.expires.IsZero() || t.Before(a.expires) {
 			a.expires = t
@@ -234,6 +246,7 @@ func (c *credential) allowance(key, creator *event.Key) *allowance {
 	if half < 0 {
 		return nil
 	}
+	// A half that a rotation has replaced is valid only until the end of its grace period.
 	if until := key.Halves[half].Until; until != 0 {
 		ends(until)
 	}
@@ -252,11 +265,12 @@ func (c *credential) allowance(key, creator *event.Key) *allowance {
 // verify returns the credential with this text and what it allows. If this node knows no key that fits, it first waits
 // until its state includes everything committed: a key works on every node as soon as it exists.
 func (k *Checker) verify(ctx context.Context, text string) (*credential, *allowance, error) {
-	from, _ := ctx.Value(connectionKey{}).(*connectionCache)
-	c := from.find(text)
+	// Verifying a signature is expensive, so try two caches first: that of the connection, and that of the node.
+	ofConnection, _ := ctx.Value(connectionKey{}).(*connectionCache)
+	c := ofConnection.find(text)
 	if c == nil {
 		if c, _ = k.verified.Get(hashOf(text)); c != nil {
-			from.store(text, c)
+			ofConnection.store(text, c)
 		}
 	}
 	if c != nil {
@@ -264,6 +278,7 @@ func (k *Checker) verify(ctx context.Context, text string) (*credential, *allowa
 			return c, a, err
 		}
 	}
+	// Verify the text at most twice. The second attempt comes after the node has caught up with the leader.
 	for fresh := false; ; fresh = true {
 		c, err := k.read(text)
 		var a *allowance
@@ -304,6 +319,7 @@ func cutLast(s string, sep byte) (before, after string, found bool) {
 func Sign(c *gin.Context, grants []event.Grant, subject string, life time.Duration) (ticket string, expires time.Time, err error) {
 	who := Of(c.Request.Context())
 	now := time.Now()
+	// The node has no access control, so there is no key. The caller gets an unsigned placeholder.
 	if who == nil {
 		ticket, err = openTicket(grants)
 		return ticket, now.Add(life), err

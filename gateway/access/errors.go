@@ -48,7 +48,7 @@ func (e *Unauthenticated) Problem() (code string, fields any) { return response.
 // Forbidden is the error of a request that the caller's credential does not allow. It depends only on the request and
 // the credential.
 type Forbidden struct {
-	Needs any `json:"needs"` // an event.Grant, or "key"
+	Needs any `json:"needs"` // what is missing: an event.Grant, or "key" if a ticket cannot do this at all
 	// Member names the field of the request that conflicts with the values that a grant fixes, if that is the cause.
 	Member string `json:"member,omitempty"`
 	reason string // only with Member
@@ -93,7 +93,8 @@ func lacksStream(verb event.Verb, name event.StreamName) error {
 	return lacks(event.Grant{Stream: name}, verb)
 }
 
-// lacksPrefix names the tenant of an id, or everything if the id has none.
+// lacksPrefix returns the error for a missing prefix grant. It suggests the id's tenant as the prefix, or the empty prefix if
+// the id has no tenant.
 func lacksPrefix[T ~string](verb event.Verb, id T) error {
 	tenant := event.Tenant(id)
 	return lacks(event.Grant{Prefix: &tenant}, verb)

@@ -9,7 +9,10 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// jsonField is a field of a JSON object, with its bytes as they were sent.
+// A grant can fix fields in the metadata of the runs that its credential creates, such as {"user":"ana"}. This file merges
+// these fields into the metadata of a request. It works on the raw JSON, so that the other fields keep their bytes.
+
+// jsonField is a field of a JSON object, with its bytes as they were sent. name has no quotes, but can have escapes.
 type jsonField struct{ name, value []byte }
 
 func fieldsOf(object []byte) (list []jsonField) {
@@ -20,6 +23,7 @@ func fieldsOf(object []byte) (list []jsonField) {
 	return list
 }
 
+// is reports whether two fields have the same name, after their escapes are decoded.
 func (m jsonField) is(other jsonField) bool {
 	return bytes.Equal(scan.Text(m.name), scan.Text(other.name))
 }
@@ -46,7 +50,7 @@ func joinMetadata(metadata, fixed []byte) ([]byte, error) {
 	for _, m := range fieldsOf(metadata) {
 		at := slices.IndexFunc(added, m.is)
 		if at >= 0 && sameJSON(m.value, added[at].value) {
-			continue
+			continue // the request repeats a fixed field, which is added once at the end
 		}
 		at = slices.IndexFunc(added, func(f jsonField) bool { return bytes.EqualFold(scan.Text(m.name), scan.Text(f.name)) })
 		if at >= 0 {
@@ -57,7 +61,8 @@ func joinMetadata(metadata, fixed []byte) ([]byte, error) {
 	return objectOf(append(kept, added...)), nil
 }
 
-// keepMetadata gives the fixed fields of metadata the values that an earlier run has for them.
+// keepMetadata is for a run that resumes an interrupt. earlier is the metadata of the interrupted run. Each field of
+// metadata that a grant fixes gets the value that the interrupted run has for it, if that run has one.
 func keepMetadata(metadata, fixed, earlier []byte) []byte {
 	names := fieldsOf(fixed)
 	if len(names) == 0 {

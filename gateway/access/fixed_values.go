@@ -15,18 +15,21 @@ import (
 // The field runs of a grant fixes values of the runs that its credential creates: agent, limit, priority, onBusy and
 // metadata. So a server can give a frontend a ticket that starts only one kind of run.
 //
-// Within a permission, one grant that fits is enough. The ticket, its key and the key's creator each add their values,
-// and reject values that differ.
+// A request has up to three permissions, which are sets of grants: those of its ticket, of the ticket's key, and of the
+// key's creator. Within a permission, one grant that fits is enough. Each permission adds its values, and rejects values
+// that differ. For example, if the ticket fixes the agent "support" and its key fixes a limit, the run gets both, and a
+// request for the agent "billing" is forbidden.
 
 // Asker returns the interrupted run: the run of a thread that has raised an interrupt. It returns nil if there is none.
 type Asker func(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 
 // fixedValues has the values of a new run after the caller's grants were applied to its request.
 type fixedValues struct {
-	run    event.RunID
+	run    event.RunID     // the run to which the values were applied
 	values event.FixedRuns // of the request and of the grants
 	given  event.FixedRuns // of the grants, without onBusy
-	// limitFrom is the index of the first permission that must allow the limit. For those before it, a grant has set it.
+	// limitFrom is the index of the first permission that must allow the caller to choose a limit: see checkQueueing. If a
+	// grant has fixed the limit, this is the permission after the grant's own.
 	limitFrom int
 	// priorityFrom is the same for the priority.
 	priorityFrom int
@@ -41,6 +44,8 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	if choices == nil {
 		return nil
 	}
+	// A run that resumes an interrupt continues the work of the interrupted run. It keeps that run's values, also if the
+	// grants of this caller fix others. Answers lists the decisions in the run's input.
 	var interrupted *event.Run
 	resumes := cmd.Started != nil && hasDecisions([]event.Event{*cmd.Started})
 	if resumes {
@@ -65,7 +70,8 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 	return nil
 }
 
-// fixChild gives a child the values of the grants that let its caller call.
+// fixChild applies fixed values to a child run. They come from the grants with write on the thread of the calling run,
+// because those grants allow its host to create children.
 func fixChild(c *Caller, cmd *event.CreateRun) error {
 	thread := event.CallerThread(cmd.Thread)
 	choices := fixedRuns(c, event.MayWrite, thread)
@@ -118,12 +124,14 @@ func creatorOf(r *http.Request) *Caller {
 	return holderOfOpenTicket(r)
 }
 
-// fixedRuns returns, for each permission, the fixed values of its grants for a thread. A permission's entry is nil if one
-// of these grants fixes nothing. The result is nil if all entries are.
+// fixedRuns returns what the caller's grants fix for the runs of a thread. choices[i] belongs to the caller's permission
+// i, and has one element for each of its grants that allows the verb on the thread. If one of these grants fixes nothing,
+// the permission sets no restriction, and choices[i] is nil. If no permission sets one, the whole result is nil.
 func fixedRuns(c *Caller, verb event.Verb, thread event.ThreadID) (choices [][]*event.FixedRuns) {
 	for i, p := range c.permissions {
 		var of []*event.FixedRuns
 		for j := range p {
+			// p[j:j+1] is a permission with only the grant j.
 			if p[j:j+1].thread(verb, thread) {
 				of = append(of, p[j].Runs)
 			}
@@ -139,8 +147,9 @@ func fixedRuns(c *Caller, verb event.Verb, thread event.ThreadID) (choices [][]*
 	return choices
 }
 
-// choose picks one grant from each permission, from that index on, so that all agree with f. It backtracks, and returns f
-// with the values of the first combination that fits. If none fits, the error is that of the first combination.
+// choose picks one grant from each entry of choices, beginning at the index permission, so that their values agree with
+// each other and with f. It backtracks, and returns f with the values of the first combination that fits. If none fits,
+// the error is that of the first combination.
 func choose(choices [][]*event.FixedRuns, permission int, f fixedValues) (_ fixedValues, firstErr error) {
 	if permission == len(choices) {
 		return f, nil
@@ -173,8 +182,8 @@ func (f fixedValues) with(grant *event.FixedRuns) (_ fixedValues, err error) {
 	return f, err
 }
 
-// joinValues adds the values of a grant to v, unless v has other ones. "reject" is always allowed, because it only creates fewer
-// runs.
+// joinValues adds the values of a grant to v. It is an error if v has a different value for one of them. The exception is
+// onBusy "reject": a request may always choose it, because it only creates fewer runs.
 func joinValues(v event.FixedRuns, grant *event.FixedRuns) (_ event.FixedRuns, err error) {
 	switch {
 	case v.Agent != nil && grant.Agent != nil && *v.Agent != *grant.Agent:
@@ -203,16 +212,19 @@ func valuesOf(cmd *event.CreateRun, onBusy string) event.FixedRuns {
 	return v
 }
 
-// checkStart rejects options with which a run would not be claimed in its turn. Such a run could block its thread, or
-// bypass its agent and its limit.
+// checkStart is for a caller whose grants fix values. It rejects options with which the new run would not simply wait
+// until a host claims it. Such a run could block its thread, or bypass its agent and its limit.
 func (f *fixedValues) checkStart(cmd *event.CreateRun) error {
 	v := &f.values
 	waits := v.Agent != nil && *v.Agent != "" || v.Limit != nil || v.Priority != "" || v.OnBusy == "enqueue" || v.OnBusy == "interrupt"
 	switch {
+	// A run that starts much later would block its thread until then.
 	case cmd.StartAt != 0:
 		return &fixedFieldError{"startAt", "so a run cannot have startAt"}
+	// A holder gets the run at once, without a claim. But these values take effect only if the run waits for a claim.
 	case cmd.Holder != "" && waits:
 		return &fixedFieldError{"holder", "and lets them wait for a claim, so a run cannot have a holder"}
+	// Claims get only runs with RUN_STARTED, so nobody would work on this run.
 	case cmd.Holder == "" && cmd.Started == nil:
 		return &fixedFieldError{"started", "so a run cannot have started: false"}
 	}
@@ -253,6 +265,7 @@ func (f *fixedValues) inherit(interrupted *event.Run) {
 	}
 }
 
+// write copies the values into the command. It also clears those that are not set.
 func (f *fixedValues) write(cmd *event.CreateRun) {
 	v := &f.values
 	cmd.Agent, cmd.Limit, cmd.Priority, cmd.Metadata = "", event.Limit{}, v.Priority, v.Metadata

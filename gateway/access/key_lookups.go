@@ -30,7 +30,8 @@ const lookupsPerSecond = 50
 
 func newLookups() *lookups { return &lookups{pace: rate.NewLimiter(lookupsPerSecond, 5)} }
 
-// current returns the look-up that is under way, or else the next one.
+// current returns the look-up that is under way, or else the next one. Its result can be older than the call. fetch
+// sends the request to the leader. It is used only if a new look-up must be queued.
 func (l *lookups) current(fetch func() error) *lookup {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 // OpenTicket is the ticket of a node without access control. No node checks it.
 const OpenTicket = "open"
 
-// openTicket returns the ticket of a node without access control. If the grants fix values of runs, the ticket carries
-// them, so that a frontend's runs get the same agent and limit as on a secure node. It protects nothing.
+// openTicket returns the ticket of a node without access control. A grant can fix values of the runs that it creates, such
+// as their agent and their limit. The ticket then carries the grants, as "open." and their JSON in base64. So a
+// frontend's runs get the same values as on a secure node. The ticket is not signed, and protects nothing.
 func openTicket(grants []event.Grant) (string, error) {
 	if !event.AnyFixesRuns(grants) {
 		return OpenTicket, nil

@@ -7,7 +7,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// permission is a set of grants. A request needs a grant in each permission of its caller: see [Caller].
+// permission is the set of grants of one key or ticket. A request needs a grant in each permission of its caller: see
+// [Caller].
+//
+// A grant has verbs (May), and at most one object: a Run, a Thread, a Stream, or all ids with a Prefix. The verbs read,
+// write, create and delete apply to this object. The other verbs apply to the whole cluster, which Verb.Whole reports.
+// A grant for a run can also have an Epoch, which is then the only epoch at which it writes.
 type permission []event.Grant
 
 // everything is the permission of a root key.
@@ -61,7 +66,9 @@ func (p permission) run(verb event.Verb, id event.RunID) bool {
 	return p.id(verb, string(id)) || p.has(verb, func(g *event.Grant) bool { return g.Run != "" && g.Run == id })
 }
 
-// followsThreads reports whether a prefix with the verb also covers the runs of its threads, whatever their ids are.
+// followsThreads reports whether a prefix with the verb also covers the runs of its threads, whatever their ids are. For
+// example, the run acme:run-1 is in the thread acme:user-7/chat. A grant for the prefix acme:user-7/ can read this run,
+// but cannot append to it.
 func followsThreads(verb event.Verb) bool { return verb == event.MayRead || verb == event.MayCreate }
 
 // inThread reports whether a grant covers all runs of a thread.
@@ -77,17 +84,19 @@ func (p permission) anyThread(verb event.Verb) bool {
 	return p.has(verb, func(g *event.Grant) bool { return g.Thread != "" })
 }
 
-// epoch returns the epoch at which the permission writes to a run. It returns false if there is no limit: then another
-// grant also covers the run. thread is the run's thread, or empty if it is not known.
+// epoch returns the only epoch at which the permission may write to a run. limited is false if there is no such limit. thread
+// is the run's thread, or empty if it is not known.
 func (p permission) epoch(id event.RunID, thread event.ThreadID) (epoch event.Epoch, limited bool) {
 	for i := range p {
 		g := &p[i]
 		switch {
 		case !allows(g, event.MayWrite):
+		// A grant with an epoch. If several name this run, the highest epoch counts.
 		case g.Epoch != nil:
 			if g.Run == id {
 				epoch, limited = max(epoch, *g.Epoch), true
 			}
+		// A grant without an epoch covers the run by a prefix, by its id or by its thread. It lifts the limit of the others.
 		case g.Prefix != nil && strings.HasPrefix(string(id), *g.Prefix), g.Run != "" && g.Run == id, g.Thread != "" && g.Thread == thread:
 			return 0, false
 		}
@@ -110,9 +119,9 @@ func (p permission) tenant() (only string) {
 	for i := range p {
 		g := &p[i]
 		if g.May[0].Whole() {
-			continue
+			continue // a grant for the whole cluster has no object
 		}
-		object := string(g.Thread) + string(g.Run) + string(g.Stream)
+		object := string(g.Thread) + string(g.Run) + string(g.Stream) // at most one of them is set
 		if g.Prefix != nil {
 			object = *g.Prefix
 		}
@@ -125,8 +134,8 @@ func (p permission) tenant() (only string) {
 	return only
 }
 
-// common returns the prefixes that both lists cover.
-func common(a, b []string) (both []string) {
+// intersectPrefixes returns the intersection of two lists of prefixes. For example, "acme:" and "acme:user-7/" give "acme:user-7/".
+func intersectPrefixes(a, b []string) (both []string) {
 	for _, x := range a {
 		for _, y := range b {
 			switch {

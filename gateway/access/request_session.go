@@ -17,6 +17,12 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file follows one request on a secure node. It extracts and verifies the credential, and ends the request when that
+// credential expires or is revoked. It also tells package flow the tenant, and counts the live responses of a ticket.
+//
+// A transition (--transition) is the time in which a cluster becomes secure. The node then still serves requests without
+// a credential, which are called open requests.
+
 // session is the context of one request to a secure node. It ends when the credential expires or is revoked.
 type session struct {
 	context.Context
@@ -24,15 +30,15 @@ type session struct {
 	checker *Checker
 	route   string
 
-	caller     *Caller // nil with open set: everything is allowed
+	caller     *Caller // nil before the credential was checked, and for an open request
 	open       bool    // --transition, and the request has no credential
 	identified bool    // the credential was checked
 	credential *credential
-	target     string // an id, for the audit log
-	audited    bool
+	target     string      // an id, for the audit log
+	audited    bool        // the audit log records the request also if it succeeds
 	recount    *time.Timer // not nil if the request works only because of --transition
 
-	next, previous *session // in the list of open requests
+	next, previous *session // in the checker's list of running requests
 }
 
 type sessionKey struct{}
@@ -64,8 +70,8 @@ func Of(ctx context.Context) *Caller {
 	return s.caller
 }
 
-// Serve runs a request: first the route's need, then its handler. It ends the request's context when the credential
-// ends.
+// Serve runs a request: first need, which is the route's access check, and then the handler h. It ends the request's
+// context when the credential ends, and writes the audit log.
 func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context) error) error {
 	if unchecked(c.Request.Context()) {
 		return h(c)
@@ -81,6 +87,8 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 	if err == nil {
 		err = h(c)
 	}
+	// If the credential has ended meanwhile, the handler sees only a cancelled context. Report the real cause instead. But
+	// if a write may have been carried out, the client must learn this, so that error stays.
 	if ended := Ended(s); ended != nil && errors.Is(err, context.Canceled) && !errors.Is(err, raftlog.ErrOutcomeUnknown) {
 		err = ended
 	}
@@ -127,6 +135,7 @@ func (s *session) identify(c *gin.Context) error {
 	switch {
 	case err != nil:
 		return err
+	// An open request. A web page of another site must not read its response: see ForeignPage.
 	case who == nil:
 		s.open = true
 		s.countOpen()
@@ -135,6 +144,7 @@ func (s *session) identify(c *gin.Context) error {
 		}
 		return nil
 	}
+	// cred is nil for another node, which has shown only its certificate.
 	if s.caller = who; cred != nil {
 		s.watch(cred)
 	}
@@ -177,6 +187,8 @@ func (k *Checker) identify(ctx context.Context, r *http.Request) (*Caller, *cred
 		return nil, nil, errMissing
 	}
 	cred, allows, err := k.verify(ctx, text)
+	// allows.key is nil for a root key. Any other key can have been revoked through another node a moment ago. So wait
+	// until this node's keys are current, and check again.
 	if err == nil && allows.key != nil {
 		if err = k.awaitCurrentKeys(ctx, false); err == nil {
 			cred, allows, err = k.verify(ctx, text) // with current keys
@@ -204,7 +216,7 @@ func (k *Checker) Check(r *http.Request, verb event.Verb) error {
 }
 
 // Ended returns an error if a request's context has ended because its credential expired or was revoked, or because the node
-// cannot know this. It returns nil if the client is gone.
+// lags too far to know whether it was revoked. It returns nil for a running request, and if the client is just gone.
 func Ended(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
@@ -225,6 +237,7 @@ func (s *session) recheck() {
 		return // the request has ended
 	}
 	err := s.valid()
+	// A node that lacks a change of the keys can have missed the revocation of this one. Root keys are not in the log.
 	if err == nil && !s.caller.root && s.checker.lags() {
 		err = errBehind
 	}
@@ -282,12 +295,14 @@ func (s *session) CloseStream() {
 	}
 }
 
-// Tenant implements [flow.Client].
+// Tenant implements [flow.Client]. It returns the only tenant that the caller can use, or "".
 func (s *session) Tenant() string {
 	if s.caller == nil {
 		return ""
 	}
-	for _, p := range slices.Backward(s.caller.permissions) { // a key cannot become several tenants by its tickets
+	// Begin with the key's creator, and end with the ticket. Otherwise a key for one tenant could sign tickets that name
+	// other tenants, and get their shares of the node's limits, too.
+	for _, p := range slices.Backward(s.caller.permissions) {
 		if tenant := p.tenant(); tenant != "" {
 			return tenant
 		}
@@ -302,11 +317,13 @@ const wrongForm = "-"
 // no log or response can repeat it.
 func extractCredential(r *http.Request) (string, error) {
 	text, found := "", 0
+	// Most queries need no parsing. One with "%" does, because the name "ticket" can be percent-encoded.
 	if q := r.URL.RawQuery; strings.Contains(q, "ticket") || strings.Contains(q, "%") {
 		var rest []string
 		for part := range strings.SplitSeq(r.URL.RawQuery, "&") {
 			name, value, _ := strings.Cut(part, "=")
 			if plain, err := url.QueryUnescape(name); err == nil && plain == "ticket" {
+				// Only reads accept a ticket in the URL. For other methods, the parameter is removed and ignored.
 				if r.Method == http.MethodGet || r.Method == http.MethodHead {
 					found++
 					text, _ = url.QueryUnescape(value) // a wrong escape is no ticket

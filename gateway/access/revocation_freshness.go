@@ -38,11 +38,12 @@ var errBehind = fmt.Errorf("%w: access keys have changed, and the change has not
 
 // keyFreshness says how old the keys in a node's state can be.
 type keyFreshness struct {
-	confirmed atomic.Pointer[moment] // the keys include every change that was acknowledged before. nil: unknown
-	lacking   atomic.Pointer[moment] // the node knows since then that it lacks a change. nil: it lacks none
+	confirmed atomic.Pointer[moment] // the keys have every change that was acknowledged before this moment. nil: unknown
+	lacking   atomic.Pointer[moment] // when the node learned that it lacks a change of the keys. nil: it lacks none
 }
 
-// moment is a time at which a node was open. It does not count after the node was closed and opened again.
+// moment is a time, together with the open node that has recorded it. A node can close its files and open them again, for
+// example for a repair. It then has a new Node value, and its earlier moments no longer count.
 type moment struct {
 	node *Node
 	at   time.Time
@@ -56,7 +57,8 @@ func (m *moment) since(n *Node, now time.Time) (age time.Duration, known bool) {
 	return now.Sub(m.at), true
 }
 
-// fresh reports whether the node's keys were current a short time ago. If this was not just now, the node asks again.
+// fresh reports whether the node's keys were current less than freshFor ago. If that was at least refreshAfter ago, it also
+// starts a request to the leader in the background.
 func (k *Checker) fresh(n *Node) bool {
 	age, known := k.freshness.confirmed.Load().since(n, k.now())
 	if known && age < refreshAfter {
@@ -69,6 +71,7 @@ func (k *Checker) fresh(n *Node) bool {
 // lags reports whether the node has contact with the leader and has lacked a change of the keys for too long.
 func (k *Checker) lags() bool {
 	n := k.node.Load()
+	// Led reports whether the node knows a leader. The function is nil while the node's files are closed.
 	if n == nil || n.Led == nil || k.fresh(n) {
 		return false
 	}
@@ -100,8 +103,9 @@ func (k *Checker) lookUp(n *Node) func() error {
 	}
 }
 
-// awaitCurrentKeys waits until the keys of this node are current. The caller must then check its credential again. Without
-// a leader there is no newer state: reads then use the last known keys, and writes wait for a leader anyway.
+// awaitCurrentKeys waits until the keys of this node are current. The caller must then check its credential again. The
+// parameter writes says that the request is about to write. Without a leader there is no newer state. A read then uses
+// the last known keys. A write keeps waiting, because it needs a leader anyway.
 func (k *Checker) awaitCurrentKeys(ctx context.Context, writes bool) error {
 	n := k.node.Load()
 	if n == nil || n.Led == nil || k.fresh(n) {

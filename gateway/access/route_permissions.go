@@ -43,7 +43,8 @@ func Some(verb event.Verb) request.Need {
 	return authenticated(func(_ *gin.Context, who *Caller) error { return who.Some(verb) })
 }
 
-// ManageKeys needs the verb keys. During a transition, this is the only need that an open request does not meet.
+// ManageKeys needs the verb keys. With --transition, a node serves requests without a credential, and their caller is nil.
+// This is the only check that rejects them.
 func ManageKeys(c *gin.Context) error {
 	who, err := Authenticate(c)
 	if err == nil && who == nil {
@@ -109,6 +110,7 @@ var Lock = authenticated(func(c *gin.Context, who *Caller) error {
 // Observes reports whether a request to a public route may see details. It also works without a credential.
 func Observes(c *gin.Context) bool {
 	s, _ := c.Request.Context().Value(sessionKey{}).(*session)
+	// Without a credential, details are visible only if there is no access control (s is nil), or with --transition.
 	if s == nil || len(c.Request.Header["Authorization"]) == 0 {
 		return s == nil || s.checker.cfg.Transition
 	}

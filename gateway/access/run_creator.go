@@ -6,8 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// senderOf returns who sends a command that can create a run in a thread: the key, the ticket's subject, and whether they
-// may write the thread. Apply needs this. It is nil without a credential, and while a member is too old to store it.
+// senderOf describes who sends a command that can create a run in a thread: the key, the ticket's subject, and whether
+// this credential may write the thread. The command carries this, because Apply does not see the request. The result is
+// nil without a credential, and while a member of the cluster has a version that cannot store it.
 func senderOf(ctx context.Context, c *Caller, thread event.ThreadID) (*event.Sender, error) {
 	node := c.checker.node.Load()
 	if c.Key == "" || node == nil || node.HasLevel == nil {

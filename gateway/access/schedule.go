@@ -11,12 +11,16 @@ func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
 	if err := c.ID(event.MayWrite, string(cmd.ID)); err != nil {
 		return err
 	}
+	// A retention time decides when the schedule's runs are purged, so it needs delete.
 	if cmd.Plan.RetainMs != nil {
 		if err := c.ID(event.MayDelete, string(cmd.ID)); err != nil {
 			return err
 		}
 	}
 	cmd.Owner = event.ScheduleOwner{Key: c.Key, Revocable: !c.root}
+	// A grant can fix the agent, limit, priority and metadata of new runs: see fixed_values.go. That code works on a command
+	// for one run. So build a sample run from the plan, apply the grants to it, and copy the result back. The threads of
+	// the schedule's runs begin with its id and a slash.
 	threads, p := event.ThreadID(cmd.ID+"/"), &cmd.Plan
 	choices := fixedRuns(c, event.MayWrite, threads)
 	if choices == nil {

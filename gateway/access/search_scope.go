@@ -22,6 +22,8 @@ func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Rea
 	if c == nil {
 		return may, nil
 	}
+	// Add the threads and runs that a grant names. The grants come from the ticket, its key and the key's creator, and all of
+	// these must agree. So each object is checked again. A run that is forbidden, missing or deleted is left out.
 	for _, g := range slices.Concat(c.permissions...) {
 		switch {
 		case g.Thread != "" && !slices.Contains(may.Threads, g.Thread) && c.Thread(event.MayRead, g.Thread) == nil:

@@ -18,14 +18,21 @@ import (
 func checkFirstEvents(c *Caller, id event.RunID, thread event.ThreadID, events []event.Event) ([]event.Event, error) {
 	denied := c.Thread(event.MayWrite, thread)
 	switch {
+	// The caller may write the thread, so it may send anything.
 	case denied == nil:
 		return events, nil
+	// These events come from an agent, and a host would believe them.
 	case raisesInterrupt(events), event.HasStepRecord(events), event.HasResult(events), slices.ContainsFunc(events, isSummary):
 		return nil, denied
+	// The JSON is ambiguous, for example because it has the field resume twice.
 	case hidesDecisions(events):
 		return nil, response.Invalid("body", "input", "must have at most one resume, in RUN_STARTED: an array of decisions, each with one interruptId and one status, resolved or cancelled")
+	// The events decide on an interrupt, and the caller would also continue the run: it sends further events now, or it
+	// may write this run and could append them later. That run gives the approved tool call its result, so only a writer
+	// of the thread may continue it.
 	case hasDecisions(events) && (len(events) > 1 || c.all(func(p permission) bool { return p.run(event.MayWrite, id) })):
-		return nil, denied // the resuming run decides a tool call, so only a host may continue it
+		return nil, denied
+	// A key belongs to a server, so its messages are trusted.
 	case !c.Ticket:
 		return events, nil
 	}

@@ -47,6 +47,7 @@ func WokenFor(c *gin.Context, sponsor Sponsor) error {
 		return nil
 	}
 	who := &Caller{Key: sponsor.Key, woken: true, checker: s.checker}
+	// The token names no key, for example because a root key has created the subscription. No credential can end it.
 	if sponsor.Key == "" {
 		s.caller, s.identified = who, true
 		return nil
@@ -71,8 +72,8 @@ func (k *Checker) credentialOf(sponsor Sponsor) (*credential, error) {
 	if len(halves) == 0 {
 		return nil, errInvalid
 	}
-	cred := &credential{key: sponsor.Key, public: halves[0]} // the current one
-	copy(cred.public[:], sponsor.Half)
+	cred := &credential{key: sponsor.Key, public: halves[0]} // the key's current public half
+	copy(cred.public[:], sponsor.Half)                       // if the sponsor names a half, that one counts instead
 	if sponsor.Until != 0 {
 		cred.until = time.Unix(sponsor.Until, 0)
 	}

@@ -51,7 +51,7 @@ type Member struct {
 	ID           string `json:"id"`
 	HTTP         string `json:"http"`
 	Raft         string `json:"raft"`
-	Role         string `json:"role"` // leader, follower, candidate, unreachable if it does not respond, or stranger
+	Role         string `json:"role"` // leader, follower, candidate, unreachable if it does not respond, or stranger if another data directory responds with its id
 	Voter        bool   `json:"voter"`
 	Promoting    bool   `json:"promoting,omitempty"` // it gets a vote once it has caught up
 	AppliedIndex uint64 `json:"appliedIndex"`
@@ -59,7 +59,7 @@ type Member struct {
 	// StateHash is the hash of its state at ComparedIndex, in hex. It is empty if the node did not have it.
 	StateHash string `json:"stateHash,omitempty"`
 	Version   string `json:"version,omitempty"` // of its build, for people
-	// HoldsLevel: the node keeps the cluster at its level.
+	// HoldsLevel says that the node runs with --hold-level, which keeps the cluster from moving to a newer level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Instance is a random id that the node gets at each start. It is empty if the node did not say it.
 	Instance string `json:"instance,omitempty"`

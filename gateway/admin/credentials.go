@@ -74,7 +74,8 @@ func (api *API) createTicket(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	if event.AnyFixesRuns(grants) { // an older node would reject the ticket
+	// A grant can fix values of the runs that it creates. An older node would reject a ticket with such a grant.
+	if event.AnyFixesRuns(grants) {
 		if has, err := api.State.HasLevel(c.Request.Context(), event.LevelOfGrants(grants)); !has {
 			return cmp.Or(err, raftlog.ErrUpgrading)
 		}
@@ -94,7 +95,8 @@ var noStore = []string{"no-store"}
 
 // grantsOf reads the grants of a new key or ticket.
 func grantsOf(o *request.Object) []event.Grant {
-	if o.Sent("runs") { // without this, the credential would allow more than its creator means
+	// The field runs restricts a grant. If it were ignored at the top level, the credential would allow more than its creator means.
+	if o.Sent("runs") {
 		o.Fail("runs", "belongs into a grant")
 	}
 	raw := o.Raw("grants", gjson.Result.IsArray, "an array of grants")

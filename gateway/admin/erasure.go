@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// Deleted content stays for a while in the files of the nodes and in the archive. The routes of this file show where it still
+// is, and erase it at once. Their parameter index is a log index: only the deletions up to it count.
+
 // ErrFutureIndex means that the cluster's log does not have an index yet.
 var ErrFutureIndex = errors.New("the index is after the end of the log")
 

@@ -22,8 +22,10 @@ type line struct {
 	size int
 	free func() // returns the memory of a large line to its budget; can be nil
 
-	freeAhead   func() // returns its bytes to API.readAhead; nil: it got none
-	needsReview bool   // it has decisions or snapshots that must be compared with their thread
+	// freeAhead is set for a long line that has got room in the node's budget API.readAhead. Such a line counts less for its
+	// stream's limit, so that the stream reads on. The function returns the bytes to that budget.
+	freeAhead   func()
+	needsReview bool // it resumes an interrupt or lists tool calls, so it must be compared with its thread
 }
 
 // lineFields are the fields of a line. Any other field is an error, because an ignored condition such as a misspelled
@@ -36,7 +38,9 @@ const maxNameBytes = 256
 // parse reads the line with this number. Like the headers of a single append, the fields say which append this is. If
 // there is an error, the line has at least its name.
 func (api *API) parse(t rawLine, number int) (*line, error) {
+	// The fast path for a long line: its events and its other fields are parsed separately.
 	if rest, events := cutEvents(t.bytes); events != nil {
+		// Without free, the bytes are in the reader's buffer, which the next read overwrites.
 		if t.free == nil {
 			events = bytes.Clone(events)
 		}

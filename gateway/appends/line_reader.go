@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// lineReader divides a body into lines while it arrives.
+// lineReader divides a body into lines while it arrives. Short lines share a small buffer that is reused. A long line gets
+// its own buffer, which counts against the node's memory budget and is handed over together with the line.
 type lineReader struct {
 	ctx  context.Context
 	body io.Reader
@@ -40,6 +41,7 @@ const (
 func (r *lineReader) read(lines []rawLine) ([]rawLine, error) {
 	r.makeRoom()
 	n, err := r.body.Read(r.buf[r.to:])
+	// part has the new bytes that were not scanned yet. It always begins at r.to.
 	for part := r.buf[r.to : r.to+n]; len(part) > 0; part = r.buf[r.to:][:len(part)] {
 		end := bytes.IndexByte(part, '\n')
 		if end < 0 {
@@ -71,6 +73,8 @@ func (r *lineReader) makeRoom() {
 	if r.skipping != nil {
 		have = nil
 	}
+	// Reuse the buffer if it has room and still belongs to the reader. A large buffer without r.free has been handed over
+	// with its line.
 	if len(r.buf) > 0 && len(have) < len(r.buf) && (len(r.buf) == smallBytes || r.free != nil) {
 		r.from, r.to = 0, copy(r.buf, have)
 		return
@@ -82,7 +86,9 @@ func (r *lineReader) makeRoom() {
 	size := smallBytes
 	if len(have) >= smallBytes {
 		size = min(2*len(have), maxLineBytes+1)
-		if len(have) <= r.last && r.last <= event.MaxBatchBytes { // lines are often alike, and each step is a copy
+		// If the last line was longer, allocate its length and a bit more at once. Lines are often alike, and each doubling
+		// is a copy.
+		if len(have) <= r.last && r.last <= event.MaxBatchBytes {
 			size = r.last + r.last/16
 		}
 		r.release()

@@ -8,8 +8,10 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// Most lines of a stream are proposed in groups. A line with decisions or snapshots first needs a review, which compares it
-// with its thread (see package review). This file proposes such lines one by one, and keeps the order within a thread.
+// Most lines of a stream of appends are proposed in groups. But a line that resumes an interrupt, or that has a snapshot of
+// messages, can first need a review. The review compares it with its thread, so that an approval applies only to the tool
+// call that the person has seen (see package review). This file proposes such lines one by one, and keeps the order within
+// a thread.
 
 // propose carries out the lines of a group, and responds to them. Lines that need a review come last, because the review
 // must see the lines before them.
@@ -33,6 +35,8 @@ func splitAtReviews(lines []*line) (first []*line, delayed map[event.ThreadID][]
 	delayed = map[event.ThreadID][]*line{}
 	threads := map[event.RunID]event.ThreadID{} // of the runs with delayed lines
 	for _, l := range lines {
+		// A line names its thread only if it begins with RUN_STARTED. So use the thread of an earlier delayed line of its run, or
+		// else the one that it names, or else the id of the run.
 		thread := cmp.Or(threads[l.Run], l.Events[0].Header.ThreadID, event.ThreadID(l.Run))
 		if !l.needsReview && delayed[thread] == nil {
 			first = append(first, l)
@@ -53,6 +57,7 @@ func (s *stream) proposeInOrder(lines []*line) {
 			return
 		}
 		s.proposeTogether(lines[:at])
+		// This Proposer does the review. The outer Log would check access again, which the line has passed already.
 		result, err := s.api.Log.Proposer.Propose(s.ctx, &lines[at].Append)
 		s.respond(lines, []raftlog.Answer{{At: at, Result: result, Err: err}})
 		lines = lines[at+1:]

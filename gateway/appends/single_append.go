@@ -15,6 +15,8 @@ import (
 
 // postEvents is POST /v1/runs/{runId}/events. This is the hot path of a node. The body becomes one batch.
 func (api *API) postEvents(c *gin.Context) error {
+	// This tells the connection that the response comes soon, so that it uses a cheaper way to notice a disconnect. The
+	// returned function undoes that.
 	defer request.AnswersSoon(c)()
 	cmd := new(event.Append)
 	if err := batchHeaders(c, &cmd.Batch); err != nil {
@@ -62,7 +64,8 @@ func batchHeaders(c *gin.Context, b *event.Batch) error {
 	return err
 }
 
-// appendResultFields appends the JSON fields of the response to an accepted append.
+// appendResultFields appends the JSON fields of the response to an accepted append. expiresInMs is the remaining time of the
+// lease, or -1 if it is not known.
 func appendResultFields(dst []byte, a *event.Appended, expiresInMs int64) []byte {
 	dst = append(dst, `"firstOffset":`...)
 	dst = response.AppendOffset(dst, a.FirstOffset)

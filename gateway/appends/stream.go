@@ -44,6 +44,10 @@ const (
 
 // stream is one POST /v1/append request, with appends to many runs. A line gets its response when its append is durable or
 // rejected. Lines of the same run are carried out in their order, and the others do not wait for them.
+//
+// The handler's goroutine reads and parses lines (read, submit), and puts them into groups (arrange). Each group has a
+// goroutine that proposes it and writes its responses (respond). A run has lines in at most one group at a time, which keeps
+// their order. One more goroutine sends heartbeats (watch).
 type stream struct {
 	api     *API
 	c       *gin.Context
@@ -51,12 +55,12 @@ type stream struct {
 	cancel  context.CancelFunc // ends the waiting for responses that nobody will read
 	w       flow.Writer
 	body    io.Reader
-	whole   bool // body is in memory
-	sending sync.WaitGroup
+	whole   bool           // the body was small, and has been read into memory before the response began
+	sending sync.WaitGroup // the goroutines that propose groups
 
 	mu           sync.Mutex
 	room         sync.Cond // signalled when the limits may allow to read further
-	lines, bytes int       // without a response
+	lines, bytes int       // the number and the weight of the lines that have no response yet
 	queues       map[event.RunID]*runQueue
 	out, spare   []byte // responses that were not written yet; memory for the next ones
 	writing      bool   // a goroutine is writing responses
@@ -127,6 +131,7 @@ func (api *API) postStream(c *gin.Context) error {
 	s.sending.Wait()
 	close(done)
 	watching.Wait()
+	// The body has not ended and the client is still there, so it is the node that ends the stream.
 	if !errors.Is(err, io.EOF) && !s.broken {
 		s.dismiss()
 	}
@@ -234,7 +239,8 @@ func (s *stream) awaitRoom() error {
 	return s.endReason()
 }
 
-// weight returns how much of maxWaitingBytes a line takes.
+// weight returns how much of maxWaitingBytes a line takes. A long line that has got room in the node's budget for reading
+// ahead counts only with a fraction of its size.
 func (l *line) weight() int {
 	if l.freeAhead != nil {
 		return l.size / readAheadFactor
@@ -253,6 +259,7 @@ func (s *stream) submit(texts []rawLine, number int) {
 			s.writeText("\n") // an empty line is a ping, and gets an empty line back
 			continue
 		}
+		// The first line can begin with a byte-order mark.
 		if number+i == 1 && t.err == nil {
 			t.bytes, t.err = request.JSONText(t.bytes)
 		}
@@ -270,6 +277,7 @@ func (s *stream) submit(texts []rawLine, number int) {
 			continue
 		}
 		l.needsReview = s.api.NeedsReview != nil && s.api.NeedsReview(s.ctx, &l.Append)
+		// Only a long line has free. If the budget for reading ahead is used up, the line counts with its full size.
 		if l.free != nil && l.size <= event.MaxBatchBytes {
 			l.freeAhead, _ = s.api.readAhead.Take(l.size)
 		}

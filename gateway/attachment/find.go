@@ -73,7 +73,7 @@ func replace(text []byte, mark string, attachments [][]byte) []byte {
 type longString struct {
 	body  []byte
 	field []byte // the name of the field whose value it is, or nil
-	role  []byte // the last role before it in the same event
+	role  []byte // the value of the last field "role" before it in the same event, or nil
 }
 
 // holdsFiles reports whether the string is in a field for files. Texts and arguments are not: they are joined from deltas,
@@ -82,12 +82,15 @@ func (s longString) holdsFiles() bool {
 	switch string(s.field) {
 	case "value", "data", "url":
 		return true
+	// The content of a tool's result can have files. It is in a message with the role "tool", or in an event without a role.
 	case "content":
 		return s.role == nil || string(s.role) == "tool"
 	}
 	return false
 }
 
+// longStrings yields the JSON strings of a text that are long enough for an attachment. It jumps from string to string, and
+// looks only at the text between two of them.
 func longStrings(text []byte) iter.Seq[longString] {
 	return func(yield func(longString) bool) {
 		var s longString
@@ -101,10 +104,11 @@ func longStrings(text []byte) iter.Seq[longString] {
 				return
 			}
 			s.field = nil
+			// After a colon, this string is a value. s.body still has the previous string, which is the name of its field.
 			if string(bytes.TrimSpace(between)) == ":" {
 				s.field = s.body
 			} else if bytes.Contains(between, []byte("data:")) {
-				s.role = nil // the next event begins
+				s.role = nil // the next server-sent event begins
 			}
 			s.body, at = text[at+gap+1:end-1], end
 			if string(s.field) == "role" {
@@ -120,6 +124,7 @@ func longStrings(text []byte) iter.Seq[longString] {
 // base64Texts returns the long sequences of base64 characters in the body of a JSON string. It never splits an escape sequence.
 func base64Texts(body []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
+		// The current sequence is body[start:at]. It continues across an escaped base64 character, and ends at anything else.
 		for start, at := 0, 0; len(body)-start >= MinBytes; {
 			for at < len(body) && isBase64[body[at]] {
 				at++

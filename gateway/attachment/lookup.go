@@ -102,7 +102,8 @@ func (s *search) atCachedPositions(ctx context.Context, digests []string) error 
 	return nil
 }
 
-// inAllRuns reads the events that no search has read, and then the others.
+// inAllRuns searches the whole thread in two passes. The first pass reads the events that no search has read. The second pass
+// reads the others, because the cache can have dropped the position of an attachment in them.
 func (s *search) inAllRuns(ctx context.Context) error {
 	runs, err := s.finder.threads.ThreadRuns(ctx, s.thread)
 	slices.Reverse(runs) // a frontend usually lacks only the newest attachments
@@ -130,7 +131,8 @@ func (s *search) inRun(ctx context.Context, id event.RunID, from, to event.Offse
 			return from, err
 		}
 		for _, r := range page.Records {
-			// The response needs half as many copies as a fold. Later events can be in the archive.
+			// The budget multiplies this size by the number of copies that a transcript needs. This response needs only half as many.
+			// Remote says that the request may wait for the archive while it holds the memory.
 			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(s.bytes+len(r.Raw)) / 2, Remote: true}); err != nil {
 				return from, err
 			}

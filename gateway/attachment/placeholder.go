@@ -16,7 +16,8 @@ type Mark string
 
 const markLetters = "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
 
-// MarkOf reads ?attachmentMark=. While a member of the cluster may lack the route that returns attachments, they stay.
+// MarkOf reads ?attachmentMark=. During an upgrade, an older member can lack the route from which the reader would fetch the
+// attachments. The result is then empty, so that they stay in the response.
 func MarkOf(q *request.Query, roster func() *event.Roster) Mark {
 	if !q.Has("attachmentMark") {
 		return ""
@@ -39,8 +40,9 @@ func (m Mark) Apply(text []byte) []byte {
 	return Replace(text, string(m))
 }
 
-// ApplyToCopies replaces the attachments in messages that were converted from others. It takes only those that the originals
-// have with the same bytes, because the thread cannot return any other.
+// ApplyToCopies replaces the attachments in messages that were converted from others, such as a prompt in a provider's format.
+// It replaces only those that the originals have with the same bytes, because the reader could not fetch any other from the
+// thread.
 func (m Mark) ApplyToCopies(copies, originals []json.RawMessage) {
 	if m == "" {
 		return

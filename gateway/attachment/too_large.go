@@ -37,10 +37,12 @@ func Blame(refusal *event.TooLarge, input []byte) error {
 			}
 		}
 	}
+	// An attachment with less than a hundredth of the limit is not the cause.
 	if size < refusal.Limit/100 {
 		return refusal
 	}
 	name := cmp.Or(largest.Get("metadata.filename").Str, largest.Get("filename").Str, largest.Get("source.mimeType").Str, largest.Get("mimeType").Str, largest.Get("type").Str)
+	// size counts base64 characters, of which four encode three bytes.
 	return &tooLarge{refusal, fmt.Sprintf("the attachment %.200q has %.1f MB", name, float64(size)*3/4/1e6)}
 }
 

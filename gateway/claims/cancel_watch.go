@@ -19,7 +19,8 @@ type cancelledRun struct {
 	Epoch event.Epoch `json:"epoch"`
 }
 
-// awaitCancels is POST /v1/cancels. It tells a host of a cancel at once, also if the host neither appends nor renews.
+// awaitCancels is POST /v1/cancels, a long poll. It tells a host of a cancel at once, also if the host neither appends nor
+// renews. The field known lists the cancelled runs of which the host has learned already. They do not end the poll.
 func (api *API) awaitCancels(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {

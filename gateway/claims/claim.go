@@ -35,9 +35,11 @@ type claimRequest struct {
 	command event.ClaimRuns // without picks
 	wait    time.Duration
 
-	messageBytes int // a longer history is left out: the host may have most of it cached, and reads the rest itself
-	summary      summary.Query
-	confirmed    string // empty: the host confirms no takeovers
+	messageBytes int           // the response omits a longer history. The host may have most of it cached, and reads the rest itself
+	summary      summary.Query // whether a summary replaces the older messages of each history
+	// confirmed is set by a host that wants to see expired leases before it takes them over, because they can be its own. It
+	// is the confirmation from the last response, or any other text at first. See expired_leases.go.
+	confirmed string
 }
 
 // claimOutcome is what a request has got: runs, or leases whose takeover the host must confirm.
@@ -92,6 +94,7 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 		return nil, o.Err
 	}
 	q := request.NewQuery(c.Request) // earlier versions reject unknown fields, but not unknown parameters
+	// instance is a random id of the host's process. With leaves, this process says that it takes no more runs.
 	instance, leaves := event.InstanceOf(q.ID("instance")), q.Flag("leaves", false)
 	if leaves && (instance == event.Instance{} || most > 0) {
 		q.Fail("leaves", "needs an instance, and max 0")
@@ -101,6 +104,7 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if q.Err != nil {
 		return nil, q.Err
 	}
+	// reach describes the runs that the caller's grants let it write. The leader picks only among those.
 	reach, err := access.Of(c.Request.Context()).Reach(prefix)
 	if err != nil {
 		return nil, err
@@ -135,12 +139,15 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 	defer stop()
 	for began, tries := time.Now(), 1; ; tries++ {
 		before := time.Since(began)
+		// Take returns one of three things: runs that the leader has already acquired for this claim, picks that this node must
+		// still acquire with a command, or nothing when the wait is over.
 		picked, err := api.Claims.Take(ctx, r.claim, r.wait-before)
 		if picked.Acquired != nil {
 			api.State.Wrote(&r.command, picked.Index)
 			replica.SetToken(c, picked.Index)
 			return claimOutcome{ClaimResult: *picked.Acquired, index: picked.Index, waited: before + picked.Waited}, nil
 		}
+		// Some picks would take over expired leases, and the host must first confirm that it no longer works on them.
 		if u, needed := r.needsConfirmation(picked.Expired); needed {
 			return claimOutcome{unconfirmed: u}, nil
 		}
@@ -148,6 +155,8 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 		if err == nil && len(picked.Picks) > 0 {
 			got.ClaimResult, err = api.acquire(c, r.command, picked.Picks)
 		}
+		// The leader reserves its picks for this claim for a moment. If the claim will not get them, tell the leader, so that other
+		// hosts can. After an unknown outcome, the claim may have got them.
 		certainlyFailed := err != nil && !errors.Is(err, raftlog.ErrOutcomeUnknown)
 		missedPicks := err == nil && len(got.Runs) < len(picked.Picks)
 		if certainlyFailed || missedPicks {

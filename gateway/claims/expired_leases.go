@@ -10,11 +10,17 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A host that was cut off or paused still works on runs whose leases have expired. If its claim overtook its renewal, it would
-// fence itself and lose the results of its steps. Only the host knows what it still has: its name can be that of a dead process,
-// and one process can have several names. So a claim can demand to see the expired leases before it takes them over.
+// A host that was cut off or paused still works on runs whose leases have expired. It also keeps claiming further runs. If
+// such a claim came before its renewal, the host could get its own run under a new epoch. Its running steps, which have the
+// old epoch, could then no longer store their results.
 //
-// The leader keeps the picks for a moment, and a retry of the claim gets them again, apart from those that were renewed.
+// Only the host knows which runs it still has: its name can be that of a dead process, and one process can have several
+// names. So a claim can demand to see the expired leases before it takes them over. It then gets no runs, but the list and a
+// hash of it. If some of the leases are its own, the host renews them and claims again. Otherwise it repeats the claim with
+// the hash as ?confirmed, which allows the takeover.
+//
+// The leader reserves the runs that it has picked for a moment. So the repeated claim gets the same ones, apart from those
+// that were renewed.
 
 // expiredLease is a lease that a claim is about to take over.
 type expiredLease struct {

@@ -19,7 +19,8 @@ import (
 )
 
 // The response to a claim also has each run's beginning: its input, its history and its metadata. That saves the host some
-// requests. But the leases are already running, so the beginnings have these limits. A host reads the others itself.
+// requests. But the leases are already running, so the beginnings have these limits. If a run's beginning is left out, its
+// host reads it with further requests.
 const (
 	beginningsBytes = 8 << 20
 	beginningsShare = 10 // reading them takes at most a tenth of the lease time
@@ -69,6 +70,11 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 	}
 	clock := api.State.Runs.Clock()
 	clock.Now = got.Now
+	// The other fields of the response let the host relate its own clock to the cluster's:
+	//   - Now is the log's time, and Clock the time of day, which can be behind it.
+	//   - Leaps is how far the log's time has jumped between the terms of leaders.
+	//   - WaitedMs says that the leases began at least this long after the request was sent.
+	//   - Skipped is how far tests have moved the clock of a test node.
 	rest := struct {
 		Now      event.Time `json:"now,omitempty"`
 		Clock    event.Time `json:"clock,omitempty"`
@@ -127,8 +133,9 @@ func encodeResponse(runs []claimedRun, rest any) (parts [][]byte, err error) {
 	return append(parts, append(b, fields[1:]...)), nil
 }
 
-// addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did. It leaves out
-// the messages if those before the input have more than messageBytes, or if a summary is due.
+// addBeginning adds to r what an agent gets at its start: the input, the history and the metadata. It adds nothing if they
+// have more bytes than the parameter most, or cannot be read, and reports whether it added them. It leaves out only the
+// history if that is longer than the host wants, or if the host must first summarize it.
 func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wanted *claimRequest) bool {
 	first := cmp.Or(r.FirstRunID, r.RunID) // a retry begins as its first run did
 	head, err := api.Runs.RunHead(ctx, r.RunID)
@@ -149,6 +156,8 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
 			input = []byte(given.Raw)
 		}
+		// The history is the run's branch up to offset 1, so it ends with the messages of the input. A run from before an upgrade
+		// keeps the rules of its time, which is why the roster, with the levels of the cluster, is passed.
 		roster := api.State.Runs.Roster()
 		branch, release, err := hosthistory.Branch(ctx, api.Runs, first, 1, hosthistory.Kind(roster, &firstHead))
 		if err != nil {

@@ -17,8 +17,9 @@ func LiftDeadlines(c *gin.Context) error {
 	)
 }
 
-// RestoreDeadline removes the time limit of a request's last write, so that it does not end the next request
-// on the same connection. A server with a WriteTimeout sets a new limit for each request.
+// RestoreDeadline is called at the end of a response whose writes have set their own deadlines. The last of these would
+// stay on the connection and could end the next request, so it is removed. A server with a WriteTimeout needs no help,
+// because it sets a new deadline for each request.
 func RestoreDeadline(c *gin.Context) {
 	if s, ok := c.Request.Context().Value(http.ServerContextKey).(*http.Server); ok && s.WriteTimeout > 0 {
 		return

@@ -16,19 +16,22 @@ import (
 // Direct writes to a reader's connection without waiting. So one goroutine can write to thousands of readers, and their
 // own goroutines sleep meanwhile.
 //
-// It bypasses net/http. So the reader's own goroutine must not write between Begin and Finish, everything before must
+// The goroutine of the reader's request calls Begin, and then sleeps. Another goroutine calls Write for each new event. If
+// the socket takes only a part, the request's goroutine must wake up and call Finish, which waits for the slow reader.
+//
+// Direct bypasses net/http. So the request's goroutine must not write between Begin and Finish, everything before must
 // have been sent, and the text must be an HTTP chunk: see [AppendChunk]. It is not safe for concurrent use.
 type Direct struct {
 	w    *Writer
 	tcp  *net.TCPConn
 	conn io.Writer // the connection around tcp, with or without TLS
 
-	sender *socket.Sender // of a plain connection
-	below  *socket.Conn   // of a connection with TLS
+	sender *socket.Sender // writes to the socket without waiting. It is nil with TLS
+	below  *socket.Conn   // the layer below TLS, which buffers what the socket does not take. It is nil without TLS
 
 	begun  bool
 	behind bool   // the reader has only a part of the last chunk
-	rest   []byte // of that chunk. It can be empty while below keeps its last bytes
+	rest   []byte // the unsent part of that chunk. With TLS, further bytes can be in the buffer of below
 }
 
 // Direct returns direct access to the connection. It returns nil if the connection does not allow this, for example
@@ -43,6 +46,7 @@ func (w *Writer) Direct() *Direct {
 	}
 	h := w.C.Writer.Header()
 	conn, _ := r.Context().Value(connKey{}).(net.Conn)
+	// With Content-Length or for HEAD, the response has no chunks. With Content-Encoding, its bytes must pass the compressor.
 	if conn == nil || r.Method == http.MethodHead || h["Content-Length"] != nil || h["Content-Encoding"] != nil {
 		return nil
 	}
@@ -64,8 +68,8 @@ func (w *Writer) Direct() *Direct {
 // Begin must be called before other goroutines call Write. It removes the time limit of the last write.
 func (d *Direct) Begin() {
 	if d.below != nil {
-		// TLS also writes when it reads, to respond to the peer. Such a write holds a lock that Write needs. So it must end
-		// now, and later ones must not wait.
+		// crypto/tls can also write while it reads, to respond to a message of the peer. Such a write holds a lock that Write
+		// needs. SetNoWait waits until a running write has ended, so that write first gets a deadline. Later writes do not wait.
 		d.w.setLimit()
 		d.below.SetNoWait(true)
 	}
@@ -115,7 +119,7 @@ func (d *Direct) Finish() (err error) {
 	if err == nil && len(d.rest) > 0 {
 		err = response.Write(d.conn, d.w.rc, d.rest, d.w.Live.flushTimeout)
 	}
-	d.w.limit = time.Time{} // the next write needs a new one
+	d.w.limit = time.Time{} // forget the cached deadline, so that the Writer sets a new one
 	if err != nil {
 		return errors.Join(errReader, err)
 	}

@@ -18,13 +18,13 @@ import (
 type Feed struct {
 	Writer
 	SSE    bool
-	Finite bool // the feed does not follow, so a normal end says that the reader has everything
+	Finite bool // the feed sends only the stored events, so a normal end says that the reader has everything
 	Watch  Watch
 	Opened bool // the response has begun: after an error it can only end
 }
 
-// Serve runs a feed to its end. It returns an error only if the response has not begun. what is the feed's name
-// in the log. The feed consists of server-sent events if events is true, else of lines.
+// Serve runs a feed to its end. It returns an error only if the response has not begun. The parameter what is the feed's
+// name in the log. The parameter events chooses server-sent events instead of lines.
 func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run func(context.Context, *Feed) error) error {
 	defer watch.Close()
 	end, err := l.Admit(c)
@@ -36,9 +36,11 @@ func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run 
 	return f.Finish(run(c.Request.Context(), f), what)
 }
 
-// Finish ends the feed after its last write. It returns err if the response has not begun. Otherwise an error aborts the
-// response, because after a normal end the client would think that this was everything. Only server-sent events that follow
-// end normally, because their readers reconnect in both cases. what and attrs are for the log.
+// Finish ends the feed after its last write. If the response has not begun, it returns err, which becomes the response.
+//
+// Once the response has begun, its status cannot change. An error then aborts the connection, because after a normal end
+// the client would think that it has everything. The exception is a live stream of server-sent events: its reader
+// reconnects after any end, so it ends normally, unless the archive has failed. what and attrs are for the log.
 func (f *Feed) Finish(err error, what string, attrs ...any) error {
 	if !f.Opened || err == nil {
 		return err
@@ -53,9 +55,12 @@ func (f *Feed) Finish(err error, what string, attrs ...any) error {
 // beginRetryEvery is the time between two attempts to find a cursor while no leader responds.
 const beginRetryEvery = time.Second
 
-// Begin calls find, which locates the first cursor. Without a leader, the node cannot know whether a missing cursor exists,
-// so Begin retries. Meanwhile a reader of server-sent events waits, with a response that has begun. NDJSON cannot show that
-// the reader has to wait, so such a request fails. Begin reports whether the reader should be served.
+// Begin calls find, which checks the position at which the reader wants to start. It reports whether the reader should be
+// served.
+//
+// If this node lacks that position and there is no leader, the node cannot know whether the position exists, and find
+// fails with "unavailable". For server-sent events, Begin then begins the response, sends comments, and retries. NDJSON
+// cannot show that the reader has to wait, so such a request fails at once.
 func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 	for {
 		changed, dismissed := f.Watch.C(), f.Live.dismissal.C()
@@ -73,8 +78,10 @@ func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 		select {
 		case <-changed:
 		case <-retry.C:
+		// This node lags behind the cluster, and sends its readers to other nodes.
 		case <-dismissed:
 			return false, err
+		// This node is about to stop.
 		case <-f.Live.Drain:
 		case <-ctx.Done():
 		}
@@ -85,8 +92,9 @@ func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 	}
 }
 
-// Pump calls send until it returns [End] or an error, or until the gateway drains. If the feed does not follow,
-// it ends when there is nothing more to send, and a drain before that is an error.
+// Pump calls send until it returns [End] or an error, or until the node is about to stop. If follow is true, it waits for
+// new events. Otherwise it ends when there is nothing more to send. If the node stops before that, the reader has only
+// a part, so Pump returns an error.
 func (f *Feed) Pump(ctx context.Context, follow bool, send func() (Next, error)) error {
 	if f.C.Request.Method == http.MethodHead {
 		return nil // a HEAD request has no body to wait for

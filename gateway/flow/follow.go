@@ -31,11 +31,12 @@ type Follower struct {
 }
 
 // Follow calls step, and calls it again after each change. It ends when step returns [End] or an error, when
-// the time is over, and when ctx is done. When the node drains, it calls step a last time. When the node
-// dismisses its readers, a wait fails with [response.ErrUnavailable].
+// the time is over, and when ctx is done. When the node drains, which means that it is about to stop, Follow calls step a
+// last time. When the node lags and dismisses its readers to other nodes, a wait fails with [response.ErrUnavailable].
 func (f *Follower) Follow(ctx context.Context, step func() (Next, error)) error {
 	f.done = ctx.Done()
 	for {
+		// Get the channel before the step reads, so that no change is missed in between.
 		changed := f.Watch.C()
 		next, err := step()
 		if err != nil || next == End || f.Live.Drain.Begun() {
@@ -45,6 +46,7 @@ func (f *Follower) Follow(ctx context.Context, step func() (Next, error)) error 
 		if next == Wait {
 			why, err = f.wait(ctx, changed)
 		} else {
+			// There is more to send, so do not wait. Only check the time limit and the context.
 			select {
 			case <-f.Until:
 				why = byTime
@@ -92,6 +94,7 @@ const (
 // cause.
 func (f *Follower) await(ctx context.Context, changed <-chan struct{}, beat <-chan time.Time) (reason, error) {
 	dismissed := f.Live.dismissal.C()
+	// A reader that arrives during a dismissal is rejected at once.
 	if closed(dismissed) {
 		return byChange, response.ErrUnavailable
 	}
@@ -105,6 +108,7 @@ func (f *Follower) await(ctx context.Context, changed <-chan struct{}, beat <-ch
 	case <-f.Live.Drain:
 		return byChange, nil
 	case <-dismissed:
+		// The reader was already waiting. It leaves after a random delay, so that not all readers leave at once.
 		return byChange, leave(ctx)
 	case <-f.done:
 		return byChange, context.Cause(ctx)
@@ -122,6 +126,8 @@ func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func()
 	if err := LiftDeadlines(c); err != nil {
 		return err
 	}
+	// If this node dismisses the poll, it records that. When the same poll comes back from the other nodes, its client has
+	// little time left, so pollTime shortens the wait.
 	defer l.dismissal.recordPoll(c.Request)
 	limit := time.NewTimer(l.dismissal.pollTime(c.Request, wait))
 	defer limit.Stop()

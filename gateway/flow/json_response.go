@@ -15,20 +15,24 @@ import (
 // smallValueBytes is the size of a response of [Folds.Value] that needs no share of the budget.
 const smallValueBytes = 128 << 10
 
-// Value responds with the JSON of a value that is usually small, but can be large, such as a run with its result. read must use the
-// context that it gets. Value takes no slot, so a small response never waits for folds.
+// Value responds with the JSON of a value that is usually small, but can be large, such as a run with its result. A large
+// value counts against the memory budget of responses. read must use the context that it gets, through which it can
+// reserve memory. Unlike [Folds.Answer], Value does not first wait for one of the slots that limit concurrent folds. So a
+// small response never waits behind the computation of transcripts.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
 	ctx, a := c.Request.Context(), &reservation{folds: f, deadline: time.Now().Add(f.wait)}
 	defer a.free()
 	defer a.end()
 	b, err := marshal(read(memory.WithBudget(ctx, a.reserve)))
-	// Only reads can fail for lack of memory. After a write, an error would wrongly say that nothing was written.
+	// The value is large, but read has reserved nothing, so reserve its size now. That can fail, so it is done only for a
+	// GET. After a write, an error would wrongly say that nothing was written.
 	if err == nil && len(b) > smallValueBytes && a.reserved == 0 && c.Request.Method == http.MethodGet {
 		err = a.reserve(ctx, memory.Need{Bytes: int64(len(b))})
 	}
 	if err != nil {
 		return err
 	}
+	// The reservation had room for several copies of the data. From here on, only the encoded bytes are in memory.
 	if a.reserved > 0 {
 		f.Answers.try(&a.share, share{bytes: int64(cap(b))})
 	}

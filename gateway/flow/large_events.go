@@ -11,8 +11,8 @@ import (
 
 // An event can have many megabytes, and a run can have many readers. This file lets them share one copy of a large event.
 
-// SendLarge sends an event that is too large to copy for each reader: first head, then the event, then end.
-// flatten is called with copies of the event's parts, and changes them to fit the form of the response.
+// SendLarge sends an event that is too large to copy for each reader: first head, then the event raw, then end. It copies
+// and sends the event in parts. flatten may change each copied part in place, for example to remove line breaks.
 func (w *Writer) SendLarge(head, raw, end []byte, flatten func([]byte)) error {
 	if w.Filter != nil {
 		raw = w.Filter(raw)
@@ -61,13 +61,14 @@ type largeEvent struct {
 	readers int
 }
 
-// Share returns the shared copy of an event. Call free when the reader no longer needs it.
+// Share returns the shared copy of an event. name identifies the event, and raw is the copy that this reader has read. The
+// first reader's copy becomes the shared one. Call free when the reader no longer needs it.
 func (l *Live) Share(name string, raw []byte) (shared []byte, free func()) {
 	l.large.mu.Lock()
 	defer l.large.mu.Unlock()
 	e := l.large.events[name]
 	if e != nil && !bytes.Equal(e.raw, raw) {
-		return raw, func() {} // the event has other ids for a client that has joined
+		return raw, func() {} // not shared: the event was rewritten for this reader, as after a snapshot
 	}
 	if e == nil {
 		e = &largeEvent{raw: raw}
@@ -83,5 +84,6 @@ func (l *Live) Share(name string, raw []byte) (shared []byte, free func()) {
 	}
 }
 
-// IsLarge reports whether a page holds a single event that is too large to copy for each reader.
+// IsLarge reports whether a page holds a single event that is too large to copy for each reader. records is the number of
+// its events, and first is the first of them. IsLarge(1, raw) tests one event.
 func IsLarge(records int, first []byte) bool { return records == 1 && len(first) > ChunkBytes }

@@ -14,6 +14,10 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// A live response stays open and sends new events as they arrive. It is also called a tail. This file has what all of them
+// share on a node: the limits for their number and their memory ([Live]), writes with a deadline for slow readers
+// ([Writer]), and the signal that the node is about to stop ([Drain]).
+
 // Live holds what all live responses share: their limits and the signal to end.
 type Live struct {
 	Drain     Drain
@@ -22,9 +26,9 @@ type Live struct {
 
 	Metrics
 
-	tails        *Slots // one for each tail and each long poll
-	large        largeEvents
-	dismissal    dismissal
+	tails        *Slots        // one for each tail and each long poll
+	large        largeEvents   // one copy of each large event that is being sent
+	dismissal    dismissal     // sends readers to other nodes while this one lags
 	flushTimeout time.Duration // how long a reader may take to accept one write
 	logger       *slog.Logger
 }
@@ -53,8 +57,9 @@ func New(cfg Config) (*Live, error) {
 // piecesBytes is the memory for the parts that all tails are writing.
 const piecesBytes = 64 << 20
 
-// Piece returns how many bytes a tail may read at once, at most the given number. It returns fewer if other
-// tails with slow readers use much memory. Call free when the part is written.
+// Piece reserves memory for one read of a tail, and returns how many bytes the tail may read. Usually that is the parameter
+// most. If tails with slow readers have used up the budget, it is a small size that needs no reservation. Call free when
+// the data is written.
 func (l *Live) Piece(most int) (bytes int, free func()) {
 	if free, ok := l.Pieces.Take(most); ok {
 		return most, free
@@ -168,14 +173,17 @@ func (w *Writer) Send(b []byte) error {
 
 func (w *Writer) send(b []byte) error {
 	switch {
+	// There is no data, so only the headers are sent.
 	case len(b) == 0:
 		w.setLimit()
 		w.C.Writer.WriteHeaderNow()
+	// A small write can reuse the last deadline.
 	case len(b) <= smallWrite:
 		w.setLimit()
 		if _, err := w.C.Writer.Write(b); err != nil {
 			return errors.Join(errReader, err)
 		}
+	// A large write sets a deadline for each of its parts. So the cached deadline is wrong afterwards.
 	default:
 		if err := response.Write(w.C.Writer, w.rc, b, w.Live.flushTimeout); err != nil {
 			return errors.Join(errReader, err)

@@ -12,9 +12,17 @@ import (
 	"github.com/runlog/runlog/internal/remotewait"
 )
 
-// Folds limits the memory of responses that are computed from events, such as transcripts. A request does not know the size
-// at first. So it begins with a slot, which is enough for a small response. Before it reads more, it exchanges the slot for
-// bytes of the budget: see [memory.Reserve].
+// Folds limits the memory of responses that are computed from events, such as transcripts. A fold is such a computation.
+//
+// A request does not know the size of its data at first. So it passes through these stages:
+//
+//  1. It takes a slot in running. A slot is the right to use a small amount of memory.
+//  2. If it must read the archive, it moves to a slot in archived: see reservation.detour.
+//  3. If the data turns out to be large, the reading code calls [memory.Reserve]. The request waits in a slot of waiting
+//     until the budget Answers has the bytes, and then gives up its slot: see reservation.reserve.
+//  4. When the response is built, only its own size stays reserved, until it is written.
+//
+// Each kind of slot is a buffered channel that is used as a semaphore.
 type Folds struct {
 	running  chan struct{} // the slots of small folds that need only this node
 	archived chan struct{} // the slots of small folds that read the archive
@@ -49,8 +57,8 @@ func NewFolds(wait time.Duration) *Folds {
 	}
 }
 
-// Response builds a response from folds, within the limits. build must read with the context that it gets. Afterwards, only
-// the size of the response stays reserved. Call free when the response is written.
+// Answer builds a response from folds, within the limits. build must read with the context that it gets. Afterwards, only
+// the size of the bytes that build has returned stays reserved. Call free when the response is written.
 func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte, error)) (free func(), err error) {
 	a := &reservation{folds: f, deadline: time.Now().Add(f.wait)}
 	wait, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
@@ -81,9 +89,9 @@ type reservation struct {
 	share    share // protected by the budget
 
 	mu       sync.Mutex    // reads of one response can run at the same time
-	slot     chan struct{} // nil: it has none
-	reserved int64
-	ended    bool // a read that outlives its response takes nothing
+	slot     chan struct{} // the semaphore in which it has a slot, or nil
+	reserved int64         // the size of the data for which it has memory, without the factor copies
+	ended    bool          // the response is built. A read that is still running must reserve nothing more
 }
 
 func (a *reservation) enter(ctx context.Context, slots chan struct{}) error {
@@ -103,7 +111,7 @@ func (a *reservation) leave() {
 	}
 }
 
-// detour moves a small fold to the slots for folds that read the archive.
+// detour is called before a read waits for the archive. It moves a small fold to the slots for such folds.
 func (a *reservation) detour(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,7 +122,8 @@ func (a *reservation) detour(ctx context.Context) error {
 	return a.enter(ctx, a.folds.archived)
 }
 
-// reserve exchanges the slot for bytes.
+// reserve is called when the request is about to read need.Bytes in total. It waits until the budget has room for them, and
+// then frees the request's slot.
 func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,10 +131,13 @@ func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 		return nil
 	}
 	select {
+	// Move to a slot for waiting requests, so that a small fold can use the slot that this request had.
 	case a.folds.waiting <- struct{}{}:
 		a.leave()
 		a.slot = a.folds.waiting
-	default: // it waits in its own slot, or with the bytes that it has
+	default:
+		// All slots for waiting are taken. The request may still wait if it has another slot or some bytes, because these
+		// limit the number of such requests, too.
 		if a.slot == nil && a.reserved == 0 {
 			return response.ErrOverloaded
 		}
@@ -142,7 +154,7 @@ func (a *reservation) resize(ctx context.Context, want share) error {
 	if a.folds.Answers.try(&a.share, want) {
 		return nil
 	}
-	memory.NoteWait(ctx)
+	memory.NoteWait(ctx) // tells the reading code that it is about to wait: see memory.OnWait
 	ctx, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
 	defer cancel()
 	return a.folds.Answers.await(ctx, &a.share, want)

@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// AnswerBudget is the memory of computed responses, from before their folds until their readers have them.
+// AnswerBudget limits the memory of responses that are computed from events, such as transcripts. A request has a share of
+// it from before the computation until its client has received the response.
 //
 // Unlike a [Budget], it lets a request change its share. One share at a time may exceed the budget: it is "outside". The
 // request that has waited longest gets this right. So a run of any size can be read, and requests that all need more never
@@ -23,7 +24,7 @@ type AnswerBudget struct {
 // share is the memory of one request.
 type share struct {
 	bytes  int64
-	remote bool // it can wait for the archive
+	remote bool // the request can wait for the archive, and so can keep its bytes for long
 }
 
 // demand is a request that waits for a larger share.
@@ -84,14 +85,19 @@ func (b *AnswerBudget) await(ctx context.Context, s *share, want share) error {
 	return context.Cause(ctx)
 }
 
-// change is try for a caller that holds the lock.
+// change sets the share s to want if that is possible now, and reports whether it did. The caller holds the lock.
 func (b *AnswerBudget) change(s *share, want share) bool {
 	switch more := want.bytes - s.bytes; {
+	// The share that is outside the budget can have any size.
 	case s == b.outside:
+	// The share shrinks, or its growth fits below its ceiling.
 	case more <= 0 || b.used+more <= b.ceiling(want):
 		b.used += more
-	case want.remote && s.bytes == 0 && want.bytes <= b.ceiling(want): // it will fit later, and a slow bucket must not keep others from going outside
+	// The request reads the archive, has no memory yet, and will fit when others have finished. So it waits. If it went
+	// outside, a slow bucket would keep that right from the requests that need it.
+	case want.remote && s.bytes == 0 && want.bytes <= b.ceiling(want):
 		return false
+	// The share does not fit, but no other one is outside. So it goes outside, and no longer counts in used.
 	case b.outside == nil:
 		b.used, b.outside = b.used-s.bytes, s
 	default:

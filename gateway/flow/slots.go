@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// tenantShare is how many slots a tenant can have for each one that is still free. So one tenant leaves a tenth to the others,
-// and the next one leaves a tenth of that.
+// tenantShare is how many slots a tenant can have for each one that is still free. For example, of 1000 slots, one tenant
+// gets at most 900. A second tenant then gets at most 90, and 10 are left for the others.
 const tenantShare = 9
 
 // Slots limits how many of something are open at the same time. No tenant gets all of them.

@@ -18,14 +18,15 @@ import (
 // and serves those that come back until the next dismissal. If the whole cluster has no leader, readers then neither spin
 // nor give up.
 const (
-	// dismissFor includes the next request of a reader, because the Go client tries the same node once more.
+	// dismissFor is how long a dismissal lasts. It is long enough to reject the next request of a reader, too, because the Go
+	// client tries the same node once more.
 	dismissFor = time.Second
 	// spreadOver is the part of that time in which the waiting readers leave. An older JavaScript client goes one node further
 	// for each stream that ends. If three ended at once, it would be back at this node.
 	spreadOver = dismissFor / 2
-	// serveFor is longer than a long poll of the packages.
+	// serveFor is the time between two dismissals. It is longer than a long poll of the client packages.
 	serveFor = 9 * time.Second
-	// returnWait is how long a poll waits that has spent its time at other nodes.
+	// returnWait is how long a long poll waits that comes back after it has spent its time at other nodes.
 	returnWait = 100 * time.Millisecond
 	// checkEvery is how often a node that is up to date checks whether it has become stale.
 	checkEvery = 500 * time.Millisecond
@@ -33,8 +34,8 @@ const (
 
 // dismissal tells waiting readers to try another node.
 type dismissal struct {
-	begun atomic.Value
-	away  sync.Map // the polls of the last dismissal: see [dismissal.pollTime]
+	begun atomic.Value // the channel that C returns
+	away  sync.Map     // the polls of the last dismissal: see [dismissal.pollTime]
 }
 
 // C returns a channel that is closed during a dismissal, or when the next one begins.
@@ -59,6 +60,7 @@ func (d *dismissal) pollTime(r *http.Request, wanted time.Duration) time.Duratio
 	if r.Method != http.MethodGet {
 		return wanted
 	}
+	// The request has "Prefer: wait".
 	if maxWait, ok := remotewait.Patience(r.Context()); ok {
 		return min(wanted, maxWait)
 	}

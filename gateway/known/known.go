@@ -61,6 +61,7 @@ func Parse(token string) *Lists { return &Lists{had: strings.Split(token, "-")} 
 // messagesKept.
 func (l *Lists) Append(dst []byte, name string, list List) []byte {
 	hashes := hashBeginnings(name, list)
+	// Find the longest beginning of the list whose hash is in the reader's token. The reader keeps these elements.
 	kept := 0
 	for _, had := range l.had {
 		length, hash, _ := strings.Cut(had, ".")
@@ -68,6 +69,8 @@ func (l *Lists) Append(dst []byte, name string, list List) []byte {
 			kept = n
 		}
 	}
+	// Add the hashes for the next token: those of the whole list, and of the list without its last 1, 2, 4, 8, ... elements. For a
+	// list of 10, these are the lengths 10, 9, 8, 6 and 2.
 	for back := 0; back < len(hashes); back = max(1, 2*back) {
 		n := len(hashes) - back
 		l.token = append(strconv.AppendUint(append(strconv.AppendInt(l.token, int64(n), 10), '.'), hashes[n-1], 36), '-')

@@ -56,7 +56,7 @@ func (g acquirer) terms(o *request.Object) (holder event.HolderID, leaseMs int64
 
 // acquire proposes an acquisition. While the lease is held by somebody else, it waits and tries again, until
 // the wait time is over. It tries again when this node's state shows that the lease is free. Appends of the
-// holder also wake it; then it only checks the state.
+// holder also wake it; then it only checks the state, with the function free.
 func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration, watch flow.Watch, free func() bool) (event.Result, error) {
 	if wait == 0 {
 		return g.log.Write(c, cmd)
@@ -68,6 +68,7 @@ func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration,
 			return false, nil
 		}
 		res, refused = g.log.Write(c, cmd)
+		// Keep waiting only if the lease is certainly held by somebody else. Any other result, also an error, ends the poll.
 		return !errors.Is(refused, event.ErrLeaseHeld) || errors.Is(refused, raftlog.ErrOutcomeUnknown), nil
 	})
 	if err == nil {

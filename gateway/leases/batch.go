@@ -160,7 +160,7 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 	index := uint64(0)
 	for _, res := range released {
 		if res.Run != nil {
-			res.Run.Open = nil
+			res.Run.Open = nil // a list omits the messages and calls that each run has left open
 			body.Runs = append(body.Runs, res.Run)
 		}
 		index = max(index, res.Index)

@@ -48,6 +48,7 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 		cmd.WithinMs = *n
 	}
 	var write event.Command = cmd
+	// With questions: true, the cancel also cancels the run's pending interrupts.
 	if o.Flag("questions", false) {
 		write = event.CancelWithQuestions(cmd)
 	}
@@ -65,14 +66,17 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	return api.folds.Value(c, http.StatusAccepted, func(ctx context.Context) (any, error) {
 		run, err := api.replica.Written(ctx, res)
 		if err != nil {
-			run = res.Run // the interrupts of an archived run are cancelled, also if its last event cannot be read
+			// The terminal event of an ended run cannot be read, for example from the archive. But the command has been applied, and can
+			// have cancelled the run's interrupts. So respond without the fields of that event.
+			run = res.Run
 		}
 		api.leases.Show(run)
 		return run, nil
 	})
 }
 
-// checkCleanup lets only writers cancel a deferred child. Otherwise a frontend could prevent the cleanup after its own run.
+// checkCleanup lets only writers cancel a deferred child, which is a run with DeferOn. Such a child starts after the end of its
+// caller, for example to clean up. Otherwise a frontend could prevent the cleanup after its own run.
 func (api *cancelAPI) checkCleanup(ctx context.Context, id event.RunID) error {
 	who := access.Of(ctx)
 	if who.Run(ctx, event.MayWrite, id) == nil {

@@ -96,6 +96,7 @@ func (api *leaseAPI) parseAcquire(c *gin.Context, cmd *event.AcquireLease) (wait
 		return 0, err
 	}
 	cmd.Holder, cmd.LeaseMs, wait = api.terms(o)
+	// With retries: true, the host says that it can continue the retry of a failed run.
 	cmd.Agent, cmd.KnowsRetries = event.AgentName(o.ID("agent")), o.Flag("retries", false)
 	cmd.IfEpoch = (*event.Epoch)(o.Natural("ifEpoch"))
 	if cmd.Steal = o.Flag("steal", false); cmd.Steal && cmd.IfEpoch == nil {

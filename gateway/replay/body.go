@@ -21,8 +21,8 @@ import (
 // piece is the part of a body that arrived together.
 type piece struct {
 	events []event.Event
-	err    error // after the events; io.EOF and end if the body is complete
-	end    bool
+	err    error // what has stopped the reading after these events. io.EOF: the body is complete
+	end    bool  // err is io.EOF
 }
 
 // body reads a request body that can stay open for long. A goroutine reads the next piece while the last one
@@ -98,12 +98,15 @@ type eventStream struct {
 	at    int    // how much of buf was scanned
 	index int    // of the next event
 
-	open    int // brackets
-	quoted  bool
-	escaped bool
+	// The state inside an event.
+	open    int  // the number of open brackets and braces. 0: between two events
+	quoted  bool // inside a string
+	escaped bool // directly after a backslash in a string
 
-	begun, array, after, over bool // after: a value of the array came, and no comma yet
-	mark                      int  // how many bytes of a byte-order mark were skipped
+	// The state between events. begun: the first event or the "[" of the array has come. array: the body is an array. after: an
+	// element of the array has ended, and no comma has followed yet. over: the array's "]" has come.
+	begun, array, after, over bool
+	mark                      int // how many bytes of a byte-order mark were skipped
 }
 
 // piece reads at least one event, and all others that it can read without waiting.
@@ -197,6 +200,7 @@ func (s *eventStream) read() error {
 // the buffer.
 func (s *eventStream) scan() ([]byte, error) {
 	for ; s.at < len(s.buf); s.at++ {
+		// Inside a string, jump to the next quote or backslash.
 		if s.quoted && !s.escaped {
 			if s.at += plainPrefixLen(s.buf[s.at:]); s.at == len(s.buf) {
 				break
@@ -262,13 +266,16 @@ func (s *eventStream) between(c byte) error {
 	case space:
 	case s.over:
 		return s.invalid("something follows the array")
+	// An event begins. In an array, a comma must have come since the last one.
 	case c == '{' && !s.after:
 		s.begun, s.open, s.start = true, 1, s.at
 		return nil
+	// The body is an array.
 	case c == '[' && !s.begun:
 		s.begun, s.array = true, true
 	case s.array && c == ',' && s.after:
 		s.after = false
+	// The array ends, after an element or as an empty one. A trailing comma is an error.
 	case s.array && c == ']' && (s.after || s.index == 0):
 		s.over = true
 	default:

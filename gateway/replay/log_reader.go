@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 )
 
-// storedLog reads a run in parts, for an alignment. If this node is behind, the log seems to end earlier. That
-// is safe, because an append expects the tail at the position where the reading ended.
+// storedLog reads a run in parts, for an alignment, which compares a replay with the stored events. If this node is behind,
+// the log seems to end earlier. That is safe, because an append expects the tail at the position where the reading ended.
 type storedLog struct {
 	runs Reader
 	run  event.RunID
@@ -33,7 +33,9 @@ func (l *storedLog) Record(ctx context.Context, at event.Offset) (event.Record, 
 	return page.Records[0], true, nil
 }
 
-// ending returns the error that ends the replay; see [alignment.Ending]. The error never shows the content of step records.
+// ending returns the error that ends the replay. Usually this is err. But if the replay differs from the log only because the
+// cluster has closed the run, the host gets "run ended" instead of "diverged". The error never shows the content of step
+// records.
 func (r *replay) ending(ctx context.Context, err error) error {
 	diverged, ok := errors.AsType[*event.Diverged](err)
 	if !ok {

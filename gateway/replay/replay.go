@@ -78,14 +78,14 @@ type replay struct {
 	api       *API
 	run       event.RunID
 	epoch     *event.Epoch
-	align     *alignment.Aligner
+	align     *alignment.Aligner // compares the events with the log, and queues those to append as "ready"
 	responder *responder
 
-	misses    int  // conflicts in a row
-	unknown   bool // an append of this replay may still reach the log
-	ended     bool // the run has ended during this replay
-	cancelled bool // somebody has asked to cancel the run
-	index     uint64
+	misses    int       // conflicts in a row
+	unknown   bool      // an append had an unknown outcome, so its events may be in the log, or still get there
+	ended     bool      // the run has ended during this replay
+	cancelled bool      // somebody has asked to cancel the run
+	index     uint64    // the log index of the last append, for the response's token
 	down      time.Time // since when no append succeeds; zero while appends work
 }
 
@@ -225,19 +225,25 @@ func (r *replay) flush(ctx context.Context) error {
 		res, err := r.api.Log.Propose(ctx, cmd)
 		var invalid *event.InvalidEvent
 		switch {
+		// Apply has not decided: the outcome is unknown, or there is no leader.
 		case err != nil:
 			err = r.retry(ctx, err)
 		case res.Refusal == nil:
 			r.confirm(&res, len(events))
 			most = event.MaxBatchEvents
 			err = r.responder.progress(r)
+		// The log has events that the alignment has not seen. Compare the ready events with them.
 		case errors.Is(res.Refusal, event.ErrOffsetConflict):
 			err = r.realign(ctx, res.Refusal)
+		// The run has ended. An earlier attempt of this request may have ended it, and then the log has everything. So compare
+		// once more. A second such refusal is final.
 		case errors.Is(res.Refusal, event.ErrRunEnded) && !r.ended:
-			r.ended = true // an earlier attempt of this request may have ended it: then the log has everything
+			r.ended = true
 			err = r.realign(ctx, res.Refusal)
+		// An event in the middle of the batch is invalid. Append the events before it, so that it comes first in the next batch.
 		case errors.As(res.Refusal, &invalid) && invalid.Index > 0:
-			most = invalid.Index // the events before the one that is not allowed here
+			most = invalid.Index
+		// The first event of the batch is invalid. Report its position in the whole body, instead of in the batch.
 		case errors.As(res.Refusal, &invalid):
 			err = &event.InvalidEvent{Index: r.align.Through(), Reason: invalid.Reason}
 		default:
@@ -314,6 +320,9 @@ func (r *replay) pause(ctx context.Context, why error) error {
 
 // Result is the response to a complete replay.
 type Result struct {
+	// Matched counts the stored events that the replay has reproduced, and Skipped the stored CUSTOM and RAW events that it did
+	// not have. Lacking counts the replay's CUSTOM and RAW events that the log does not have, but that cannot be added, because
+	// nothing can be inserted between stored events.
 	Matched         int          `json:"matched"`
 	Skipped         int          `json:"skipped"`
 	Lacking         int          `json:"lacking"`

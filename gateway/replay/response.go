@@ -29,12 +29,12 @@ type responder struct {
 	problems *prometheus.CounterVec
 	logger   *slog.Logger
 	c        *gin.Context
-	lines    bool
+	lines    bool // the client wants NDJSON with progress
 	rc       *http.ResponseController
-	writing  chan struct{} // holds one element while somebody writes; the heartbeat writes too, and a slow reader can delay either
-	opened   bool
-	behind   bool // some received events are not written yet
-	reported int  // the number of written events in the last line
+	writing  chan struct{} // a lock for writes, which the heartbeat can try without waiting
+	opened   bool          // the response has begun
+	behind   bool          // some received events are not in the log yet
+	reported int           // the value of "through" in the last line
 	stop     chan struct{}
 	once     sync.Once
 	done     sync.WaitGroup
@@ -55,6 +55,7 @@ func (a *responder) progress(r *replay) error {
 	}
 	a.writing <- struct{}{}
 	defer func() { <-a.writing }()
+	// through is how many events of the body are finished: the log has them, or does not need them.
 	through := r.align.Through()
 	a.behind = through < r.align.Taken()
 	if a.opened && through == a.reported {

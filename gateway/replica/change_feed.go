@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// The change feed is a stream with one message for each change of a run, across all runs. It is kept for a day. This file
+// reads it from this node's state, and filters it by what the caller may see.
+
 // changesGone is the error for changes that are no longer kept.
 type changesGone struct {
 	From  event.Offset `json:"from"`
@@ -34,7 +37,8 @@ type Changes struct {
 	}
 	// Prefix and ThreadPrefix limit Visible to the runs that have them.
 	Prefix, ThreadPrefix string
-	// Until is when Visible stops passing over changes. If it is zero, Visible reads to the tail.
+	// Until is a deadline for Visible while it finds only changes that the caller does not get. At that time, it returns an
+	// empty page. If Until is zero, Visible reads to the tail.
 	Until time.Time
 }
 
@@ -76,6 +80,7 @@ func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v V
 		if err != nil {
 			return v, err
 		}
+		// Next also moves past the changes that are filtered out, so that the next read does not see them again.
 		for i := 0; i < len(page.Changes) && len(v.Changes) < limit; i, v.Next = i+1, v.Next+1 {
 			if c := &page.Changes[i]; visible(c.RunID, c.ThreadID) && wanted.HasPrefixes(c.RunID, c.ThreadID) {
 				v.Changes, v.Offsets = append(v.Changes, *c), append(v.Offsets, v.Next)

@@ -14,12 +14,14 @@ import (
 // forLevel returns a conditional command in a form that all members know. If they know no conditions, this node checks the
 // condition before the write, and another write can come in between.
 func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command, error) {
+	// Unless is If-None-Match. Members below this level ignore that header, so it is dropped while there are any.
 	if c.If.Unless != nil {
 		if known, err := l.State.HasLevel(ctx, event.LevelLifetimes); known || err != nil {
 			return c, err
 		}
 		c.If.Unless = nil // as on the older members
 	}
+	// Tail is Expected-Offset, and Exists is If-Match. Without both, no condition is left.
 	if c.If.Tail == nil && !c.If.Exists {
 		return c.Command, nil
 	}
@@ -27,6 +29,7 @@ func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command,
 		return c, err
 	}
 	version, err := l.State.versionOf(ctx, &c.If) // HasLevel has made the state fresh
+	// The run or stream does not exist. If the condition allows that, as Expected-Offset: 0 does, the command goes ahead.
 	if _, missing := errors.AsType[event.Refusal](err); missing && !c.If.NeedsSubject() {
 		return c.Command, nil
 	}
@@ -37,6 +40,8 @@ func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command,
 	if refusal == nil {
 		return c.Command, nil
 	}
+	// The condition is false. But the client may be repeating an append whose first attempt has moved the tail. Such a
+	// command is sent anyway, so that Apply can report it as a duplicate.
 	if repeated, err := l.mayBeRetry(ctx, c.Command); repeated || err != nil {
 		return c.Command, err
 	}

@@ -14,9 +14,9 @@ import (
 
 // Freshness says how much of the log a read must see.
 type Freshness struct {
-	linearizable bool          // everything acknowledged before the read
-	index        uint64        // the write that a token names; 0: no token
-	Offset       *event.Offset // the run's tail must have reached it
+	linearizable bool          // ?consistency=linearizable: everything that was acknowledged before the read
+	index        uint64        // ?minToken: the log index of a write that the read must see; 0: no token
+	Offset       *event.Offset // ?minOffset: the run's tail must have reached it
 }
 
 // FreshnessOf reads the freshness that a request requires.
@@ -53,7 +53,7 @@ type State struct {
 	}
 	Wait time.Duration // how long a read waits at most
 
-	writes localWrites
+	writes localWrites // the log indexes of the writes that went through this node
 }
 
 // Settle waits until this node's state is as fresh as f requires. It also waits for the writes that went
@@ -74,7 +74,7 @@ func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {
 		if err := s.Log.WaitApplied(ctx, f.index); err != nil {
 			return behind(ctx, err)
 		}
-		raise(&s.writes.state, f.index)
+		raise(&s.writes.state, f.index) // later reads need not wait for this index again
 	}
 	if f.Offset != nil && id != "" {
 		return s.waitTail(ctx, id, *f.Offset)
@@ -98,8 +98,9 @@ func (s *State) HasLevel(ctx context.Context, level event.Level) (bool, error) {
 	return s.Runs.Roster().Level >= level, err
 }
 
-// ETagPrefix returns the beginning of each ETag that names an offset. After a restore, the same offset can stand for other events.
-// Call it after the read, because a restored node serves reads before its era begins.
+// ETagPrefix returns the beginning of each ETag that names an offset. After a restore from a backup, the same offset can
+// stand for other events. So the prefix is the time of the last restore, which begins an era. It is empty if there was
+// none. Call it after the read, because a restored node serves reads before its era begins.
 func (s *State) ETagPrefix() string {
 	if began := s.Runs.Roster().Era().Began; began != 0 {
 		return strconv.FormatInt(int64(began), 36) + "."
@@ -124,8 +125,8 @@ func (s *State) waitTail(ctx context.Context, id event.RunID, offset event.Offse
 	})
 }
 
-// Prove repeats a read if its result may be wrong because this node is behind. Before the second read it waits
-// until this node has everything that was committed.
+// Prove calls read. If read does not find a run or an offset, the cause may be that this node is behind. Prove then waits
+// until this node has everything that was committed, and calls read again. So a "not found" from Prove is certain.
 func (s *State) Prove(ctx context.Context, read func() error) error {
 	err := read()
 	if !errors.Is(err, event.ErrRunNotFound) && !errors.Is(err, event.ErrOffsetOutOfRange) {
@@ -177,8 +178,11 @@ func behind(ctx context.Context, err error) error {
 	return err
 }
 
-// Written returns the run from the result of a write, and adds the fields that come from its terminal event. A
-// result does not have them, and only an ended run needs them. The only errors are those of the archive and of the memory budget.
+// Written returns the run for the response to a write. The result of Apply lacks the fields that come from the terminal
+// event, such as the agent's result. So for an ended run, Written waits for the write and reads the whole run.
+//
+// If that fails, it falls back to the run from the result, because the write has succeeded. It returns only the errors of
+// the archive and of the memory budget.
 func (s *State) Written(ctx context.Context, res event.Result) (*event.Run, error) {
 	run := res.Run
 	if run == nil || !run.Ended || s.Reach(ctx, res.Index) != nil {

@@ -22,7 +22,9 @@ type Log struct {
 	State *State
 }
 
-// Propose implements [Proposer]. It first checks whether the caller may send this command.
+// Propose implements [Proposer]. It checks whether the caller may send this command, adapts the command to the oldest
+// member of the cluster, and adds the request's condition, such as If-Match. Afterwards it records the write, so that
+// reads through this node see it.
 func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
 	cmd, err := access.Of(ctx).Command(ctx, cmd)
 	if err != nil {
@@ -44,7 +46,9 @@ func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, erro
 	return res, err
 }
 
-// forMembers returns an acquisition in a form that all members know. A cluster with older members has no retries.
+// forMembers returns a command in a form that all members of the cluster know. A host that acquires a run says with
+// KnowsRetries that it can continue the retry of a failed run. Older members do not know this flag, so it is cleared
+// while there are any. Such a cluster has no retries anyway.
 func (s *State) forMembers(cmd event.Command) event.Command {
 	switch c := cmd.(type) {
 	case event.AcquireLease:

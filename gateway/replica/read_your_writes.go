@@ -60,12 +60,13 @@ func raise(v *atomic.Uint64, index uint64) {
 func runOf(cmd event.Command) event.RunID {
 	switch c := cmd.(type) {
 	case *event.Append:
+		// These events take the messages of queued runs, which ends those runs.
 		if event.AnyTakes(c.Events) {
 			return ""
 		}
 		return c.Run
 	case event.CreateRun:
-		if c.Interrupt || c.Enqueue || c.Retry { // it can end or wake others, or return another run
+		if c.Interrupt || c.Enqueue || c.Retry { // it can end or wake other runs of its thread, or return an existing retry
 			return ""
 		}
 		return c.Run

@@ -78,7 +78,8 @@ const MaxEventsBytes = event.MaxEventBytes + event.MaxBatchBytes
 func ReadEvents(c *gin.Context) (*Body, error) { return readJSON(c, MaxEventsBytes) }
 
 // CheckBatch rejects events that are too large together. One of them can have the largest size of an event.
-// The others must fit into a batch. The events of an inbox are an exception, because they have each message twice.
+// The others must fit into a batch. The events with which a host takes queued messages from its inbox are an exception,
+// because they have each message twice. Together, they may be as large as the largest event.
 func CheckBatch(events []event.Event) error {
 	sum, largest := 0, 0
 	for i := range events {
@@ -154,7 +155,7 @@ func (b *Body) grow(c *gin.Context, limit int64) error {
 		ReleaseBody(c) // of the smaller buffer
 		free, err := TakeRoom(c.Request.Context(), size)
 		if err != nil {
-			c.Set(heldBody, func() {})
+			c.Set(heldBody, func() {}) // the old reservation was released above, and must not be released again
 			return err
 		}
 		c.Set(heldBody, free)
@@ -245,6 +246,7 @@ func discardBody(c *gin.Context) {
 // liftReadDeadline removes the server's read deadline after a large body, which may have used most of that time.
 // Otherwise the deadline would cancel the request while its write is waiting.
 func (b *Body) liftReadDeadline(c *gin.Context) error {
+	// A body that is known to be small needed little time, so it saves this call.
 	if c.Request.ContentLength >= 0 && len(b.In) < SmallBodyBytes {
 		return nil
 	}

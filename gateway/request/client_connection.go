@@ -16,8 +16,9 @@ import (
 // their handshake must have ended. Connections with HTTP/2 stay as they are.
 //
 // While a handler runs, net/http waits in another goroutine for one byte of the connection, to notice that the client has
-// left. For appends, this goroutine costs a tenth of the node's processor time, and the response usually comes first. So
-// these connections end that read at once, and poll the socket instead.
+// left. For appends, this goroutine costs a tenth of the node's processor time, and the response usually comes first. So for
+// a handler that calls [AnswersSoon], these connections end that read at once. Instead, a timer checks the socket if the
+// request takes longer.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -66,7 +67,7 @@ func (c *tlsConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Write implements net.Conn. With TLS, the connection below does the same.
+// Write implements net.Conn with [socket.Write]. tlsConn needs no such method, because the connection below TLS does the same.
 func (c *plainConn) Write(b []byte) (int, error) { return socket.Write(c.TCPConn, b) }
 
 // NetConn returns the connection itself.
@@ -99,7 +100,8 @@ func WithClient(ctx context.Context, conn net.Conn) context.Context {
 		return ctx
 	}
 	ctx, c.cancel = context.WithCancel(ctx)
-	c.end = c.endPolling
+	c.end = c.endPolling // stored once, because each method value would allocate
+	// Create the timer in a stopped state. AnswersSoon starts it.
 	c.next = time.AfterFunc(time.Hour, c.poll)
 	c.next.Stop()
 	return context.WithValue(ctx, clientKey{}, c)

@@ -34,6 +34,7 @@ func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion
 	if err != nil {
 		return c, err
 	}
+	// An If-None-Match that can match nothing excludes nothing, so it is dropped. An If-Match that can match nothing fails.
 	if canMatch {
 		c.Unless = &event.Exclusion{Versions: excluded}
 	}
@@ -44,7 +45,8 @@ func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion
 	return c, err
 }
 
-// readVersions reads a list of ETags. canMatch says that the header is *, or that it has an ETag of this kind of object.
+// readVersions reads the ETags in the header with this name. canMatch says that the header is *, or that it has an ETag that
+// the function version understands. For *, versions is nil.
 func readVersions(h http.Header, name string, version func(string) (event.StreamVersion, bool)) (versions []event.StreamVersion, canMatch bool, err error) {
 	list := strings.Join(h[name], ",")
 	if strings.Count(list, ",") >= maxETags {
@@ -52,6 +54,7 @@ func readVersions(h http.Header, name string, version func(string) (event.Stream
 	}
 	for etag := range strings.SplitSeq(list, ",") {
 		etag = strings.TrimPrefix(strings.TrimSpace(etag), "W/") // proxies add it
+		// Remove the quotes, and the suffix that the ETag of a compressed response has.
 		for _, end := range encodedETags {
 			if bare, ok := strings.CutSuffix(strings.TrimPrefix(etag, `"`), end); ok && version != nil {
 				if v, ok := version(bare); ok {

@@ -29,6 +29,7 @@ var filterWords = []string{
 var separators = strings.NewReplacer("_", "", "-", "", " ", "")
 
 // isFilter reports whether a parameter looks like a filter, also in the forms that libraries give to lists and objects.
+// Examples are thread_id, statuses, user.name and filter[agent].
 func isFilter(parameter string) bool {
 	name := strings.ToLower(separators.Replace(parameter))
 	if strings.Contains(name, "[") || strings.HasPrefix(name, "metadata") {
@@ -62,7 +63,9 @@ func RefuseFilters(c *gin.Context, applied []string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.values)) {
 		switch {
+		// The parameter is no filter, or the route applies it, or it is harmless.
 		case !isFilter(name), slices.Contains(applied, name), namesObject(c, name, q.values[name]):
+		// A filter such as metadata.user, on a route that filters by metadata.
 		case strings.HasPrefix(name, names.Label+".") && slices.Contains(applied, names.Label):
 		case applied == nil:
 			return response.Invalid("query", name, "looks like a filter, and this route has none")
@@ -73,14 +76,18 @@ func RefuseFilters(c *gin.Context, applied []string) error {
 	return nil
 }
 
-// namesObject reports whether a parameter only tells about the one object in the path, as some clients do.
+// namesObject reports whether a parameter only tells about the one object in the path, as some clients do. It then selects
+// nothing, so ignoring it is safe.
 func namesObject(c *gin.Context, name string, values []string) bool {
+	// Clients of Durable Streams send the parameters of their applications. Only on the change feed _runs, which has many runs,
+	// could a parameter be meant as a filter.
 	if stream := c.Param("name"); stream != "" {
-		return stream != "/_runs" // the clients of Durable Streams send the parameters of their applications
+		return stream != "/_runs"
 	}
 	if name == "threadId" && c.Param("runId") != "" {
 		return true
 	}
+	// The parameter repeats an id of the path, as in /v1/runs/a?runId=a.
 	id, err := PathID(c, name)
 	return err == nil && slices.Equal(values, []string{id})
 }
@@ -136,6 +143,7 @@ func (q *Query) Time(name string) *event.Time {
 	if ms == nil {
 		return nil
 	}
+	// As milliseconds, such a number is early in 1970. The client has probably sent a duration, a date or seconds.
 	if *ms >= leastDuration && *ms < mostSeconds {
 		q.Fail(name, misreadReason(int64(*ms)))
 	}

@@ -130,6 +130,8 @@ func (o *Object) field(name string) (gjson.Result, bool) {
 		return v, ok
 	}
 	for sent, value := range o.fields {
+		// Another case or separator, as in run_id, is always an error. A typing error or another unit, as in timeout for timeoutMs,
+		// is one only if the right field is absent.
 		if Misspelled(sent, name) || !ok && resembles(sent, value, name) {
 			o.Fail(sent, "is not known; the field is called "+name)
 		}
@@ -137,7 +139,8 @@ func (o *Object) field(name string) (gjson.Result, bool) {
 	return v, ok
 }
 
-// Foreign rejects fields that other systems use for a feature, unless they are null. instead says what to send to runlog.
+// Foreign rejects fields that other systems use for a feature, unless they are null. The parameter instead is the advice in the
+// error: it says what to send to runlog.
 func (o *Object) Foreign(instead string, names ...string) {
 	for sent, value := range o.fields {
 		if value.Type != gjson.Null && slices.ContainsFunc(names, func(name string) bool { return sent == name || Misspelled(sent, name) }) {
@@ -201,6 +204,7 @@ func (o *Object) Time(name string, now event.Time) event.Time {
 	switch {
 	case at > max(int64(now), time.Now().UnixMilli())+MaxAheadMs:
 		o.Fail(name, "must be at most 400 days ahead, in milliseconds since 1970")
+	// A time before 1985 is probably a delay, a date or seconds. Only 0 and 1 are accepted as "long ago".
 	case at > longAgo && at < earliestTime:
 		o.Fail(name, misreadReason(at))
 	}
@@ -216,6 +220,7 @@ func (o *Object) Nested(name string, read func(*Object)) {
 	inner, _ := ParseObject(raw) // it was valid as a part of o
 	read(inner)
 	if inner.Err != nil {
+		// The inner error reads "body max is missing". This makes it "... is not valid: its max is missing".
 		o.Fail(name, "is not valid: its"+strings.TrimPrefix(inner.Err.Error(), "body"))
 	}
 }

@@ -24,6 +24,7 @@ func Misspelled(sent, known string) bool {
 		if i == len(sent) || j == len(known) {
 			return i == len(sent) && j == len(known) && sent != known
 		}
+		// Setting the bit 0x20 turns an ASCII letter into lower case.
 		if sent[i]|0x20 != known[j]|0x20 {
 			return false
 		}
@@ -37,7 +38,8 @@ var (
 	idWords   = []string{"id"} // a threadName is no threadId
 )
 
-// endings has what programs write instead of the ending of a name, such as "Seconds" for "Ms". They also leave it out.
+// endings has what programs write instead of the ending of a name, such as "Seconds" for "Ms". They also leave it out. The
+// entries with an empty ending are for what they add to a whole name, as in agentName for agent.
 var endings = []struct {
 	known   string
 	instead []string
@@ -65,7 +67,9 @@ func resembles(sent string, value gjson.Result, known string) bool {
 	if len(k) >= leastForTypos && oneEditApart(s, k) {
 		return true
 	}
-	if value.IsObject() { // programs send back the run that they have read, which has a lease and a wait
+	// An object is not a number or an id with another ending. Programs send back a run that they have read, whose objects lease
+	// and wait must not be taken for leaseMs and waitMs.
+	if value.IsObject() {
 		return false
 	}
 	for _, ending := range endings {
@@ -93,6 +97,7 @@ func appendPlain(dst []byte, name string) []byte {
 
 // oneEditApart reports whether two words differ by at most one letter, or by the order of two neighbours.
 func oneEditApart(a, b []byte) bool {
+	// Remove the common beginning and the common end. What is left is the difference.
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
 		a, b = a[1:], b[1:]
 	}

@@ -26,7 +26,8 @@ func misreadReason(n int64) string {
 	return "looks like a duration or a date; it must be a time in milliseconds since 1970"
 }
 
-// CheckExpiries rejects an interrupt that should expire, but never would. first is the index of the first event in its request.
+// CheckExpiries rejects an interrupt that should expire, but never would, because its expiresAt is misspelled or is no valid time.
+// first is the index of the first event in its request.
 func CheckExpiries(events []event.Event, first int) error {
 	for i := range events {
 		if events[i].Header.Type != event.TypeRunFinished {

@@ -72,7 +72,7 @@ var problems = map[string]problemKind{
 	event.CodeLeaseHeld:           {status: 409, title: "The lease is held"},
 	event.CodeRunActive:           {status: 409, title: "The run has not ended"},
 	event.CodeDiverged:            {status: 409, title: "The replay differs from the log"},
-	event.CodeStaleVerdict:        {status: 409, title: "The run has changed"}, // only for the lessor's proposals, never for a client
+	event.CodeStaleVerdict:        {status: 409, title: "The run has changed"}, // only for the leader's own proposals, never for a client
 	event.CodeInterruptNotPending: {status: 409, title: "The interrupt was resolved or replaced"},
 	event.CodeTooLarge:            {status: 413, title: "Too large"},
 	event.CodeOffsetOutOfRange:    {status: 416, title: "Beyond the tail"},
@@ -221,6 +221,7 @@ func ProblemOf(err error) Problem {
 	return p
 }
 
+// find returns the problem of err. An error can wrap several others, so the order of the cases matters.
 func find(err error) Problem {
 	var refusal event.Refusal
 	var input *inputError
@@ -230,15 +231,16 @@ func find(err error) Problem {
 	var splitBrain *raftlog.RivalError
 	var mismatch *event.ArchiveMismatch
 	switch {
-	// If a retry was refused, the first attempt may be the cause. If the credential ended meanwhile, the request may have
-	// been carried out. Such errors are in the table below.
+	// Several cases exclude an unknown outcome. The node can have sent a command twice: the outcome of the first attempt is unknown,
+	// and the second was refused, perhaps because the first had succeeded. Or the credential has ended while the command was on its
+	// way. The client must then get outcome_unknown from the list conditions, and no error that says that nothing was written.
 	case errors.As(err, &known) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		code, fields := known.Problem()
 		return NewProblem(code, known.Error(), fields)
 	case errors.As(err, &mismatch):
 		return NewProblem(event.CodeArchiveMismatch, mismatch.Error(), mismatch)
 	case errors.Is(err, event.ErrArchiveMisplaced) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
-		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // err has the bucket's URL
+		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // not the text of err, which has the bucket's URL
 	case errors.As(err, &splitBrain) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(CodeUnavailable, splitBrain.Error(), nil)
 	case errors.Is(err, event.ErrStaleReview) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
@@ -264,6 +266,7 @@ func find(err error) Problem {
 	return NewProblem(CodeInternal, "", nil)
 }
 
+// conditions has the codes of the errors that are plain values. The first match counts.
 var conditions = []struct {
 	err  error
 	code string
@@ -338,6 +341,7 @@ func (p *Problem) AppendJSON(dst []byte) []byte {
 	dst = AppendString(dst, p.detail)
 	dst = append(dst, `,"code":`...)
 	dst = AppendString(dst, p.Code)
+	// Add the fields of the error to this object, if they encode as an object that is not empty.
 	if fields, err := json.Marshal(p.fields); err == nil && len(fields) > 2 && fields[0] == '{' {
 		dst = append(append(dst, ','), fields[1:len(fields)-1]...)
 	}

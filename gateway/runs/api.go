@@ -93,6 +93,7 @@ func (api *API) getRun(c *gin.Context) error {
 			}
 			return err
 		})
+		// Add how long the lease still lasts. That makes no sense for an earlier state of the run.
 		if at == nil && err == nil {
 			api.Leases.Show(&run)
 		}
@@ -122,8 +123,9 @@ func (api *API) awaitEnd(c *gin.Context, id event.RunID, at *event.Offset) error
 	})
 }
 
-// presentRun reads a run as it is now. The wait for a thread or a limit changes with writes to other runs. So for such a run,
-// it includes all writes that went through this node.
+// presentRun reads a run as it is now. Normally a read waits only for this node's writes to the same run. But a run can wait
+// for its turn in its thread, or for a slot of its concurrency limit, and that wait changes with writes to other runs. So
+// such a run is read again, after all writes that went through this node have been applied.
 func (api *API) presentRun(ctx context.Context, id event.RunID) (event.Run, error) {
 	run, err := api.Reader.Run(ctx, id)
 	if err != nil || run.Wait == nil || run.Wait.For != event.WaitThread && run.Limit == nil {
@@ -205,7 +207,7 @@ func (api *API) runPage(ctx context.Context, sel event.RunQuery, filter func(*ev
 		page.Runs = []event.Run{}
 	}
 	for i := range page.Runs {
-		page.Runs[i].Open = nil
+		page.Runs[i].Open = nil // a list omits the messages and calls that each run has left open
 	}
 	if sel.Summary {
 		err = api.addSummaries(ctx, page.Runs)
@@ -219,7 +221,7 @@ func runFilter(who *access.Caller, q *event.RunQuery) (visible func(*event.Run) 
 		return func(*event.Run) bool { return true }, nil
 	}
 	granted, covers, err := access.ListRuns(who)
-	q.GrantedPrefix = granted
+	q.GrantedPrefix = granted // the prefix that all of the caller's grants share, which narrows the scan
 	return func(r *event.Run) bool { return covers(r.RunID, r.ThreadID) }, err
 }
 

@@ -11,8 +11,9 @@ import (
 // nowHeader has the time of the caller's clock when it computed startAt.
 const nowHeader = "Runlog-Now"
 
-// addCallerClock passes the caller's time to Apply, so that a wrong clock does not start a run early. The header is
-// optional, so a cluster that cannot use it yet takes startAt as it is.
+// addCallerClock passes the caller's time to Apply. A client computes startAt from its own clock, such as "now plus one
+// hour". If that clock is behind, the run would start early, and with the client's time Apply can prevent that. The header
+// is optional, so a cluster that cannot use it yet takes startAt as it is.
 func (api *API) addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
 	sentAt, err := request.NumberHeader(c.Request.Header, nowHeader)
 	switch {

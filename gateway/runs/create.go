@@ -23,9 +23,9 @@ import (
 // createdRun is the response of POST /v1/runs.
 type createdRun struct {
 	*event.Run
-	Created   bool   `json:"created"`
-	SkippedMs *int64 `json:"skippedMs,omitempty"`
-	retryReport
+	Created     bool   `json:"created"`
+	SkippedMs   *int64 `json:"skippedMs,omitempty"` // only on a test node: how far tests have moved its clock
+	retryReport        // only for a retry
 }
 
 // createRun is POST /v1/runs. It creates a run, or finds the existing run with that id, or acquires it.
@@ -52,7 +52,9 @@ func (api *API) createRun(c *gin.Context) error {
 		return err
 	}
 	res, err := api.create(c, o, key)
-	if errors.Is(res.Refusal, event.ErrStaleVerdict) { // the cluster was upgraded meanwhile: see event.UnscopedID
+	// How a run's id is derived from the Idempotency-Key depends on the level of the cluster. If the level has risen since the
+	// command was built, Apply refuses it, and the id is derived again. See event.UnscopedID.
+	if errors.Is(res.Refusal, event.ErrStaleVerdict) {
 		res, err = api.create(c, o, key)
 	}
 	if err != nil {
@@ -76,8 +78,12 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 		return res, err
 	}
 	res, err = api.Log.Write(c, *cmd)
-	if exists, ok := res.Refusal.(*event.RunExists); ok { // not in an unknown outcome
-		named := o.ID("runId") // the packages name a run after its key if they have a tenant
+	// A run in another thread has this id. The check uses res.Refusal and not err, because an error with an unknown outcome can
+	// wrap the same refusal, and must stay as it is.
+	if exists, ok := res.Refusal.(*event.RunExists); ok {
+		// If the id comes from the Idempotency-Key, the error must blame the key. That is so if the request names no id, or if the
+		// id is a tenant followed by the key, as the client packages build it.
+		named := o.ID("runId")
 		err = explainExists(ctx, exists, key != "" && (named == "" || named == event.Tenant(named)+key))
 	}
 	return res, err
@@ -122,9 +128,11 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	lease := o.Number("leaseMs", api.MinLease.Milliseconds(), request.MaxLeaseMs)
 	started, newBranch := o.Flag("started", true), o.Flag("newBranch", false)
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
+	// With retries: true, the holder says that it can continue the retry of a failed run.
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
 	parseDispatch(o, cmd, started, api.Reader.Clock().Now)
 	if key == "" {
+		// A key in the body would be ignored silently, so point the client to the header.
 		o.Foreign("the header Idempotency-Key", "idempotencyKey")
 	}
 	switch {
@@ -151,6 +159,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	if cmd.Thread == "" {
 		cmd.Thread = event.ThreadID(cmd.Run)
 	}
+	// A run that is its own parent begins a new branch, without the earlier messages of its thread.
 	if newBranch {
 		cmd.Parent = cmd.Run
 	}
@@ -164,7 +173,8 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	return cmd, err
 }
 
-// start builds the RUN_STARTED of a request. The decisions in it can give the run a parent.
+// start builds the RUN_STARTED of a request. If its input resumes an interrupt of an independent job, the run gets a parent:
+// see returnToJob. RUN_STARTED names the parent, so it is then built a second time.
 func (api *API) start(ctx context.Context, cmd *event.CreateRun, input, metadata []byte) (*event.Event, error) {
 	started, err := startedWith(cmd, input, metadata)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // A deferred child waits for the end of its caller, for example to clean up. When a failed run is retried, the retry needs
-// its own copies of these children. This file builds them.
+// its own copies of these children. This file builds them. It also reads and builds the RUN_STARTED of a child ([Start]).
 
 // ChildReader is the part of a node's own state that has the children of a run.
 type ChildReader interface {
@@ -28,6 +28,8 @@ func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRu
 			return err
 		}
 		for i := range children {
+			// CallerStatus is set for a deferred child that was still waiting when its caller ended. A child has the id of its
+			// thread. Other runs in that thread only resume or retry the child.
 			if child := &children[i]; child.CallerStatus != "" && child.RunID == event.RunID(child.ThreadID) {
 				if err := addCopy(ctx, reader, retry, child); err != nil && !errors.Is(err, event.ErrRunDeleted) {
 					return err
@@ -43,7 +45,8 @@ func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRu
 // Start is what the RUN_STARTED of a child has from its caller. Each part can be nil.
 type Start struct {
 	Input []byte
-	// Unset is the value of [event.UnsetKey] for a deferred child. It is part of the event, so that a copy of the child keeps it.
+	// Unset describes which fields of a typed input were not set, because JSON loses that. It is the value of [event.UnsetKey],
+	// and only for a deferred child. It is part of the event, so that a copy of the child keeps it.
 	Unset []byte
 }
 

@@ -13,9 +13,13 @@ func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now ev
 	cmd.Agent = event.AgentName(o.ID("agent"))
 	cmd.StartAt, cmd.Limit, cmd.TimeoutMs = o.Time("startAt", now), LimitOf(o), TimeoutOf(o)
 	cmd.Job = JobOf(o)
+	// Other job queues have these fields. Ignoring one would start the run at once, so they are rejected with advice.
 	o.Foreign("startAt, with a time in milliseconds since 1970", "delay", "delayMs", "delaySeconds", "startDelay", "runAt", "notBefore")
+	// These fields make the run wait until a host claims it. So they conflict with a holder, which gets the run at once, and
+	// with a run that no claim can get.
 	for _, name := range []string{"agent", "startAt", "limit", "onBusy", "keepWaiting", "priority"} {
 		switch _, sent := o.Get(name); {
+		// The field is absent, or has a value that causes no wait.
 		case !sent, name == "onBusy" && !cmd.Enqueue && !cmd.Interrupt, name == "keepWaiting" && !cmd.KeepWaiting:
 		case cmd.Holder != "":
 			o.Fail(name, "cannot be used with holder, because it lets the run wait for a claim")

@@ -24,6 +24,7 @@ func (part selection) appendPage(dst []byte, transcript projection.Fold) ([]byte
 	if err != nil {
 		return nil, response.Invalid("query", "before", "names a turn that this branch does not have. After an edit or a deletion, begin again with the newest turns")
 	}
+	// known says which messages the reader has from an earlier response. They are left out.
 	if part.known != nil {
 		dst = part.known.Append(dst, "messages", page)
 	} else {

@@ -11,7 +11,8 @@ import (
 )
 
 // If a request names no run id, the id is derived from its Idempotency-Key, so that a retry on any node names the same run.
-// From [event.LevelEndings] on, the id also depends on the scope of the key: see [access.Caller.KeyScope].
+// From [event.LevelEndings] on, the id also depends on the scope of the key, which is its namespace: usually the tenant, but
+// the thread for a frontend. See [access.Caller.KeyScope].
 
 // nameRun sets the id of a run that the request does not name.
 func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) error {
@@ -23,6 +24,9 @@ func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) e
 		switch {
 		case scoped:
 			cmd.Run, err = api.scopedID(ctx, prefix, cmd.Thread, key)
+		// The cluster is still at an older level, but can be upgraded before the command is applied. A retry of the request
+		// could then already have created the run under its scoped id. This marker makes Apply refuse the command in that
+		// case. It uses the field LeaseMs, which a command without a holder does not need.
 		case cmd.Holder == "":
 			cmd.LeaseMs = event.UnscopedID
 		}
@@ -45,6 +49,8 @@ func (api *API) scopedID(ctx context.Context, prefix string, thread event.Thread
 	case errors.Is(err, event.ErrRunNotFound):
 	case err != nil:
 		return "", err
+	// A run from before the upgrade has this key. It is the request's own run only if its thread gives the same scope. A run
+	// whose thread has the run's own id was created without a thread.
 	case run.ThreadID == event.ThreadID(unscoped) && who.KeyScope("") == scope, who.KeyScope(run.ThreadID) == scope:
 		return unscoped, nil
 	}

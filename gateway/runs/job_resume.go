@@ -8,19 +8,23 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 )
 
-// An independent job is a new branch of a thread that is no edit of a chat: see [event.IndependentKey]. A run that resumes a
-// job's interrupt needs the job's history, because hosts of all releases find the approved call there.
+// A thread can have several independent jobs. Each is a branch that began with newBranch, and that is no edit of a chat: see
+// [event.IndependentKey]. A run that resumes a job's interrupt must be on that job's branch, because hosts of all releases
+// look for the approved tool call in the history of their run.
 
-// returnToJob makes the job's newest run the parent of such a run, unless the run has a parent. The first approval names
-// the job, or else the first decision.
+// returnToJob makes the job's newest run the parent of such a run, and reports whether it did. The run's input can have several
+// decisions. The interrupt of the first approval identifies the job, or else that of the first decision.
 func (api *API) returnToJob(ctx context.Context, cmd *event.CreateRun, started *event.Event) (moved bool, err error) {
 	dialogue := started.Header.Dialogue
+	// Nothing is to do if the request names a parent, or has no decisions (Answers). A caller that may not create runs in the
+	// thread is rejected later.
 	if cmd.Parent != "" || dialogue == nil || len(dialogue.Answers) == 0 || access.Of(ctx).Thread(event.MayCreate, cmd.Thread) != nil {
 		return false, nil
 	}
 	decisions := event.DecisionsOf(started.Raw)
 	approval := slices.IndexFunc(dialogue.Answers, func(a event.Answer) bool { return decisions[a.InterruptID].Permits })
-	if approval >= 0 { // a denial must not depend on a read
+	// An approval must find its interrupt, so this node first catches up. A denial skips that, so that it cannot fail there.
+	if approval >= 0 {
 		if err := api.State.Freshen(ctx); err != nil {
 			return false, err
 		}

@@ -49,13 +49,13 @@ func stateHead(dst []byte, _ *event.Run) []byte { return dst }
 // selection says which part of a projection a response has.
 type selection struct {
 	scope    event.Scope
-	history  bool // messages in the order that models accept
-	messages int  // the number of newest messages; -1: all
-	brief    bool // tool calls without results
-	page     projection.PageQuery
-	mark     attachment.Mark
-	known    *known.Lists // what the reader has of a history; nil: it has not said that
-	summary  summary.Query
+	history  bool                 // messages in the order that models accept
+	messages int                  // the number of newest messages; -1: all
+	brief    bool                 // the tool history omits the results
+	page     projection.PageQuery // only some turns of the conversation
+	mark     attachment.Mark      // if set, this placeholder and a digest replace each attached file
+	known    *known.Lists         // the messages that the reader has from an earlier response, which are left out; nil: unknown
+	summary  summary.Query        // whether a summary replaces the older messages
 }
 
 // maxMessages is the highest number of messages that a request can name.
@@ -120,6 +120,8 @@ func (part selection) append(dst []byte, fold projection.Fold) []byte {
 
 // project returns the handler of one projection. The result at an offset never changes, so the offset is the
 // ETag. With earlier runs there is no ETag, because earlier runs can be deleted.
+//
+// The function head writes the first fields of the response, and field is the name under which the projection follows.
 func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []byte, field string) request.Handler {
 	return func(c *gin.Context) error {
 		id, at, err := readOf(c, api.State)
@@ -146,12 +148,15 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			c.Writer.WriteHeader(http.StatusNotModified)
 			return nil
 		}
+		// A host reads its branch up to an offset or a summary. All hosts of a run must get the same history, so a run from before
+		// an upgrade keeps the older kind of transcript.
 		folded := kind
 		if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (at != nil || part.summary.At != "") {
-			folded = hosthistory.Kind(api.Reader.Roster(), &run) // hosts read a branch up to an offset
+			folded = hosthistory.Kind(api.Reader.Roster(), &run)
 		}
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+			// With ?atSummary, the projection ends after that summary.
 			offset, err := part.summary.End(ctx, api.Reader, id, offset)
 			if err != nil {
 				return nil, err
@@ -161,11 +166,14 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 				return nil, err
 			}
 			defer release()
+			// With ?summarized, the newest summary replaces the messages that it covers. If the conversation is still too long, next
+			// says what the host must summarize first. The response then has that instead of the messages.
 			short := part.summary.Of(branch, api.Reader.Roster().HadConversations(run.StartedAt))
 			fold, next := short.Transcript, short.NextSummary(part.summary.Limits)
 			if next != nil {
 				fold = projection.New(kind) // the host needs the messages only after its last summary
 			}
+			// The times of an imported run in the log are those of the import. So its calls also show their recorded time.
 			if kind == projection.KindTools && isImported(&run) {
 				projection.ShowRecorded(fold)
 			}

@@ -28,9 +28,10 @@ type RetryPlanner interface {
 
 // retryReport is what the response to a retry has in addition to the run.
 type retryReport struct {
-	// PassedRunIDs is [event.RetryNote.Passed].
+	// PassedRunIDs has the later runs of the thread that a forced retry has passed over. They had ended without any work.
 	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
-	// KeptFailures is [event.RetryDoubts.Failed].
+	// KeptFailures has failed steps that the retry does not run again, although the log does not show whether the agent had
+	// handled their failure.
 	KeptFailures *event.StepNames `json:"keptFailures,omitempty"`
 }
 
@@ -55,20 +56,24 @@ func (api *API) retryRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	// Only writers may see the names of steps, and decide that it is safe to go on.
-	noWriter := access.Of(ctx).Thread(event.MayWrite, failed.ThreadID)
-	if (note.Forced || note.From != "" || note.RetryKept) && noWriter != nil {
-		return noWriter
+	// Only writers of the thread may see the names of steps, and use the options that can repeat the effect of a step.
+	// errNotWriter is nil for a writer, and otherwise the error for using such an option.
+	errNotWriter := access.Of(ctx).Thread(event.MayWrite, failed.ThreadID)
+	if (note.Forced || note.From != "" || note.RetryKept) && errNotWriter != nil {
+		return errNotWriter
 	}
+	// MayPass lets a forced retry pass over later runs of the thread that have done nothing.
 	note.MayPass = note.Forced && api.State.Runs.Roster().Level >= event.LevelIdleRuns
 	cmd, kept, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
-	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && noWriter != nil {
+	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
 		refusal.Step, refusal.ChildRunID = "", ""
 	}
 	if err != nil {
 		return err
 	}
 	res, err := api.Log.Write(c, cmd)
+	// A RetryNote has the options and rules of a retry, and is stored in its RUN_STARTED. If the retry existed already, the
+	// response must describe that one, and not the plan of this request.
 	planned := event.RetryNoteOf(cmd.Started.Raw)
 	stored := planned
 	if err == nil && !res.Created {
@@ -80,8 +85,10 @@ func (api *API) retryRun(c *gin.Context) error {
 	report := retryReport{PassedRunIDs: stored.Passed}
 	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
 	switch {
+	// There is nothing to report, or kept was computed for other options than the existing retry has.
 	case len(kept) == 0, hasOtherPlan:
-	case noWriter != nil:
+	// This caller may learn only the number of the steps.
+	case errNotWriter != nil:
 		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(kept)}
 	default:
 		report.KeptFailures = event.FirstSteps(kept)
@@ -138,8 +145,11 @@ func RetryKept(ctx context.Context, state *replica.State, planner RetryPlanner, 
 	return cmd, err
 }
 
-// retryWith also returns the failures that the retry keeps by a guess.
+// retryWith builds the command for a retry with the options in note. kept has the failed steps that the retry does not run
+// again, although it can only guess that the agent had handled their failure.
 func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, kept []string, err error) {
+	// The rules for which steps run again have changed between levels. ByCause and ByCancel record the rules that apply now, so
+	// that each host of the retry gets the same step records.
 	if note.ByCause, err = state.HasLevel(ctx, event.LevelEndings); err != nil {
 		return cmd, nil, err
 	}

@@ -14,11 +14,12 @@ import (
 // Some facts show only in the request that creates a run, such as who has sent it. The node stores them as marks in the
 // metadata of RUN_STARTED. Each mark allows something, so a run without marks, from an older node, is on the safe side.
 
-// trustedEditsKey marks a run whose editedArgs an adapter may apply. An approval lets a browser run the call that the model has
-// made, but an edit would let it choose the arguments.
+// trustedEditsKey marks a run whose editedArgs an adapter may apply. editedArgs is a field of a decision on an interrupt,
+// with new arguments for the approved tool call. An approval lets a browser run the call that the model has made, but an
+// edit would let it choose the arguments.
 //
-// Hosts accept the mark only in a strict run: a credential without write can bring its own RUN_STARTED only with a PUT, and such
-// a run is lenient.
+// A frontend cannot forge the mark. Hosts accept it only in a run with the strict grammar. A credential without write can
+// bring its own RUN_STARTED only with the PUT of Durable Streams, and such a run has the lenient grammar.
 const trustedEditsKey = "runlog.trustedEdits"
 
 // marksOf returns the metadata for the RUN_STARTED of a new run, or nil.
@@ -28,6 +29,8 @@ func marksOf(r *http.Request, o *request.Object, cmd *event.CreateRun, input []b
 	if hasTrustedEdits(r, cmd, onBusy.Str, input) {
 		marks[trustedEditsKey] = true
 	}
+	// A run that is its own parent begins a new branch. That is an edit of a chat's first message, or else an independent job.
+	// A job must not replace the open interrupts of the thread's other branches, and the mark says so.
 	if cmd.Parent == cmd.Run && !mayComeFromChat(r, cmd.Thread, onBusy.Str, input) {
 		marks[event.IndependentKey] = true
 	}
@@ -38,10 +41,12 @@ func marksOf(r *http.Request, o *request.Object, cmd *event.CreateRun, input []b
 	return metadata
 }
 
-// hasTrustedEdits reports whether a request has editedArgs that a credential with write has sent, and has not forwarded.
+// hasTrustedEdits reports whether a request has editedArgs that a server has chosen itself. The credential must have write,
+// and there must be no sign that the server only passes on the decisions of its frontend.
 func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input []byte) bool {
 	hasEdit := false
 	for _, decision := range gjson.GetBytes(input, "resume").Array() {
+		// The function submit of the JavaScript package marks the decisions that it passes on from a frontend.
 		if decision.Get(`metadata.runlog\.forwarded`).Exists() {
 			return false
 		}

@@ -38,11 +38,13 @@ func (api *API) getUsage(c *gin.Context) error {
 		return err
 	}
 	f := usageCounter{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
-	if who := access.Of(ctx); who.Run(ctx, event.MayWrite, id) != nil { // the budget of a host must miss no child
+	// A writer of the run gets the sum of all children, because a host's token budget must miss none. Any other caller gets
+	// only the children that it may read.
+	if who := access.Of(ctx); who.Run(ctx, event.MayWrite, id) != nil {
 		f.reads = who
 	}
 	var usage event.RunUsage
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // for the limit on folds
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
 		usage, err = f.usageOf(ctx, &run)
 		return nil, err
 	})
@@ -88,6 +90,7 @@ func (f *usageCounter) usageOf(ctx context.Context, run *event.Run) (u event.Run
 }
 
 func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child *event.Run) error {
+	// Skip a child that was counted already or is hidden. The check also fails if the request has ended, which is an error.
 	if f.seen[child.RunID] || f.reads.Run(ctx, event.MayRead, child.RunID) != nil {
 		return ctx.Err()
 	}

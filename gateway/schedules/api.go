@@ -71,6 +71,7 @@ func (api *API) list(c *gin.Context) error {
 		for i := range page.Schedules {
 			size += len(page.Schedules[i].Input) + len(page.Schedules[i].Metadata)
 		}
+		// Keep reserves the size of the page in the node's memory budget for responses.
 		return page, memory.Keep(ctx, size)
 	})
 }

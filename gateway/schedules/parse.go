@@ -60,6 +60,7 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 	case len(p.Metadata) > event.MaxMetadataBytes:
 		return &event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}
 	}
+	// Build a sample run of the schedule, and check its RUN_STARTED with the grammar that Apply uses.
 	run, err := p.Run(id, 0)
 	if err != nil {
 		return response.Invalid("body", "input", "cannot be part of an event: "+err.Error())

@@ -107,7 +107,9 @@ func warningOf(working []event.RunID) string {
 		"A sleep that begins later needs another skip.", which, maxIdleWait.Seconds())
 }
 
-// clock is POST /v1/test/clock. A host reports which of its runs only wait, and polls for the next jump.
+// clock is POST /v1/test/clock. A host reports which of its runs only wait, and polls for the next jump. The node collects such
+// reports in numbered rounds, so that none of them is old. The host sends the last round that it knows, and gets its response
+// when another round begins.
 func (api *API) clock(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {

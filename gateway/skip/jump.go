@@ -11,6 +11,9 @@ import (
 
 // This file moves the test clock. It first waits until all runs are idle, so that no step is surprised by the jump. After
 // the jump, it waits until the cluster and the hosts have reacted.
+//
+// Only a host knows whether its run executes a step or only waits. The node asks in rounds: when it begins a round, the long
+// poll of each host returns, and the host reports its waiting runs again. See host_reports.go.
 
 const (
 	// How long a skip waits for runs on which no host works: after a host has reported, and while there may be no host.
@@ -47,9 +50,11 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 // awaitIdle returns when all runs only wait, or when it gives up. Then it returns the runs on which hosts still work.
 func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) {
 	began := time.Now()
+	// last is the newest state of the runs, and lastAt is when it last changed. Each iteration is one round.
 	last, lastAt, maxWait := api.currentActivity(), began, maxWaitWithoutHost
 	for length := shortestRound; time.Since(began) < maxIdleWait; length = min(2*length, longestRound) {
-		// A step can block the event loop of its host, so a silent host counts as a working one.
+		// Give up if nothing has changed for maxWait and no step runs, for example because a ready run has no host. A step can
+		// block the event loop of its host, so a silent host counts as a working one.
 		if stepsRun := len(working) > 0 && api.rounds.haveHosts(); !stepsRun && time.Since(lastAt) >= maxWait {
 			break
 		}
@@ -73,7 +78,8 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 		if !idle {
 			continue
 		}
-		// Only a second check proves that no run has changed while the first one went through the list.
+		// All runs seem idle. But only a second round without a change proves that no run has changed while the first one went through
+		// the list. If hosts hold runs, that round must also begin hostDelay after the last change, so that they know of it.
 		if roundBegan.After(lastAt) && (len(now.held) == 0 || roundBegan.Sub(lastAt) >= hostDelay) {
 			return nil, nil
 		}
@@ -99,9 +105,9 @@ func (api *API) working(s activity) (runs []event.RunID) {
 // activity is a snapshot of the runs that have a host, or that claims can get.
 type activity struct {
 	progress []runProgress
-	held     []lease
-	moving   bool // a run is ready or must end
-	due      bool // the time of a wait, a timeout or a schedule has come
+	held     []lease // the runs that a host has
+	moving   bool    // a run is ready or must end
+	due      bool    // the time of a wait, a timeout or a schedule has come
 }
 
 // runProgress changes when a run makes progress.
@@ -109,7 +115,7 @@ type runProgress struct {
 	lease
 	tail     event.Offset
 	state    event.LeaseState
-	deferred bool
+	deferred bool // the run waits for its thread, a time, a message or a child
 }
 
 func (s activity) equal(other activity) bool { return slices.Equal(s.progress, other.progress) }
@@ -121,6 +127,7 @@ func (api *API) currentActivity() (s activity) {
 	views, _ := api.node.Leases() // the lessor reports runs that cannot be read
 	for _, v := range views {
 		d, l := v.Offer.Dispatch.OrZero(), lease{v.Run, v.Epoch}
+		// Ignore locks, and runs that have no host and that no claim can get (their Order is 0).
 		if v.Lock || v.Offer.Order == 0 && v.State != event.LeaseStateHeld {
 			continue
 		}
@@ -132,6 +139,7 @@ func (api *API) currentActivity() (s activity) {
 			s.due = true
 		case v.State == event.LeaseStateHeld:
 			s.held = append(s.held, l)
+		// The run has no host and waits for nothing else, so it is ready.
 		case !d.Deferred():
 			s.moving = true
 		}

@@ -37,8 +37,9 @@ func allow(c *gin.Context, s stream) error {
 	return err
 }
 
-// allowControl checks that the caller may do something with a subscription. Consumers that were woken have the wake's own
-// token instead of a credential: see [wakeAPI.wakeCommand].
+// allowControl checks that the caller may do something with a subscription. action is the path after the subscription's id.
+// A read needs read, claiming a wake needs write, and any other change needs create. It is not called for consumers that
+// were woken: they have the wake's own token instead of a credential. See [wakeAPI.wakeCommand].
 func allowControl(c *gin.Context, id event.SubscriptionID, action string) error {
 	who, err := access.Authenticate(c)
 	if err != nil {
@@ -51,6 +52,8 @@ func allowControl(c *gin.Context, id event.SubscriptionID, action string) error 
 	case c.Request.Method == http.MethodGet, c.Request.Method == http.MethodHead:
 		verb = event.MayRead
 	}
+	// The request creates the subscription. Its body is not read yet, so an empty configuration is checked here. The real
+	// one is checked with the command.
 	if verb == event.MayCreate && action == "" && c.Request.Method == http.MethodPut {
 		return who.Subscribes(id, &event.SubscriptionConfig{})
 	}

@@ -19,14 +19,16 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// API serves the Durable Streams protocol. Its handlers are the same for every kind of stream.
+// API serves the Durable Streams protocol. Its handlers are the same for every kind of stream: a plain stream, a run, or
+// the change feed. This file has the routes, the checks that all requests share, and PUT, POST, DELETE and HEAD. read.go
+// has GET.
 type API struct {
 	streams *streams
 	replica *replica.State
 	reads   *reads
-	control request.Handler // of the protocol's control routes
+	control request.Handler // serves the paths below __ds, which are for subscriptions and name no stream
 
-	knowsEra atomic.Bool // this node has caught up once. The era of a cluster never changes after its first leader
+	knowsEra atomic.Bool // this node has caught up once, so it knows the time of the last restore, which ETags contain
 }
 
 // Routes registers the handlers of this package. Every stream has two paths: the path of the protocol's own
@@ -50,7 +52,8 @@ func (api *API) Routes(route request.Router) {
 // of 1 MiB and then adds one more message.
 const maxBody = event.MaxEventBytes + 2<<20
 
-// onStream returns the handler of an operation on the stream in the path.
+// onStream returns the handler of an operation on the stream in the path. It finds the stream, and checks the caller, the
+// parameters and the conditional headers. known has the parameters that the route accepts.
 func (api *API) onStream(known *names.Route, h func(*gin.Context, stream) error) request.Handler {
 	return func(c *gin.Context) error {
 		BrowserHeaders(c.Writer.Header())
@@ -61,6 +64,7 @@ func (api *API) onStream(known *names.Route, h func(*gin.Context, stream) error)
 			}
 			return api.control(c)
 		}
+		// A caller without a valid credential gets that error first, also if the name is wrong.
 		if _, refused := access.Authenticate(c); refused != nil {
 			return refused
 		}
@@ -229,6 +233,8 @@ func (api *API) append(c *gin.Context, s stream) error {
 		out["Producer-Epoch"] = []string{strconv.FormatUint(res.ProducerEpoch, 10)}
 		out["Producer-Seq"] = []string{strconv.FormatUint(res.ProducerSeq, 10)}
 	}
+	// In the protocol, 200 tells a producer that its messages were written. A duplicate, a mere close and an append without
+	// producer headers get 204.
 	if r.producer != nil && !res.Duplicate && len(r.body) > 0 {
 		c.Writer.WriteHeader(http.StatusOK)
 		return nil

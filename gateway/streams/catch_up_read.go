@@ -25,13 +25,15 @@ func (r *reads) writeToTail(c *gin.Context, s stream, v *event.Stream, from even
 	defer flow.RestoreDeadline(c)
 	messages, generation := page.Messages, page.Generation
 	free := func() {} // the caller frees the first page
+	// Each round writes one part, and reads the next. at is the offset after the messages that were written.
 	for at := from; ; {
 		messages = messages[:min(len(messages), int(end-at))]
 		at += event.Offset(len(messages))
+		// The last two arguments say whether this part is the first and the last of the response.
 		err := r.writePart(c, v, messages, at-event.Offset(len(messages)) == from, at == end)
 		free()
 		if err != nil {
-			panic(http.ErrAbortHandler) // a reader that was too slow is still there
+			panic(http.ErrAbortHandler) // a reader that was only too slow must not take the part for the whole
 		}
 		if at == end {
 			return nil
@@ -40,6 +42,7 @@ func (r *reads) writeToTail(c *gin.Context, s stream, v *event.Stream, from even
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
+		// Another generation means that the stream was deleted, and that a new one has its name.
 		if next.Generation != generation || len(next.Messages) == 0 {
 			release()
 			panic(http.ErrAbortHandler)

@@ -56,6 +56,8 @@ func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages,
 		return event.StreamPage{}, err
 	}
 	page := event.StreamPage{Tail: changes.Tail, Generation: event.Generation(changesName)}
+	// A caller that may not read everything gets only some changes. So its next offset cannot be computed from the number of
+	// messages, and the page names it. For other callers, Next stays 0, which means "after the last message".
 	if !access.Of(ctx).Everything(event.MayRead) {
 		page.Next = changes.Next
 	}
@@ -66,6 +68,7 @@ func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages,
 		}
 		page.Messages = append(page.Messages, event.Record{Offset: changes.Offsets[i], Time: changes.Changes[i].Time, Raw: raw})
 		if maxBytes -= len(raw); maxBytes <= 0 {
+			// The page ends early, so the next read must begin after this change.
 			if page.Next > 0 {
 				page.Next = changes.Offsets[i] + 1
 			}

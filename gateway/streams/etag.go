@@ -15,6 +15,12 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
+// This file makes the ETags of streams, and turns the ETags in If-Match and If-None-Match into the condition of a write.
+//
+// An ETag has the form "ERA.GENERATION:CLUSTERSTART:END:c". ERA is the time of the last restore, if there was one.
+// GENERATION tells apart streams that had the same name one after the other. CLUSTER is a hash of the cluster's id. START
+// and END are the offsets of the response. ":c" is there only if the stream is closed.
+
 // etags writes and reads the ETags of streams.
 type etags struct {
 	replica *replica.State
@@ -31,13 +37,15 @@ func (e etags) of(s *event.Stream, start, end event.Offset, closed bool) string 
 	return tag + `"`
 }
 
-// clusterDigits returns 20 digits that stand for the cluster, because another cluster has the same generations. In an ETag, they
-// are a part of the start, which older nodes ignore. So If-Match works on all nodes during an upgrade.
+// clusterDigits returns 20 digits that stand for the cluster, because another cluster has the same generations. They are
+// written directly before the start offset. Older nodes take them for a part of that offset, which they ignore. So If-Match
+// works on all nodes during an upgrade.
 func (e etags) clusterDigits() string {
 	return fmt.Sprintf("%020d", xxhash.Sum64String(e.cluster.ClusterID()))
 }
 
-// etagForm also matches the ETags of older nodes, which do not name the cluster.
+// etagForm matches an ETag without its quotes and its era. The groups are the generation, the cluster, the end offset and
+// the mark for closed. The cluster is optional, because older nodes do not name it.
 var etagForm = regexp.MustCompile(`^(.+):(\d{20})?\d+:(\d+)(:c)?$`)
 
 // versionOf returns how far the reader with an ETag knows its stream. An ETag from another cluster, or from before a restore,
@@ -61,6 +69,8 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 	if !request.IsConditional(c.Request) {
 		return nil
 	}
+	// ETags are compared with the time of the last restore. A node that has just started may not know it yet. It never
+	// changes once the cluster has had a leader, so catching up once is enough.
 	if h := c.Request.Header; (h["If-Match"] != nil || h["If-None-Match"] != nil) && !api.knowsEra.Load() {
 		if err := api.replica.Freshen(c.Request.Context()); err != nil {
 			return err
@@ -80,10 +90,12 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 	return err
 }
 
-// conditionOfRun compares the generations of ETags, and leaves the rest to Apply. No other run can get the id in between,
-// because a deleted run keeps it for more than a day.
+// conditionOfRun reads the condition of a write to a run. Apply compares only the tail and the closed flag of a run. So this
+// function compares the generations, and drops the ETags of other runs that had the same id. No other run can get the id
+// between this check and the write, because a deleted run keeps its id for more than a day.
 func (api *API) conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
 	c, err := request.ReadCondition(r.Header, api.reads.etags.versionOf)
+	// c.Versions has the ETags of If-Match, and c.Unless those of If-None-Match. c.Exists says that If-Match was sent.
 	excludesETags := c.Unless != nil && c.Unless.Versions != nil
 	if err != nil || c.Versions == nil && !excludesETags {
 		return c, err
@@ -92,15 +104,18 @@ func (api *API) conditionOfRun(r *http.Request, s runStream) (event.Condition, e
 		return c, err
 	}
 	run, err := s.runs.RunHead(r.Context(), s.id)
+	// A missing run is an error only for If-Match.
 	if err != nil && (c.Exists || !errors.Is(err, event.ErrRunNotFound)) {
 		return c, err
 	}
 	if excludesETags {
+		// If no ETag of If-None-Match belongs to this run, that header excludes nothing.
 		if c.Unless.Versions = versionsOf(&run, c.Unless.Versions); c.Unless.Versions == nil {
 			c.Unless = nil
 		}
 	}
 	if c.Versions != nil {
+		// If no ETag of If-Match belongs to this run, the condition cannot hold.
 		if c.Versions = versionsOf(&run, c.Versions); c.Versions == nil {
 			return c, event.ErrPreconditionFailed
 		}

@@ -14,6 +14,9 @@ import (
 
 // A fork is a new stream that begins with the messages of another stream or of a run. This file reads the headers of a
 // fork, and finds the position at which it leaves its source.
+//
+// That position is an offset plus a sub-offset. In a JSON stream, the sub-offset counts further messages. In any other
+// stream it counts bytes, so the fork can begin in the middle of a message.
 
 // forkHeaders reads the source and the position of a fork. It returns nil if the PUT does not create a fork.
 func forkHeaders(h header) (*forkPoint, error) {
@@ -102,7 +105,9 @@ func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fo
 		source, err := s.state.Stream(ctx, f.source)
 		switch {
 		case errors.Is(err, event.ErrStreamNotFound), errors.Is(err, event.ErrStreamGone):
-			fork.Generation = "-" // matches no stream: if the source exists by then, this is repeated
+			// The source does not exist. "-" is a generation that no stream has. If somebody creates the source before the
+			// command is applied, Apply finds the mismatch, and plainStream.create computes the fork again.
+			fork.Generation = "-"
 			return fork, "", nil, nil
 		case err != nil:
 			return nil, "", nil, err
@@ -124,10 +129,11 @@ func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fo
 // returns the part of the message before the byte.
 func (s *plainStreams) divide(ctx context.Context, f *event.Fork) ([]byte, error) {
 	at, left := *f.Requested, f.Sub
-	f.At = &at
+	f.At = &at // the changes of at below also change the command
 	for left > 0 {
 		page, err := s.state.Messages(ctx, f.Source, at, flow.ChunkRecords, flow.ChunkBytes)
 		switch {
+		// The position is after the end of the source.
 		case errors.Is(err, event.ErrOffsetOutOfRange), err == nil && len(page.Messages) == 0:
 			at = beyondAll
 			return nil, nil
@@ -135,6 +141,7 @@ func (s *plainStreams) divide(ctx context.Context, f *event.Fork) ([]byte, error
 			return nil, nil // Apply rejects it or asks for another attempt
 		case err != nil:
 			return nil, err
+		// The source was deleted and created again meanwhile. Apply notices that, too.
 		case page.Generation != f.Generation:
 			return nil, nil
 		}

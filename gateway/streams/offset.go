@@ -25,9 +25,9 @@ func appendOffset(dst []byte, o event.Offset) []byte {
 
 func formatOffset(o event.Offset) string { return string(appendOffset(nil, o)) }
 
-// parseOffset reads an offset that a stream returned. Two numbers with "_" between them are the form of the
-// reference servers. Only the beginning of a stream has the same meaning there and here. Every other such
-// offset counts as after the tail.
+// parseOffset reads an offset that a stream returned. The reference servers of the protocol write offsets as two numbers
+// with "_" between them. Only their offset of all zeros, the beginning of a stream, has the same meaning here. Every other
+// offset of that form becomes beyondAll, which is after the tail of any stream.
 func parseOffset(s string) (event.Offset, bool) {
 	if first, second, pair := strings.Cut(s, "_"); pair {
 		if !isDigits(first) || !isDigits(second) {
@@ -44,8 +44,10 @@ func parseOffset(s string) (event.Offset, bool) {
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// cursor creates the cursors of one live response. Caches use them to combine readers. So a cursor only grows,
-// and it is never the same as the one that the reader sent.
+// cursor creates the cursors of one live response. A cursor is no position in the stream. It is the number of the present
+// 20-second interval, and a reader sends it in the URL of its next poll. So readers at the same offset use the same URL, and
+// a cache can combine them. A cursor only grows, and is never the one that the reader sent. Otherwise the reader's next
+// poll could get the same cached response again.
 type cursor struct{ last uint64 }
 
 // The protocol defines these values: the interval, its first moment, and a random addition of up to an hour to

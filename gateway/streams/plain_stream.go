@@ -52,6 +52,8 @@ func (s plainStream) create(ctx context.Context, r *createRequest) (event.Stream
 	_, _ = rand.Read(c.Key[:]) // never fails
 	var res event.Result
 	var err error
+	// fill computes the position of a fork from this node's state. If the source is deleted and created again before the
+	// command is applied, Apply refuses it with ErrStaleVerdict, and the position is computed again.
 	for range maxForkAttempts {
 		if err := s.fill(ctx, c, r); err != nil {
 			return event.Stream{}, false, 0, err
@@ -67,7 +69,8 @@ func (s plainStream) create(ctx context.Context, r *createRequest) (event.Stream
 	return res.Stream.Stream, res.Created, res.Index, nil
 }
 
-// fill sets the fork and the messages of a new stream.
+// fill sets the fork and the messages of a new stream. A fork that begins inside a message of its source gets the first part
+// of that message, here called prefix, as its own first message.
 func (s plainStream) fill(ctx context.Context, c *event.CreateStream, r *createRequest) (err error) {
 	contentType, prefix := r.contentType, []byte(nil)
 	if r.fork != nil {
@@ -118,8 +121,8 @@ func (s plainStream) read(ctx context.Context, from event.Offset, maxMessages, m
 	return s.state.Messages(ctx, s.name, from, maxMessages, maxBytes)
 }
 
-// touch extends the life of a stream with a TTL. Reads must stay cheap. So it writes to the log only when a
-// noticeable part of the TTL is over since the last such write.
+// touch extends the life of a stream with a TTL, because it was read. Reads must stay cheap. So it writes to the log only
+// if the stream has been idle for an eighth of its TTL, or for a second if that is shorter.
 func (s plainStream) touch(ctx context.Context, v *event.Stream) error {
 	if v.TTLSeconds == nil || v.IdleMs < min(*v.TTLSeconds*1000/8, 1000) {
 		return nil

@@ -79,6 +79,7 @@ func (api *API) get(c *gin.Context, s stream) error {
 	if q.now {
 		q.from = v.Tail
 	}
+	// The change feed deletes its old messages, so its start is not offset 0.
 	if t, ok := s.(trimmed); ok && q.start {
 		if q.from, err = t.first(ctx); err != nil {
 			return err
@@ -135,12 +136,15 @@ func (r *reads) readPiece(ctx context.Context, s stream, from event.Offset, most
 	return page, free, nil
 }
 
+// catchUp responds to a read that is not live.
 func (r *reads) catchUp(c *gin.Context, s stream, v *event.Stream, q readQuery) error {
 	page, free, err := r.readPiece(c.Request.Context(), s, q.from, pageBytes)
 	if err != nil {
 		return err
 	}
 	defer free()
+	// If the first read has not reached the tail, the response continues in parts. page.Next is set only if the stream has
+	// left out messages that the caller may not see. The end of such a response is not known in advance, so it has one page.
 	if n := len(page.Messages); n > 0 && page.Next == 0 && q.from+event.Offset(n) < page.Tail {
 		return r.writeToTail(c, s, v, q.from, &page)
 	}
@@ -183,6 +187,7 @@ func (r *reads) setMessageHeaders(c *gin.Context, v *event.Stream, from, end eve
 	if closed {
 		h["Stream-Closed"] = isTrue
 	}
+	// The ETag names the generation from which the messages really come. The stream can have been replaced since v was read.
 	named := *v
 	named.Generation = page.Generation
 	etag := r.etags.of(&named, from, end, closed)
@@ -235,6 +240,8 @@ func (r *reads) poll(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 		if page, free, err = r.readPiece(c.Request.Context(), s, q.from, pageBytes); err != nil {
 			return false, err
 		}
+		// The poll ends with messages, with the close of the stream, or if another stream has got its name. In these cases,
+		// the code below frees the page's memory.
 		if found = len(page.Messages) > 0 || page.Closed || page.Generation != v.Generation; !found {
 			free()
 			q.from = page.After(q.from)

@@ -21,14 +21,16 @@ const readyPauseFactor = 20
 
 // demand is the reason for a wake. The zero value says that ready runs have no host.
 type demand struct {
-	full       bool   // they have hosts, but those have no room
-	newestHost uint64 // see [Subscriptions.Unclaimed]
+	full       bool   // the ready runs have hosts, but all slots of those are taken
+	newestHost uint64 // a number that grows when a further host begins to work on such runs
 }
 
-// demandOf reports whether some runs need a wake. open is the number of their wakes that have no response yet.
+// demandOf reports whether some runs need a wake, and why. The parameter open is the number of their wakes that have no
+// response yet.
 //
-// While there are full hosts, a receiver gets further wakes only if it works before it responds. For another receiver,
-// nothing would limit the number of hosts that it starts.
+// Runs without any host always need a wake. Runs whose hosts are full need one only if an earlier wake is still open. That
+// shows that the receiver works on runs before it responds, so the open wakes count its hosts, and maxHandlers limits them.
+// If a receiver responds at once, nothing would limit the number of hosts that it starts.
 func demandOf(from Subscriptions, runs event.ReadyRuns, open int) (_ demand, ok bool) {
 	if from.Unserved(runs) {
 		return demand{}, true
@@ -49,10 +51,12 @@ type readyWake struct {
 // readyWakes are not in the log, because only the leader knows which hosts are alive. A new leader begins new ones.
 type readyWakes map[event.SubscriptionID]readyWake
 
-// poll returns the subscriptions that have a wake, and the time until the next poll. If no host has claimed within the lease
-// of a wake, the next wake begins. open counts the deliveries that have no response yet.
+// poll returns the subscriptions that have a wake now, and the time until the next poll. A wake lasts for the lease time of
+// its subscription. If the runs still need a host after that, a new wake begins. The function open counts a subscription's
+// deliveries that have no response yet.
 func (wakes *readyWakes) poll(from Subscriptions, open func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
-	leads := from.Leads() // first, because only a leader's state is sure to have the pause of a restore
+	// A restore pauses all agents. Only the state of a leader is sure to have that pause, so Leads is read before the rest.
+	leads := from.Leads()
 	all, now, before := from.ReadyWebhooks(), time.Now(), *wakes
 	*wakes = nil
 	if len(all) == 0 || !leads {
@@ -66,12 +70,16 @@ func (wakes *readyWakes) poll(from Subscriptions, open func(event.SubscriptionID
 		}
 		wake, continues := before[s.ID]
 		if continues && (d.full != wake.full || d.newestHost > wake.newestHost) {
-			continue // a host has come or gone. The next poll begins a new wake, with a new grace and no earlier failures
+			// A host has come or gone, so the old wake is over. Leaving the subscription out for one poll makes the sender
+			// forget it. So the next wake gets a new responseGrace, and does not count the earlier failures.
+			continue
 		}
+		// This is also true if there was no wake, because began is zero then.
 		if now.Sub(wake.began) >= time.Duration(s.Config.LeaseMs)*time.Millisecond {
 			wake = readyWake{d, now}
 		}
 		(*wakes)[s.ID] = wake
+		// These wakes have no counter in the log, so their start time serves as their number and their id.
 		s.Generation = uint64(wake.began.UnixMilli())
 		s.WakeID = fmt.Sprintf("r_%x", s.Generation)
 		woken = append(woken, s)
@@ -91,8 +99,9 @@ const (
 	responseGrace = 500 * time.Millisecond
 )
 
-// invocations has the open deliveries of wakes for ready runs, the oldest first. They hold up no other delivery. Nor do they
-// hold up the next wake of their subscription, because their host may have died, or only finish its steps.
+// invocations has the cancel functions of the open deliveries of wakes for ready runs, the oldest first. An open delivery
+// does not delay the next wake of its subscription, because its host may have died, or may only be finishing its steps.
+// The elements are pointers, because functions cannot be compared.
 type invocations map[event.SubscriptionID][]*context.CancelFunc
 
 // begin returns the context of a delivery, and the function that forgets it.

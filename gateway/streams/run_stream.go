@@ -30,14 +30,18 @@ type RunStreams interface {
 	RunMessages(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 }
 
-// runStream is the stream runs/<id>. It is the run with that id, which the native API serves too.
+// runStream is the stream runs/<id>. It is the run with that id, which the native API serves too. So a client of Durable
+// Streams can create, write, read and delete a run. The protocol knows no leases, so they use extra headers such as
+// Run-Epoch and Run-Holder.
 type runStream struct {
 	*runStreams
 	id  event.RunID
 	out http.Header // headers of the response for which the protocol has no field
-	// records: the path is that of TanStack AI's adapter, which reads only records.
+	// records says that the request came through the path of TanStack AI's adapter. That adapter reads only events in its
+	// own wrapper, which it calls records. They are not step records.
 	records bool
-	// generation is what head has found. It holds for the whole request, because a read ends when its run is deleted.
+	// generation tells this run from others that had its id. head sets it, and read puts it into each page. It holds for the
+	// whole request, because a read ends when its run is deleted. It is a pointer, because runStream is passed by value.
 	generation *event.Generation
 }
 
@@ -72,6 +76,7 @@ func (s runStream) fencedFirst(r *http.Request, cause error) error {
 		return cause // the caller may not know whether the run exists
 	}
 	epoch, err := request.NumberHeader(r.Header, "Run-Epoch")
+	// Keep the error if the request has no valid epoch, has succeeded, or is fenced already, or if this node cannot catch up.
 	if epoch == nil || err != nil || cause == nil || errors.Is(cause, event.ErrFenced) || s.replica.Freshen(r.Context()) != nil {
 		return cause
 	}
@@ -81,7 +86,8 @@ func (s runStream) fencedFirst(r *http.Request, cause error) error {
 	return cause
 }
 
-// protocolError returns the error that clients of the protocol understand.
+// protocolError returns the error that clients of the protocol understand. If another writer has the run, the native API
+// responds with 409 or 428. A producer of the protocol stops only at 403, and reads the epoch from Producer-Epoch.
 func (s runStream) protocolError(err error) error {
 	var fenced *event.Fenced
 	var required *event.EpochRequired
@@ -230,6 +236,7 @@ func (s runStream) append(ctx context.Context, r *appendRequest) (event.StreamRe
 }
 
 func (s runStream) delete(ctx context.Context, h http.Header) (uint64, error) {
+	// The command for a deletion has no epoch. So a writer with an old Run-Epoch is rejected here, before the command.
 	if epoch, err := request.NumberHeader(h, "Run-Epoch"); err != nil {
 		return 0, err
 	} else if epoch != nil {

@@ -51,7 +51,7 @@ type createRequest struct {
 type forkPoint struct {
 	source event.StreamName
 	at     *event.Offset // nil: the source's tail
-	sub    uint64        // number of messages or bytes after at
+	sub    uint64        // how much the fork takes after at: messages of a JSON stream, or else bytes
 }
 
 // appendRequest holds the data of a POST.

@@ -19,8 +19,12 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// Subscriptions is what the gateway needs to know about a node's subscriptions. The protocol has control
-// routes for them. The node's state can be behind the committed log.
+// A subscription watches streams or ready runs. When there is new work, it "wakes" its consumer, for example with a
+// webhook. This file dispatches the protocol's control routes below /v1/stream/__ds/, and creates, shows, changes and
+// deletes subscriptions. wake.go serves the consumers that were woken.
+
+// Subscriptions is what the gateway needs to know about a node's subscriptions. The node's state can be behind the
+// committed log.
 type Subscriptions interface {
 	// Subscription returns a subscription. If it does not exist, the error is event.ErrSubscriptionNotFound.
 	Subscription(ctx context.Context, id event.SubscriptionID) (event.Subscription, error)
@@ -65,7 +69,7 @@ type subscriptionState struct {
 // control serves the control routes: the public keys for webhooks, and subscriptions. Errors have the
 // protocol's form {"error":{"code","message"}}, not the form of problems.
 func (api *subscriptionAPI) control(c *gin.Context) error {
-	err := api.controlled(c)
+	err := api.dispatch(c)
 	if e := controlErrorOf(err); e != nil {
 		if e.code == unauthenticated {
 			response.AskCredential(c.Writer.Header())
@@ -75,13 +79,15 @@ func (api *subscriptionAPI) control(c *gin.Context) error {
 	return err
 }
 
-func (api *subscriptionAPI) controlled(c *gin.Context) error {
+// dispatch finds the handler of a control route: jwks.json, or subscriptions/{id} with up to two further segments.
+func (api *subscriptionAPI) dispatch(c *gin.Context) error {
 	if api.subscriptions == nil {
 		return response.ErrNoRoute
 	}
 	raw := strings.TrimPrefix(strings.TrimPrefix(c.Param("name"), "/"), controlPrefix+"/")
 	switch parts := strings.SplitN(raw, "/", 4); {
 	case raw == "jwks.json" && c.Request.Method == http.MethodGet:
+		// The zero Route knows no parameters, so this reports each one that was sent.
 		if err := new(names.Route).Check(c); err != nil {
 			return badControl(err.Error())
 		}
@@ -99,6 +105,7 @@ func (api *subscriptionAPI) controlled(c *gin.Context) error {
 // subscription serves the routes of one subscription. path is the part after its id.
 func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID, path []string) error {
 	method, action := c.Request.Method, strings.Join(path, "/")
+	// These three actions carry the token of a wake instead of a credential. Their handlers check it.
 	if action != "ack" && action != "callback" && action != "release" {
 		if err := allowControl(c, id, action); err != nil {
 			return err
@@ -113,7 +120,7 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 	case action == "" && method == http.MethodGet:
 		return api.getSubscription(c, id)
 	case action == "" && method == http.MethodDelete:
-		return api.done(c, event.Unsubscribe{ID: id})
+		return api.writeNoContent(c, event.Unsubscribe{ID: id})
 	case action == "streams" && method == http.MethodPost:
 		return api.addStreams(c, id)
 	case len(path) == 2 && path[0] == "streams" && method == http.MethodDelete:
@@ -121,7 +128,7 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 		if err != nil {
 			return badControl("the stream's name is not percent-encoded correctly")
 		}
-		return api.done(c, &event.LinkStreams{ID: id, Remove: []event.StreamName{relative(name)}})
+		return api.writeNoContent(c, &event.LinkStreams{ID: id, Remove: []event.StreamName{relative(name)}})
 	case action == "claim" && method == http.MethodPost:
 		return api.wakes.claim(c, id)
 	case (action == "ack" || action == "callback") && method == http.MethodPost:
@@ -134,8 +141,8 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 	return response.ErrNoRoute
 }
 
-// done proposes a command and responds without a body.
-func (s *subscriptionState) done(c *gin.Context, cmd event.Command) error {
+// writeNoContent proposes a command and responds without a body.
+func (s *subscriptionState) writeNoContent(c *gin.Context, cmd event.Command) error {
 	if _, err := s.log.Write(c, cmd); err != nil {
 		return err
 	}
@@ -149,14 +156,17 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 		return err
 	}
 	if watchesOnlyChanges(&cfg) {
-		// Earlier versions have accepted it, and a program may repeat its request.
-		if _, err := api.fresh(c, id); errors.Is(err, event.ErrSubscriptionNotFound) {
+		// The change feed wakes nobody, so such a subscription is useless, and a new one is rejected. But earlier versions have
+		// accepted it, and a program may repeat its request for one that exists.
+		if _, err := api.readFresh(c, id); errors.Is(err, event.ErrSubscriptionNotFound) {
 			return badControl("the stream _runs wakes no subscription; follow GET /v1/changes, or subscribe with ready")
 		} else if err != nil {
 			return err
 		}
 	}
 	cmd := &event.Subscribe{ID: id, Config: cfg, Base: baseURL(c.Request)}
+	// Apply must not use random numbers, so the command brings them: the cluster's keys for signing webhooks and tokens,
+	// in case this is its first subscription, and the idempotency key of the command.
 	for _, b := range [][]byte{cmd.Keys.Seed[:], cmd.Keys.Token[:], cmd.Key[:]} {
 		_, _ = rand.Read(b) // never fails: crypto/rand
 	}
@@ -175,15 +185,15 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 }
 
 func (api *subscriptionAPI) getSubscription(c *gin.Context, id event.SubscriptionID) error {
-	s, err := api.fresh(c, id)
+	s, err := api.readFresh(c, id)
 	if err != nil {
 		return err
 	}
 	return api.showSubscription(c, http.StatusOK, &s)
 }
 
-// fresh reads the newest state of a subscription.
-func (s *subscriptionState) fresh(c *gin.Context, id event.SubscriptionID) (event.Subscription, error) {
+// readFresh reads the newest state of a subscription.
+func (s *subscriptionState) readFresh(c *gin.Context, id event.SubscriptionID) (event.Subscription, error) {
 	if err := s.replica.Freshen(c.Request.Context()); err != nil {
 		return event.Subscription{}, err
 	}
@@ -202,10 +212,10 @@ func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) 
 	if len(added) == 0 {
 		return badControl("streams must name at least one stream")
 	}
-	if s, err := api.fresh(c, id); err == nil && s.Config.Ready != nil {
+	if s, err := api.readFresh(c, id); err == nil && s.Config.Ready != nil {
 		return badControl("a subscription to ready runs cannot have streams")
 	}
-	return api.done(c, &event.LinkStreams{ID: id, Add: added})
+	return api.writeNoContent(c, &event.LinkStreams{ID: id, Add: added})
 }
 
 // showSubscription responds with a subscription.

@@ -16,7 +16,9 @@ const (
 	maxWebhookURLBytes  = 2 << 10
 )
 
-// readSubscription reads the settings of a subscription.
+// readSubscription reads the settings of a subscription from the body of its PUT. A subscription watches either streams
+// (pattern, streams) or runs that wait for a host (ready). Its type says how it wakes its consumer: "webhook" posts to a
+// URL, and "pull-wake" writes to the stream wake_stream, which workers read.
 func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.SubscriptionConfig, err error) {
 	o, err := request.ReadObject(c)
 	if err != nil {

@@ -99,7 +99,7 @@ func (t *tail) run(ctx context.Context) error {
 func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	page, free, err := t.reads.readPiece(ctx, t.s, t.from, flow.ChunkBytes)
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
-		return event.StreamPage{Tail: t.from}, t.open() // the state was replaced, and the new one is still behind
+		return event.StreamPage{Tail: t.from}, t.open() // this node has replaced its state, as in a repair, and has not caught up yet
 	}
 	if err != nil {
 		return page, err
@@ -112,11 +112,13 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 		return page, err
 	}
 	n := len(page.Messages)
-	if n > 1 && len(page.Messages[n-1].Raw) > pageBytes { // it comes alone in the next page, so that its readers share it
+	// Leave a very large last message for the next page. It then comes alone, and send can share one copy among all readers.
+	if n > 1 && len(page.Messages[n-1].Raw) > pageBytes {
 		page.Messages, n = slices.Delete(page.Messages, n-1, n), n-1
 	}
 	closed := page.Closed && t.from+event.Offset(n) == page.Tail
 	t.from = page.After(t.from)
+	// Without messages, a control event is sent only at the start of the response, and when the stream is closed.
 	if n == 0 && t.begun && !closed {
 		return page, nil
 	}
@@ -134,6 +136,7 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 func (t *tail) send(messages []event.Record, page *event.StreamPage) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
+	// A single large JSON message is not copied. It is sent in parts from a shared copy, between "[" and "]".
 	if len(messages) == 1 && len(messages[0].Raw) > flow.ChunkBytes && t.state.ContentType == event.JSONContentType {
 		m := messages[0]
 		raw, free := t.Live.Share(m.Offset.String()+" stream "+string(page.Generation), m.Raw)

@@ -32,7 +32,7 @@ func (api *wakeAPI) claim(c *gin.Context, id event.SubscriptionID) error {
 	if o.Err != nil || worker == "" {
 		return badControl("worker must be a string that is not empty")
 	}
-	if err := api.pullWake(c, id); err != nil {
+	if err := api.requirePullWake(c, id); err != nil {
 		return err
 	}
 	res, err := api.log.Write(c, event.ClaimWake{ID: id, Worker: worker})
@@ -58,9 +58,9 @@ type claimedView struct {
 	LeaseMs    int64            `json:"lease_ttl_ms"`
 }
 
-// pullWake rejects requests that only pull-wake subscriptions accept.
-func (api *wakeAPI) pullWake(c *gin.Context, id event.SubscriptionID) error {
-	s, err := api.fresh(c, id)
+// requirePullWake returns an error unless the subscription is of type pull-wake.
+func (api *wakeAPI) requirePullWake(c *gin.Context, id event.SubscriptionID) error {
+	s, err := api.readFresh(c, id)
 	if err == nil && s.Config.Type != event.SubscriptionPullWake {
 		err = badControl("the subscription is not pull-wake")
 	}
@@ -95,10 +95,11 @@ func (api *wakeAPI) release(c *gin.Context, id event.SubscriptionID) error {
 		return err
 	}
 	cmd.Done = true
-	return api.done(c, cmd)
+	return api.writeNoContent(c, cmd)
 }
 
-// wakeCommand checks the token of a woken consumer and reads which wake the request is about.
+// wakeCommand checks the token of a woken consumer and reads which wake the request is about. It also returns the request's
+// body. If the parameter pull is true, the subscription must be of type pull-wake.
 func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bool) (*event.AckWake, *request.Object, error) {
 	scheme, token, _ := strings.Cut(c.GetHeader("Authorization"), " ")
 	if token = strings.TrimSpace(token); !strings.EqualFold(scheme, "Bearer") || token == "" {
@@ -113,7 +114,7 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 	if err != nil {
 		return nil, nil, badControl(err.Error())
 	}
-	s, err := api.fresh(c, id)
+	s, err := api.readFresh(c, id)
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -132,6 +133,8 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 	if o.Err != nil {
 		return nil, nil, badControl(o.Err.Error())
 	}
+	// The body must name the wake for which the token was made. Generation is the number of that wake. Tokens of older
+	// versions have no WakeID.
 	if cmd.Generation != granted.Generation || granted.WakeID != "" && cmd.WakeID != granted.WakeID {
 		return nil, nil, &event.WakeFenced{Generation: s.Generation}
 	}
@@ -148,6 +151,7 @@ func (api *wakeAPI) admit(c *gin.Context, id event.SubscriptionID, token string)
 	if err != nil {
 		return err
 	}
+	// The sponsor is the key or ticket for which the token was made. The token ends with it.
 	err = access.WokenFor(c, claims.Sponsor)
 	switch ended, _ := errors.AsType[*access.Unauthenticated](err); {
 	case ended == nil:

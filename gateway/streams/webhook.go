@@ -29,7 +29,8 @@ const (
 	webhookPollEvery     = time.Second // how often the leader checks for wakes even without a signal
 )
 
-// Webhooks sends the wakes of webhook subscriptions while this node is the leader. A new leader sends
+// Webhooks sends the wakes of webhook subscriptions while this node is the leader. A wake tells the receiver that its
+// streams have new messages, or that ready runs need a host (ready_run_wakes.go). A new leader sends
 // unfinished wakes again. So a receiver gets each wake at least once, and recognises it by its generation.
 // Followers keep the retry schedule of failing receivers, so that a new leader does not send to them more
 // often.
@@ -43,19 +44,19 @@ type Webhooks struct {
 	mu      sync.Mutex
 	tries   map[event.SubscriptionID]*delivery
 	running map[string]int // deliveries for streams, by tenant
-	invoked invocations
+	invoked invocations    // the open deliveries for ready runs
 }
 
 // delivery is the state of sending a subscription's current wake.
 type delivery struct {
 	wakeID    string
-	posted    bool // it was delivered, and the consumer must respond
-	busy      bool
-	failed    int // failed attempts in a row
-	notBefore time.Time
+	posted    bool      // it was delivered, and the consumer must respond
+	busy      bool      // a request is under way
+	failed    int       // failed attempts in a row
+	notBefore time.Time // the earliest time of the next attempt after a failure
 
 	// These are for ready runs.
-	graceEnd time.Time // see responseGrace
+	graceEnd time.Time // until then, the wake waits for the response to an earlier one
 	worked   bool      // the receiver has reported that it has worked on runs, so the wake is over
 }
 
@@ -79,6 +80,7 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	var ready readyWakes
 	for {
 		changed := watch.C()
+		// Forget the wakes whose hosts have done their work and left. If more runs are ready, the poll begins a new wake.
 		maps.DeleteFunc(ready, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
 		woken, pause := ready.poll(w.subscriptions, w.openInvocations)
 		tick.Reset(pause)
@@ -125,8 +127,11 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 	for _, s := range append(ready, w.subscriptions.WokenWebhooks()...) {
 		d, forRuns := w.tries[s.ID], s.Config.Ready != nil
 		switch {
+		// The subscription had no wake in the last call.
 		case d == nil:
 			d = &delivery{wakeID: s.WakeID, graceEnd: now.Add(responseGrace)}
+		// A new wake has replaced the old one. For streams, it waits until the old request has ended. For ready runs it does
+		// not, because that request stays open while the host works.
 		case d.wakeID != s.WakeID && (!d.busy || forRuns): // the number of failures stays: it is the same receiver
 			*d = delivery{wakeID: s.WakeID, failed: d.failed, notBefore: d.notBefore}
 		}
@@ -137,8 +142,11 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 		}
 		tenant := s.Config.Tenant(s.ID)
 		switch {
+		// The wake was delivered, is being sent, or waits for its retry.
 		case d.posted, d.busy, now.Before(d.notBefore):
 			continue
+		// A wake for ready runs waits a moment for the response to an earlier one, so that the platform can reuse that process.
+		// A wake for streams waits while its tenant has too many deliveries.
 		case forRuns && len(w.invoked[s.ID]) > 0 && now.Before(d.graceEnd), !forRuns && w.running[tenant] == maxDeliveries:
 			continue
 		case !forRuns:
@@ -225,9 +233,11 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	if err != nil {
 		w.logger.Warn("a webhook was not delivered", "subscription", s.ID, "generation", s.Generation, "error", err)
 	}
+	// The log stores only whether the last delivery has failed. So write to it only when that changes.
 	if s.Failing != (err != nil) {
 		w.propose(ctx, event.NoteWebhook{ID: s.ID, Failing: err != nil})
 	}
+	// The receiver has responded with done: true. That acknowledges all messages that the webhook has announced.
 	if received.Done && s.Config.Ready == nil {
 		ack := &event.AckWake{ID: s.ID, Generation: s.Generation, WakeID: s.WakeID, Done: true}
 		for _, l := range s.Streams {

@@ -19,6 +19,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
+// This file signs webhooks, and serves the public key with which receivers verify them. It also makes and checks the token
+// of a wake. A wake tells a consumer that its streams have new messages, and the token lets the consumer acknowledge them.
+
 // signer signs webhooks with the cluster's Ed25519 key (RFC 8032).
 type signer struct {
 	key   ed25519.PrivateKey
@@ -75,7 +78,8 @@ func (api *subscriptionAPI) getSigningKeys(c *gin.Context) error {
 	return nil
 }
 
-// wakeTokenLife is how long the token of a wake is valid at most. It also ends with its sponsor.
+// wakeTokenLife is how long the token of a wake is valid at most. It also ends with its sponsor, which is the key or ticket
+// for which it was made.
 const wakeTokenLife = time.Hour
 
 // wakeClaims is the content of a wake's token. The state machine decides whether the wake is still the current

@@ -46,7 +46,8 @@ type API struct {
 	Folds  *flow.Folds
 	Live   *flow.Live
 	Logger *slog.Logger
-	// Continue is called before the host of a run gets steps of earlier runs.
+	// Continue is called before the host of a run gets the steps that it continues from earlier runs. The host will not
+	// execute these steps again, so this hook creates their deferred children again. It can be nil.
 	Continue func(ctx context.Context, run *event.Run, steps []event.EarlierStep) error
 
 	buffers sharedBuffers
@@ -73,7 +74,7 @@ type selection struct {
 	limit int          // 0: no limit
 	fresh replica.Freshness
 
-	withoutRecords bool // a page leaves out the step records. They count for its limit
+	withoutRecords bool // ?records=false: a JSON page leaves out the step records, but they count for its limit
 }
 
 // getEvents is GET /v1/runs/{runId}/events, in all its forms.
@@ -87,8 +88,10 @@ func (api *API) getEvents(c *gin.Context) error {
 	sel := selection{run: id, from: cursorOf(q), limit: q.Count("limit", 0, 1, maxPageEvents), fresh: replica.FreshnessOf(q)}
 	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
 	follow, envelope := q.Flag("live", true), q.Flag("envelope", false)
+	// With ?join=snapshot, the reader gets a snapshot of the messages and the state instead of the earlier events.
 	join := q.OneOf("join", "", "snapshot") != ""
 	scope := q.Scope(event.ScopeThread)
+	// With ?attachmentMark, the reader gets this placeholder and a digest instead of each attached file.
 	mark := attachment.MarkOf(q, api.Reader.Roster)
 	if q.Has("attachmentMark") && as != request.FormSSE {
 		q.Fail("attachmentMark", "needs Accept: text/event-stream")
@@ -111,6 +114,7 @@ func (api *API) getEvents(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
+	// This snapshot has the messages of earlier runs, too, so a grant for the one run is not enough.
 	if join && scope != event.ScopeRun {
 		if err := access.Of(c.Request.Context()).ThreadOf(c.Request.Context(), event.MayRead, id); err != nil {
 			return err
@@ -123,7 +127,8 @@ func (api *API) getEvents(c *gin.Context) error {
 		return api.page(c, sel, wait)
 	}
 	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: as == request.FormSSE, Finite: !follow}, api: api, sel: sel, frame: frameSSE}
-	if ctx := c.Request.Context(); mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, id) == nil { // the thread has the attachments
+	// The reader fetches the files from a route of the thread. If it may not read the thread, the files stay in the events.
+	if ctx := c.Request.Context(); mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, id) == nil {
 		t.Filter = mark.Filter()
 	}
 	switch {
@@ -135,6 +140,7 @@ func (api *API) getEvents(c *gin.Context) error {
 		t.frame = frameSSEEnvelope
 	}
 	switch {
+	// The reader reconnects, and has its snapshot already. Its further events must still fit that snapshot.
 	case join && resumed:
 		t.joined = &scope
 	case join:

@@ -18,7 +18,8 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
-// ChangeAPI serves the stream of changes. All fields are required.
+// ChangeAPI serves the change feed: a stream with one message for each change of any run. A reader gets it as a JSON page,
+// as lines or as server-sent events, and sees only the runs that it may read. All fields are required.
 type ChangeAPI struct {
 	Changes replica.Changes
 	State   *replica.State
@@ -42,8 +43,8 @@ type changeFeed struct {
 	tail    bool          // begin at the tail
 	limit   int           // 0: no limit
 	fresh   replica.Freshness
-	next    event.Offset
-	sent    int
+	next    event.Offset // where the next read begins
+	sent    int          // the number of changes that the reader has got
 }
 
 // getChanges is GET /v1/changes. It serves the changes of all runs, which are also the stream _runs.
@@ -64,6 +65,8 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 		q.Fail("minOffset", "needs a run")
 	}
 	as := request.AcceptedForm(c.Request.Header)
+	// The node can need long to pass over changes that the reader may not see. With ?partial=true, it stops after waitMs,
+	// and returns an empty page that has not reached the tail.
 	if q.Flag("partial", false) && as == request.FormJSON {
 		f.changes.Until = time.Now().Add(wait)
 	}
@@ -130,8 +133,10 @@ func (f *changeFeed) run(ctx context.Context) error {
 		return err
 	}
 	err = f.Pump(ctx, !f.Finite, func() (flow.Next, error) { return f.send(ctx) })
+	// The node ends a live stream that began with from=tail and has sent no change. The browser will reconnect with the same
+	// URL, perhaps to another node. It would begin at the tail of that node, and miss the changes in between. So it gets an
+	// event id without data, which it sends back as Last-Event-ID.
 	if errors.Is(err, response.ErrUnavailable) && f.SSE && !f.Finite && f.tail && f.sent == 0 && f.next > 0 {
-		// Without an id, an EventSource would begin at the tail of the next node, and miss what this one lacks.
 		return f.Send(append(sse.AppendNumberID(nil, uint64(f.next-1)), '\n'))
 	}
 	return err
@@ -141,7 +146,7 @@ func (f *changeFeed) run(ctx context.Context) error {
 func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
 	page, err := f.changes.Visible(ctx, f.next, f.most())
 	if errors.Is(err, event.ErrOffsetOutOfRange) && !f.Finite {
-		return flow.Wait, nil // the state was replaced, and the new one is still behind
+		return flow.Wait, nil // this node has replaced its state, as in a repair, and has not caught up yet
 	}
 	if err != nil || len(page.Changes) == 0 {
 		f.next = max(f.next, page.Next)
@@ -210,7 +215,7 @@ func (f *changeFeed) poll(ctx context.Context, wait time.Duration, page *replica
 	return f.Live.Poll(f.C, f.Watch, wait, func() (bool, error) {
 		next, err := f.changes.Visible(ctx, f.next, f.most())
 		if errors.Is(err, event.ErrOffsetOutOfRange) {
-			return false, nil // the state was replaced, and the new one is still behind
+			return false, nil // this node has replaced its state, as in a repair, and has not caught up yet
 		}
 		if err == nil {
 			*page, f.next = next, next.Next

@@ -14,7 +14,9 @@ import (
 )
 
 // An AG-UI client can join a run in the middle. It gets a snapshot of the messages and the state, and then the new events.
-// This file builds that snapshot, and converts the later events so that they fit it.
+// This file builds that snapshot, and converts the later events so that they fit it. The published AG-UI client stops at
+// the first event that breaks its rules, such as the end of a step whose start it has not seen. t.client, which is a
+// projection.Joined, adds what is missing and drops what the client cannot accept.
 
 // Connect responds with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
 // thread, and then the run's next events. known has the ids of the client's messages, in the client's order.
@@ -28,10 +30,12 @@ func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark at
 	return t.serve()
 }
 
+// errDrained ends a wait for the first event, because the node is about to stop.
 var errDrained = errors.New("draining")
 
-// awaitFirst waits for the first event of a run that a client connects to. Before that event, nothing can tell
-// the client that the run has begun. After it, the earlier messages of the thread would come too late.
+// awaitFirst waits for the first event of a run that a client connects to. The snapshot needs that event: before it,
+// nothing can tell the client that the run has begun. Streaming from offset 0 without a snapshot would not do, because the
+// client would lack the earlier messages of the thread.
 func (t *tail) awaitFirst(ctx context.Context) error {
 	if !t.awaitsFirstEvent {
 		return nil
@@ -82,7 +86,8 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 	return frames, err
 }
 
-// rejoin continues for a client that got a snapshot earlier and reconnects after an event.
+// rejoin is for a client that got a snapshot earlier, and reconnects after an event. It builds the snapshot at the client's
+// position only to set up t.client, and sends nothing.
 func (t *tail) rejoin(ctx context.Context) error {
 	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		_, err := t.stateEvents(ctx, t.sel.from, *t.joined)
@@ -94,8 +99,8 @@ func (t *tail) rejoin(ctx context.Context) error {
 	return err
 }
 
-// stateEvents returns the events that tell a client the run's state at an offset. It also prepares the later
-// events for what the client can read.
+// stateEvents returns the events of a snapshot, which tell a client the messages and the state at an offset. It also sets
+// t.client and t.scope, with which the later events are converted.
 func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Scope) (events [][]byte, err error) {
 	run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 	if err != nil {
@@ -127,8 +132,11 @@ func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
 	for _, r := range records {
 		var err error
 		switch {
+		// The event removes a message or a call. AG-UI can express that only with a new list of all messages, so the
+		// transcript includes this event.
 		case projection.Withdraws(r.Raw):
 			err = t.sendWithTranscript(ctx, buf, r, r.Offset+1, t.client.Withdrawal)
+		// The agent has sent a MESSAGES_SNAPSHOT. Its conversion needs the transcript before this event.
 		case projection.IsSnapshot(r.Raw):
 			err = t.sendWithTranscript(ctx, buf, r, r.Offset, t.client.Snapshot)
 		default:
@@ -171,6 +179,7 @@ func (t *tail) sendWithTranscript(ctx context.Context, buf *[]byte, r event.Reco
 			return nil, err
 		}
 		events = convert(r.Raw, transcript)
+		// The returned bytes only say how much memory stays reserved during the write. The largest event stands for all.
 		var largest []byte
 		for _, raw := range events {
 			if len(raw) > len(largest) {

@@ -15,6 +15,9 @@ import (
 //
 // It never waits for a reader. For anything more than a write, it wakes the tail's own goroutine: to end the response, to
 // continue with a slow reader, or to send a large event.
+//
+// So each connection has two possible writers, which take turns. receiver.pause gives the connection to the fan-out.
+// receiver.C and receiver.resume give it back to the tail.
 type fanOut struct {
 	buffer *sharedBuffer
 
@@ -38,7 +41,8 @@ type receiver struct {
 	err   error        // of the fan-out's last write
 }
 
-// add makes a tail a receiver. Until it pauses, it is only woken.
+// add makes a tail a receiver, and starts the goroutine for the first one. The fan-out writes nothing to the new receiver
+// until it calls pause. Until then, it only wakes the tail after each change.
 func (d *fanOut) add(t *tail, direct *flow.Direct) *receiver {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,6 +62,7 @@ func (d *fanOut) add(t *tail, direct *flow.Direct) *receiver {
 	return r
 }
 
+// remove takes a receiver out of the list, and moves the last one into its position. It stops the goroutine if none is left.
 func (d *fanOut) remove(r *receiver) {
 	d.mu.Lock()
 	last := len(d.receivers) - 1
@@ -83,6 +88,7 @@ func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live 
 	for {
 		changed := watch.C()
 		round := round{reader: reader, buffer: d.buffer, version: watch.Version()}
+		// One pass gives each receiver at most one chunk. Repeat until none of them has more to get.
 		for more := true; more && ctx.Err() == nil; {
 			more = false
 			d.each(func(r *receiver) { more = round.deliver(ctx, r) || more })
@@ -108,7 +114,8 @@ func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live 
 // millisecond.
 const yieldEvery = 64
 
-// each calls f for each waiting receiver, and wakes the others, because they may have read before the last change.
+// each calls f for each receiver to which the fan-out may write, under the receiver's lock. The other receivers are busy in
+// their own goroutines. They are woken, because they may have read the run before the last change.
 func (d *fanOut) each(f func(*receiver)) {
 	d.mu.Lock()
 	all := append([]*receiver(nil), d.receivers...)
@@ -131,9 +138,9 @@ func (d *fanOut) each(f func(*receiver)) {
 type round struct {
 	reader  Reader
 	buffer  *sharedBuffer
-	version uint64  // of the run's watches, after the change
+	version uint64  // the run's change counter when the round began. The text must be at least as new
 	events  int     // that were delivered
-	last    *update // the last with text
+	last    *update // the last update that had events. Receivers at the same offset reuse it
 }
 
 // update is what is new for a receiver at an offset.
@@ -163,11 +170,12 @@ func (d *round) deliver(ctx context.Context, r *receiver) (more bool) {
 
 func (d *round) read(ctx context.Context, from event.Offset) *update {
 	s, err := d.buffer.upTo(ctx, d.reader, d.version, from)
+	// The shared buffer cannot serve this offset, for example because the next event is large. The tail reads by itself.
 	if s == nil || err != nil {
 		return &update{from: from, end: from, needsTail: true} // the tail also finds the error
 	}
 	n := &update{from: from, end: s.end(), more: s.end() < s.tail}
-	n.needsTail = s.ended && !n.more
+	n.needsTail = s.ended && !n.more // the run has ended, so the tail must end the response
 	if n.end > from {
 		n.chunk = flow.AppendChunk(nil, s.after(from))
 	}
@@ -178,6 +186,7 @@ func (d *round) read(ctx context.Context, from event.Offset) *update {
 func (r *receiver) write(chunk []byte, end event.Offset) {
 	r.from = end
 	var all bool
+	// If the socket does not take the whole chunk, the tail's goroutine sends the rest, because it may wait.
 	if all, r.err = r.direct.Write(chunk); !all {
 		r.waits = false
 		r.signal()
@@ -191,7 +200,8 @@ func (r *receiver) signal() {
 	}
 }
 
-// C returns the channel that wakes the tail. A tail calls it before it reads, so the fan-out stops writing.
+// C returns the channel that wakes the tail. A tail calls it each time before it reads. So C also takes the connection back:
+// the fan-out stops writing to it.
 func (r *receiver) C() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,7 +212,8 @@ func (r *receiver) C() <-chan struct{} {
 // Version implements [flow.Watch].
 func (r *receiver) Version() uint64 { return r.watch.Version() }
 
-// resume returns the offset of the reader's next event, after what the fan-out has sent.
+// resume lets the tail write again. It sends the rest of a chunk that the fan-out has written in part, and returns the
+// offset of the reader's next event.
 func (r *receiver) resume() (event.Offset, error) {
 	if r.err != nil {
 		return r.from, r.err
@@ -210,7 +221,8 @@ func (r *receiver) resume() (event.Offset, error) {
 	return r.from, r.direct.Finish()
 }
 
-// pause says that the tail has sent the events before an offset, and whether it now waits for the next one.
+// pause says that the tail has sent the events before the offset from. If waits is true, the tail now sleeps, and the fan-out
+// may write to its connection.
 func (r *receiver) pause(from event.Offset, waits bool) {
 	if waits {
 		r.direct.Begin()
@@ -222,7 +234,7 @@ func (r *receiver) pause(from event.Offset, waits bool) {
 
 // Close ends the deliveries. If the reader has only a part of a chunk, its connection cannot be used any more.
 func (r *receiver) Close() {
-	r.C()
+	r.C() // stops the fan-out's writes
 	r.direct.Close()
 	r.of.remove(r)
 }

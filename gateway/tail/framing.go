@@ -25,7 +25,8 @@ var (
 	frameSSEEnvelope = framer{"sse envelope", appendSSEEnvelope, "}" + sse.End, sse.Comment}
 )
 
-// around returns the text before and after a record's event.
+// around returns the text before and after a record's event, for an event that is too large to copy. It encodes the record
+// with an empty event, and splits the result where the event would be.
 func (f framer) around(r event.Record) (head, end []byte) {
 	r.Raw = nil
 	frame := f.append(nil, &r)

@@ -62,6 +62,8 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
 	*buf = append(*buf, `{"events":[`...)
+	// next is the offset of the next event, left is how many events the page may still get, and size counts its bytes. Each
+	// round encodes one read, sends it, and reads on.
 	next, left, size, comma := sel.from, sel.limit, 0, ""
 	for {
 		for i := range p.Records {
@@ -95,6 +97,7 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 	}
 	*buf = append(*buf, `],"tail":`...)
 	*buf = response.AppendOffset(*buf, p.Tail)
+	// Without the step records, the client cannot compute the next offset from the last event.
 	if sel.withoutRecords {
 		*buf = response.AppendOffset(append(*buf, `,"next":`...), next)
 	}

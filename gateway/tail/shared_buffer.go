@@ -70,12 +70,12 @@ func (n *sharedBuffer) shared() bool { return n.tails.Load() > 1 }
 // span is a part of a run as text. It never changes. The next span can use the same memory and add text after
 // the end of this one.
 type span struct {
-	version uint64       // of the run's watches, before the events were read
+	version uint64       // the run's change counter (flow.Watch.Version) before the events were read
 	tail    event.Offset // of the run at that time
 	ended   bool
 
-	first event.Offset
-	ends  []int // of each event in text
+	first event.Offset // of the first event in text
+	ends  []int        // ends[i] is the position in text after the event with the offset first+i
 	text  []byte
 }
 
@@ -101,7 +101,8 @@ func (s *span) after(from event.Offset) []byte {
 	return s.text[s.ends[from-s.first-1]:]
 }
 
-// serves reports whether a tail at that offset can use the span after it has seen a version.
+// serves reports whether a tail at the offset from can use the span. The span must be at least as new as the last change
+// that the tail has seen. It must also have the tail's next event, or show that the run has no further one.
 func (s *span) serves(version uint64, from event.Offset) bool {
 	return s != nil && s.version >= version && from >= s.first && (from < s.end() || from == s.end() && s.end() == s.tail)
 }
@@ -116,17 +117,20 @@ func (n *sharedBuffer) upTo(ctx context.Context, reader Reader, version uint64, 
 	defer n.reading.Unlock()
 	s, most := n.last.Load(), n.of.share()
 	switch {
+	// Another tail has read the events while this one waited for the lock.
 	case s.serves(version, from):
 		return s, nil
 	case s != nil && from < s.first:
 		return nil, nil // this tail is behind the others
+	// Begin a new span: there is none, this tail is ahead of it, or it is full. Otherwise the old span is extended.
 	case s == nil || from > s.end() || len(s.text) >= most:
 		s = &span{first: from}
 	}
 	page, err := reader.Records(ctx, n.key.run, s.end(), flow.ChunkRecords, most)
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
-		return nil, nil // the state was replaced, and the new one is still behind
+		return nil, nil // this node has replaced its state, as in a repair, and has not caught up yet
 	}
+	// A very large event is not copied into the buffer. Each tail sends it by itself, in parts.
 	if err != nil || len(page.Records) > 0 && flow.IsLarge(1, page.Records[len(page.Records)-1].Raw) {
 		return nil, err
 	}

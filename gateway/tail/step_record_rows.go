@@ -12,8 +12,9 @@ import (
 // appendRow appends the first step record as a row, [offset,epoch,time,content], and returns the records that are left. A row
 // has half the bytes of an envelope, and reading the records is a large part of a replay.
 //
-// A step can have two records: its begin and its outcome. With joined, a begin and the outcome directly after it share one
-// row. That row has a fifth element: the milliseconds between the two.
+// A step can have two records: its begin and its outcome. If the parameter joined is true, a begin and the outcome directly
+// after it share one row. That is the row of the outcome, with a fifth element: the milliseconds between the two.
+// For example, {"begin":"a#1"} and {"step":"a#1","value":7} become [5,1,1700000000040,{"step":"a#1","value":7},40].
 func appendRow(b []byte, records []event.Record, joined bool) ([]byte, []event.Record) {
 	first, content := &records[0], fieldOf(records[0].Raw, "event")
 	if joined && len(records) > 1 && records[1].Epoch == first.Epoch {

@@ -24,6 +24,8 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	}
 	q := request.NewQuery(c.Request)
 	from, limit, fresh := cursorOf(q), PageLimit(q), replica.FreshnessOf(q)
+	// With ?earlier, the first page also has the steps that the run continues from earlier runs. With ?retried, the host says
+	// that it can continue a failed run. ?rows and ?joined choose a shorter encoding: see appendRow.
 	withEarlier, withRetried := q.Flag("earlier", false) && from == 0, q.Flag("retried", false)
 	rows, joined := q.Flag("rows", false), q.Flag("joined", false)
 	if joined && !rows {
@@ -67,8 +69,10 @@ func (api *API) appendStepHistory(ctx context.Context, b []byte, id event.RunID,
 	switch {
 	case err != nil:
 		return nil, err
+	// The run is no retry. It can still continue steps of earlier runs.
 	case run.RetryOf == "":
 		return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
+	// The run retries a failed one, but this host is too old for that. It would execute all finished steps again.
 	case !knowsRetries:
 		return nil, &event.NotRetryable{Reason: event.RetryOlderHost}
 	}
@@ -83,6 +87,7 @@ func (api *API) appendStepHistory(ctx context.Context, b []byte, id event.RunID,
 	if err != nil {
 		return nil, err
 	}
+	// Add the fields of that object to the response, without its braces.
 	b = append(append(b, ','), fields[1:len(fields)-1]...)
 	return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
 }
@@ -97,8 +102,9 @@ func checkEarlierRuns(ctx context.Context, runs []event.RunID) error {
 }
 
 // appendEarlierSteps appends the steps that a run continues, as a JSON array. The caller must be a writer of all runs
-// from which they come. Without them its host would repeat effects, so they are never left out.
+// from which they come. Otherwise the request fails: a host that got only some of the steps would repeat the others.
 func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run) ([]byte, error) {
+	// A retry continues the same earlier steps as the first run of its chain, which FirstRunID names.
 	found, err := api.Reader.EarlierSteps(ctx, cmp.Or(run.FirstRunID, run.RunID))
 	if err != nil || len(found.Steps) == 0 {
 		return append(b, "[]"...), err

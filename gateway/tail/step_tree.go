@@ -45,7 +45,8 @@ func (api *API) getSteps(c *gin.Context) error {
 	})
 }
 
-// steppedRun is a [steptree.Run] for one request.
+// steppedRun gives package steptree, which builds the tree, access to a run's events and children. It implements
+// [steptree.Run] for one request.
 type steppedRun struct {
 	event.Run
 	ctx    context.Context
@@ -70,6 +71,7 @@ func (r steppedRun) tree(pageBytes int) (event.StepTree, error) {
 	return b.Tree(r)
 }
 
+// Event returns the event at an offset, or nil if there is none.
 func (r steppedRun) Event(at event.Offset) ([]byte, error) {
 	page, err := r.reader.Records(r.ctx, r.RunID, at, 1, 1)
 	if err != nil || len(page.Records) == 0 {
@@ -78,6 +80,8 @@ func (r steppedRun) Event(at event.Offset) ([]byte, error) {
 	return page.Records[0].Raw, nil
 }
 
+// HasChild reports whether the step with this name has created a child run. The child's id can be computed: it follows from
+// the caller's thread and the step's key. For a retry, that key names the first run of the chain.
 func (r steppedRun) HasChild(name string) (bool, error) {
 	thread := event.CallOf(event.StepKey(cmp.Or(r.FirstRunID, r.RunID), name)).Thread(r.ThreadID)
 	child, err := r.reader.RunHead(r.ctx, event.RunID(thread))

@@ -25,15 +25,15 @@ type tail struct {
 	api              *API
 	sel              selection
 	frame            framer
-	join             *event.Scope       // begin with a snapshot of this scope; nil: begin with the events
-	joined           *event.Scope       // it began with a snapshot of this scope, and continues after a broken connection
+	join             *event.Scope       // the client joins: it first gets a snapshot of this scope. nil: it gets the events
+	joined           *event.Scope       // the client got a snapshot of this scope in an earlier request, and now reconnects
 	known            []string           // ids of the messages that a joining client already has
-	client           *projection.Joined // the events that a joined client can read; nil for other clients
+	client           *projection.Joined // converts events so that they fit the client's snapshot; nil without a snapshot
 	scope            event.Scope        // of the messages that a joined client has
 	buffer           *sharedBuffer      // what this tail shares with the run's other tails; nil: nothing
 	awaitsFirstEvent bool               // a joining client must get the thread's state before the run's first event
 
-	sent int // events
+	sent int // the number of events that were sent
 }
 
 // serve responds to the request. It returns an error only if the response has not begun.
@@ -59,6 +59,7 @@ func (t *tail) run(ctx context.Context) error {
 	if !found || err != nil {
 		return err
 	}
+	// The run has ended, and the reader has all of it. Begin can have opened the response while it waited for a leader.
 	if t.SSE && page.Ended && t.sel.from >= page.Tail {
 		if !t.Opened {
 			t.Opened = true
@@ -73,6 +74,8 @@ func (t *tail) run(ctx context.Context) error {
 		return nil // a HEAD request has no body to wait for
 	}
 	defer t.leaveBuffer()
+	// At first, this goroutine reads and writes by itself. When it waits at the end of the run together with other tails, and
+	// its connection allows direct writes, the loop ends. The run's fan-out then takes over, in receive.
 	var direct *flow.Direct
 	err = t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
 		next, err := t.step(ctx)
@@ -106,6 +109,7 @@ func (t *tail) step(ctx context.Context) (flow.Next, error) {
 func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
 	r := t.buffer.fanOut.add(t, direct)
 	defer r.Close()
+	// From here on, the fan-out wakes this tail, and only if the tail has something to do.
 	t.Watch.Close()
 	t.Watch = r
 	f := flow.Follower{Live: t.Live, Watch: r}
@@ -122,6 +126,7 @@ func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
 
 // joinBuffer lets a tail that has reached the end of the run share the next events with the other tails there.
 func (t *tail) joinBuffer() {
+	// A tail with converted events or with a limit sends other bytes than the rest, so it cannot share them.
 	if t.buffer == nil && t.client == nil && t.sel.limit == 0 {
 		t.buffer = t.api.buffers.join(t.sel.run, &t.frame)
 	}
@@ -186,7 +191,7 @@ func (t *tail) pump(ctx context.Context) (event.Page, error) {
 	defer free()
 	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, most, bytes)
 	if errors.Is(err, event.ErrOffsetOutOfRange) && !t.Finite {
-		return event.Page{}, t.Open() // the state was replaced, and the new one is still behind
+		return event.Page{}, t.Open() // this node has replaced its state, as in a repair, and has not caught up yet
 	}
 	if err != nil || len(page.Records) == 0 {
 		return page, err

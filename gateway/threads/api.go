@@ -25,6 +25,11 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// This file has the routes of threads, and the handlers that read one thread or list threads.
+//
+// The runs of a thread can form a tree, because an edit begins a new branch. A read with ?head= gets only the chain of
+// parents that ends at that run.
+
 // API serves threads. All fields except Summaries are required.
 type API struct {
 	Threads   Reader
@@ -122,13 +127,13 @@ type threadRequest struct {
 	q  *request.Query
 }
 
-// threadOf reads the thread's id and query. finish checks the query and waits until this node's state is as
-// fresh as the request requires.
+// threadOf reads the thread's id and query. The handler then reads its own parameters, and calls finish.
 func threadOf(c *gin.Context) (threadRequest, error) {
 	id, err := threadID(c)
 	return threadRequest{id, request.NewQuery(c.Request)}, err
 }
 
+// finish returns the first error in the query. Otherwise it waits until this node's state is as fresh as the request requires.
 func (r *threadRequest) finish(state *replica.State, c *gin.Context) error {
 	fresh := replica.FreshnessOf(r.q)
 	if fresh.Offset != nil {
@@ -172,6 +177,7 @@ func (api *API) getThread(c *gin.Context) error {
 	}
 	sel := event.ThreadQuery{Head: r.head(), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit), Before: r.q.Text("before")}
 	messages, mark := r.messages(), attachment.MarkOf(r.q, api.Threads.Roster)
+	// ?known is a token from an earlier response. It says which messages the reader has, so that they can be left out.
 	var lists *known.Lists
 	if r.q.Has("known") {
 		if lists = known.Parse(r.q.Text("known")); messages != allMessages {
@@ -184,13 +190,14 @@ func (api *API) getThread(c *gin.Context) error {
 	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		for i := range t.Runs {
-			t.Runs[i].Open = nil
+			t.Runs[i].Open = nil // a list of runs omits the messages and calls that each has left open
 			api.Leases.Show(&t.Runs[i])
 		}
 		if t.ActiveRun != nil {
 			api.Leases.Show(t.ActiveRun)
 		}
 		t.nameInterrupts()
+		// If the reader has sent ?attachmentMark, mark.Apply replaces each attached file with that placeholder and a digest.
 		for i := range t.Queued {
 			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
 		}
@@ -198,6 +205,7 @@ func (api *API) getThread(c *gin.Context) error {
 			interrupt := &t.Interrupts[i]
 			interrupt.Interrupt, interrupt.Response = mark.Apply(interrupt.Interrupt), mark.Apply(interrupt.Response)
 		}
+		// The JSON is built in three parts: the id and the cursor, the messages, and the rest.
 		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t, cursors), t.transcript, messages, lists)), t)
 	})
 }
@@ -274,6 +282,7 @@ func appendThreadHead(dst []byte, t *threadRead, cursors cursorForm) []byte {
 	return append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","messages":`...)
 }
 
+// appendMissing appends the field missingRunId, if the requested chain of parents stops early at a run that is gone.
 func appendMissing(dst []byte, t *threadRead) []byte {
 	if t.missing == "" {
 		return dst
@@ -305,7 +314,7 @@ func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
 		return nil, err
 	}
 	dst = append(appendMissing(dst, t), ',')
-	return append(dst, b[1:]...), nil
+	return append(dst, b[1:]...), nil // b without its opening brace
 }
 
 // listThreads is GET /v1/threads. Threads with the newest activity come first.

@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// threadTree is a thread with the threads of its descendants, for a deletion. Finding them reads no events, so it never waits
-// for the archive.
+// threadTree is a thread with the threads of its descendants, for a deletion. Each child run has its own thread, whose id
+// is the thread of its caller, a slash and the id of the call. Finding these threads reads no events, so it never waits for
+// the archive.
 type threadTree struct {
 	runs Records
 	// generations has the root, then the threads of its children, then those of their children, and so on.
@@ -30,7 +31,8 @@ func (f *threadTree) addOpenRuns(ctx context.Context, thread event.ThreadID) err
 	}
 }
 
-// addDescendants goes by the ids of the threads, and not from caller to child, because a caller can be purged.
+// addDescendants adds the threads of all descendants. It lists the threads whose ids begin with that of the root. It cannot
+// follow the links from caller to child, because a caller in between can be purged.
 func (f *threadTree) addDescendants(ctx context.Context, threads Reader, root event.ThreadID) error {
 	for cursor := ""; ; {
 		page, next, err := threads.Threads(ctx, string(root)+"/", event.MaxRunLimit, cursor)
@@ -43,6 +45,8 @@ func (f *threadTree) addDescendants(ctx context.Context, threads Reader, root ev
 	}
 }
 
+// addIfDescendant adds a thread whose id begins with that of the root. A user can have chosen such an id, too. So it walks up
+// to the root, and requires each thread on the way to be that of a real child.
 func (f *threadTree) addIfDescendant(ctx context.Context, root event.ThreadID, t *event.ThreadSummary) error {
 	depth := 0
 	for above := t.ThreadID; above != root; above = event.CallerThread(above) {
@@ -65,8 +69,9 @@ func (f *threadTree) addIfDescendant(ctx context.Context, root event.ThreadID, t
 	return nil
 }
 
-// wasCalled tells the thread of a child from one that only has such a name. A child has the id of its thread. If the child is
-// deleted, that id is not forgotten while the thread has runs or descendants.
+// wasCalled reports whether a thread belongs to a child run, and does not only have such a name. A child has the same id as
+// its thread, so that run is looked up. A deleted run counts as a child. The cluster remembers its id as long as the thread
+// has runs or descendants.
 func (f *threadTree) wasCalled(ctx context.Context, thread event.ThreadID) (bool, error) {
 	if !event.IsCallThread(thread) {
 		return false, nil

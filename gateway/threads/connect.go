@@ -36,15 +36,16 @@ func (api *API) connectThread(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	fresh := request.NewQuery(c.Request)
-	f, mark := replica.FreshnessOf(fresh), attachment.MarkOf(fresh, api.Threads.Roster)
-	if fresh.Err != nil {
-		return fresh.Err
+	query := request.NewQuery(c.Request)
+	f, mark := replica.FreshnessOf(query), attachment.MarkOf(query, api.Threads.Roster)
+	if query.Err != nil {
+		return query.Err
 	}
 	in, err := readConnect(c)
 	if err != nil {
 		return err
 	}
+	// The run's id is used only if the thread is empty: the client then gets the start and the end of a run with this id.
 	if in.run == "" {
 		in.run = runs.NewID(event.Tenant(id), "")
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// A cursor is a position in the events of a thread, such as "c2.17". The first number is the ordinal of a run, which is its
+// position in the thread. The second number is an offset in that run.
+
 // cursorMark is the first character of a thread's cursor. Without it, software could read a cursor as a number
 // and change 0.10 to 0.1.
 const cursorMark = "c"
@@ -21,9 +24,11 @@ type cursorForm struct {
 }
 
 // A thread that was deleted and forgotten begins again with the ordinal 0, but Go clients drop events whose cursors do not
-// rise. So for a reader that stays connected, each such restart adds a large constant, one lap, to the ordinals. The laps
-// use bits that no thread reaches, below those of the era. has_deleted_runs of the Python package reads the bits below them
-// as the number of runs that the thread has had.
+// rise. So for a reader that stays connected, each such restart adds a large constant, one lap, to the ordinals.
+//
+// The bits of an ordinal in a cursor are therefore used in this way. Bits 0 to 31 are the run's position, from which
+// has_deleted_runs of the Python package learns how many runs the thread has had. Bits 32 to 39 count the laps. The number
+// of the era, which changes with each restore, is in higher bits.
 const (
 	lap     event.Ordinal = 1 << 32
 	lapBits               = 0xff * lap

@@ -57,7 +57,8 @@ type deletion struct {
 	cancel, children bool
 }
 
-// run works in rounds, because a host can start children until its run has ended.
+// run works in rounds, because a host can start children until its run has ended. Each round finds what is left. If there
+// are open runs, it cancels them. Otherwise it deletes the threads.
 func (d deletion) run(c *gin.Context) error {
 	ctx := c.Request.Context()
 	if known, err := d.api.State.HasLevel(ctx, event.LevelLifetimes); err != nil {
@@ -65,12 +66,14 @@ func (d deletion) run(c *gin.Context) error {
 	} else if !known {
 		return raftlog.ErrUpgrading
 	}
-	deleted, active := false, event.ErrRunActive
+	// deleted says that the last round has deleted all that it found. errStillActive is the error for giving up.
+	deleted, errStillActive := false, event.ErrRunActive
 	for round := range maxRounds {
 		f, err := d.find(ctx)
 		switch {
 		case err != nil:
 			return err
+		// The last round has succeeded, and no new child has appeared: the tree has only the root, which it always has.
 		case deleted && len(f.generations) == 1:
 			return nil
 		}
@@ -82,17 +85,18 @@ func (d deletion) run(c *gin.Context) error {
 		} else {
 			err = d.deleteThreads(c, f)
 		}
+		// ErrRunActive means that a new run has begun since find. The next round deals with it.
 		if err != nil && !errors.Is(err, event.ErrRunActive) {
 			return err
 		}
-		deleted, active = len(f.open) == 0 && err == nil, f.stillActive()
+		deleted, errStillActive = len(f.open) == 0 && err == nil, f.stillActive()
 		if round > 0 && !deleted {
 			if err := sleep.For(ctx, roundPause); err != nil {
 				return err
 			}
 		}
 	}
-	return active
+	return errStillActive
 }
 
 // find returns what is left to delete.
@@ -114,8 +118,9 @@ func (d deletion) check(ctx context.Context, f *threadTree) error {
 	for _, thread := range slices.Concat(f.generations...) {
 		needs := []event.Verb{event.MayDelete}
 		if d.cancel && len(f.open[thread]) > 0 {
-			needs = append(needs, event.MayCreate)
+			needs = append(needs, event.MayCreate) // a cancel needs create
 		}
+		// DeferOn is set for a deferred child, which cleans up after the end of its caller.
 		if d.cancel && slices.ContainsFunc(f.open[thread], func(r event.Run) bool { return r.DeferOn != 0 }) {
 			needs = append(needs, event.MayWrite) // as for a single cancel: a frontend must not prevent a cleanup
 		}
@@ -141,12 +146,14 @@ func (f *threadTree) stillActive() error {
 	return event.ErrRunActive
 }
 
-// cancelRuns ends the open runs. Deferred children that no host has got come first, because the end of their caller would start
-// them. Then callers come before their children, because a caller would take the end of a child as a result, and go on.
+// cancelRuns ends the open runs, in two passes. The first pass ends the deferred children that have not started. They wait
+// for the end of their caller, so cancelling that caller would start them. The second pass ends all other runs, callers
+// before their children. Otherwise a caller would take the end of its child as a result, and continue.
 func (d deletion) cancelRuns(ctx context.Context, f *threadTree) error {
 	for _, unstartedDeferred := range []bool{true, false} {
 		err := eachThread(ctx, f.generations, func(ctx context.Context, thread event.ThreadID) error {
 			for _, r := range f.open[thread] {
+				// Skip the runs of the other pass. The epoch is 0 if no host has acquired the run yet.
 				if unstartedDeferred != (r.DeferOn != 0 && r.Epoch == 0) {
 					continue
 				}
@@ -163,8 +170,9 @@ func (d deletion) cancelRuns(ctx context.Context, f *threadTree) error {
 	return nil
 }
 
-// cancelRun ends a run at once, unless it has a deferred child that is not deleted. Then the host gets its usual time to stop.
-// Otherwise the child, such as a refund, could overtake a step that is still running, such as the charge.
+// cancelRun usually ends a run at once. The exception is a run with a deferred child that this request does not delete. That
+// child starts when the run ends, and could overtake a step that is still running: a refund could come before the charge. So
+// the host of such a run gets its usual time to stop, and a later round sees the end.
 func (d deletion) cancelRun(ctx context.Context, r *event.Run) error {
 	if d.children {
 		return endRun(ctx, d.api.Log, r.RunID)
@@ -181,13 +189,15 @@ func (d deletion) cancelRun(ctx context.Context, r *event.Run) error {
 }
 
 // endRun cancels a run, and does not wait for its host, even if an earlier cancel has given it time. It ignores refusals: the
-// run has ended, or it has so much to close that the lessor must end it. The next round sees which.
+// run has ended, or it has so many open messages and calls that the leader must close them in its own time. The next round
+// sees which.
 func endRun(ctx context.Context, log replica.Log, id event.RunID) error {
 	res, err := log.Propose(ctx, event.CancelRun{Run: id, Reason: "deleted"})
 	if err != nil || res.Refusal != nil || res.Run.Ended {
 		return err
 	}
-	// No grant covers a verdict. The cancel has checked the caller.
+	// EnforceCancel is normally proposed by the leader, and no grant allows it. So it goes to the inner Proposer, which checks
+	// no access. The cancel above has checked the caller.
 	_, err = log.Proposer.Propose(ctx, event.EnforceCancel{Run: id, Epoch: res.Run.Epoch, Tail: res.Run.Tail, MaxBytes: event.MaxClosingAtOnce})
 	return err
 }

@@ -27,6 +27,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
 	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
+	// The host of a run sends the run as head, and an offset of it as at. So each of its hosts reads the same messages.
 	at := (*event.Offset)(r.q.Number("at"))
 	if at != nil && sel.Head == "" {
 		r.q.Fail("at", "needs head")
@@ -58,8 +59,9 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	})
 }
 
-// transcriptToPack returns the messages for an envelope. With at, it is the branch that ends at this offset of head. Each host of
-// head must get the same envelope, so packing then gets the rules of that run.
+// transcriptToPack returns the messages for an envelope. If at is set, they are the branch that ends at this offset of the
+// run head. Each host of that run must get the same envelope, also after an upgrade of the cluster. So for a run that began
+// under older rules for shortening, the function sets packing.OlderRun.
 func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.RunID, at *event.Offset, packing *projection.Packing) (projection.Fold, error) {
 	if at == nil {
 		return api.history().exported(ctx, t, head)
@@ -74,7 +76,7 @@ func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.
 	return branch, err
 }
 
-// appendRehydration appends the response without its closing brace.
+// appendRehydration appends the response with the envelope env, without its closing brace.
 func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)

@@ -17,10 +17,13 @@ type threadRead struct {
 	release    func()          // must be called when the transcript was read
 	missing    event.RunID     // the run at which the requested chain of parents stopped early
 
-	upTo map[event.RunID]projection.Fold // the transcripts for NamedAt
+	// upTo has, for each run in the view's NamedAt, the transcript of the thread up to that run: see nameInterrupts.
+	upTo map[event.RunID]projection.Fold
 }
 
-// nameInterrupts gives the calls of the interrupts their ids in the transcript.
+// nameInterrupts gives the tool call of each interrupt the id that it has in the transcript. The two can differ, because a
+// transcript renames an id that is used again. If runs have overlapped, the whole transcript cannot identify the call.
+// NamedAt then maps the interrupt to a run, and the transcript up to that run is used.
 func (t *threadRead) nameInterrupts() {
 	for n, i := range t.Interrupts {
 		projection.NameInterrupts(cmp.Or(t.upTo[t.NamedAt[i.InterruptID]], t.transcript), t.Interrupts[n:n+1])
@@ -54,6 +57,7 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 		default:
 			err = r.foldThread(ctx, &t)
 		}
+		// Try again if the head has got more events between the two reads, or if a run may have been deleted.
 		consistent := same && err == nil
 		failed := err != nil && !mayBeDeleted(err)
 		if consistent || failed {
@@ -130,6 +134,8 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 			return projection.ConnectEmpty(in.run, id), nil
 		}
 		last := fold.Runs[len(fold.Runs)-1]
+		// The view and the folds are two reads, so a run can have begun in between. Read again if their newest runs differ,
+		// or if that run is open. But the folds omit a skipped run, which has ended before its turn, so it may differ.
 		if len(view.Runs) == 0 || view.Runs[0].RunID != last.RunID && !view.Runs[0].Skipped || !last.Ended {
 			continue
 		}
@@ -140,6 +146,8 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 		if err != nil {
 			return nil, err
 		}
+		// Folds[0] is the transcript, and Folds[1] the state. The client gets a snapshot of both, and then the end of the last
+		// run with the interrupts that are still pending. client converts these events to what an AG-UI client accepts.
 		projection.BeginRun(fold.Folds[0], last.RunID) // nobody can continue what the run left open
 		connect := projection.Connect(last.RunID, id, fold.Folds[0], fold.Folds[1], in.known)
 		projection.NameInterrupts(fold.Folds[0], view.Interrupts)

@@ -18,8 +18,9 @@ type interruptCalls struct {
 	transcripts map[event.Scope]projection.Fold // of that run
 }
 
-// of returns the call that an interrupt names, or nil. The interrupt must still have the id that its event has. Usually the
-// interrupted run has made the call itself, so of searches that run before its branch.
+// of returns the tool call that an interrupt names, or nil. Call it before the interrupt's toolCallId is changed to the id
+// in the thread's transcript. Usually the interrupted run has made the call itself. So that run is searched first, and its
+// whole branch only after that.
 func (a *interruptCalls) of(ctx context.Context, i *event.Interrupt) (*event.AskedCall, error) {
 	id := gjson.GetBytes(i.Interrupt, "toolCallId").Str
 	if id == "" {
@@ -46,7 +47,8 @@ func (a *interruptCalls) of(ctx context.Context, i *event.Interrupt) (*event.Ask
 	return nil, nil
 }
 
-// addTo adds their calls to the interrupts that a host can be working on. It skips old ones, to keep reads of a thread cheap.
+// addTo adds the tool call to each interrupt that an open run has resumed, because a host can be working on it. v.Resumed
+// has the indexes of these interrupts. Older interrupts get no call, to keep reads of a thread cheap.
 func (a *interruptCalls) addTo(ctx context.Context, v *event.ThreadView) (err error) {
 	for _, n := range v.Resumed {
 		if v.Interrupts[n].ToolCall, err = a.of(ctx, &v.Interrupts[n]); err != nil {

@@ -60,6 +60,7 @@ func interruptFilter(who *access.Caller, q *event.InterruptQuery) (visible func(
 	return visible, err
 }
 
+// interruptPage reads one page, and adds the tool call to each interrupt. The page ends at the limit, or when it is too large.
 func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) (event.InterruptPage, error) {
 	page, size := event.InterruptPage{Interrupts: []event.ListedInterrupt{}}, 0
 	found, cursors, err := api.Threads.Interrupts(ctx, q, visible)
@@ -68,6 +69,7 @@ func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, visib
 		if err != nil {
 			break
 		}
+		// The reader returns one interrupt more than the limit if more follow. cursors[i] is the position after found[i].
 		if i == q.Limit || size > maxInterruptBytes {
 			page.NextCursor = cursors[i-1]
 			break

@@ -30,18 +30,25 @@ type replySearch struct {
 	runs   Records
 	cache  replyCache
 	query  *promptQuery
-	wanted map[string]bool // by [export.Answer.MessageID]
-	bytes  atomic.Int64    // that the request holds
+	wanted map[string]bool // the message ids of the replies that the prompt needs
+	bytes  atomic.Int64    // the memory that the request holds so far
 }
 
-// in returns the replies, the oldest first. The caller must be a writer of the head, and of all runs that are searched.
+// in returns the original replies for the messages of a prompt, the oldest first. Step records are visible only to writers.
+// So the caller must be a writer of the prompt's own run, and of all runs that are searched.
 func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
+	// ids has, for each message, the ids under which its reply can be stored. A message is "older" if it was written before
+	// the summary that the prompt has. The signature of its thinking covers messages that the model no longer gets.
 	ids, older := export.AnswerIDs(read.Messages), make(map[string]bool)
 	isOlder := func(ofMessage []string) bool { return len(ofMessage) > 0 && read.older[ofMessage[0]] }
+	// Weighed is set if the prompt's run began at event.LevelConversations or later. An earlier run keeps the rules of its
+	// time, by which no older message gets its original reply.
 	if !read.packing.Weighed {
 		ids = slices.DeleteFunc(ids, isOlder)
 	}
-	if read.lastReply != "" && s.query.format == export.FormatOpenAI { // it shows which fields the note after a summary needs
+	// After a summary, runlog adds a short assistant message. For OpenAI's format, the last reply before the summary shows which
+	// fields that message needs.
+	if read.lastReply != "" && s.query.format == export.FormatOpenAI {
 		ids = append(ids, export.AnswerIDsOf(read.lastReply))
 	}
 	for _, ofMessage := range ids {
@@ -52,6 +59,7 @@ func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer
 			}
 		}
 	}
+	// The last run of the branch is the one for which the prompt is made. Only the runs before it are searched.
 	runs := authorRuns(ids, read.runs[:len(read.runs)-1])
 	if who := access.Of(ctx); who.Thread(event.MayWrite, s.query.thread) != nil {
 		for _, run := range slices.Concat(read.runs[len(read.runs)-1:], runs) {
@@ -62,6 +70,8 @@ func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer
 	}
 	s.bytes.Store(int64(read.bytes))
 	replies, err := s.inRuns(ctx, runs)
+	// Drop the replies that came from the cache although this prompt does not need them, and the older replies whose signature
+	// is no longer valid.
 	return slices.DeleteFunc(replies, func(a export.Answer) bool {
 		isOnlyCached := read.packing.Weighed && !s.wanted[a.MessageID]
 		return isOnlyCached || older[a.MessageID] && a.HasSignedThinking()
@@ -118,6 +128,8 @@ func authorRuns(ids [][]string, runs []projection.ThreadRun) []projection.Thread
 	return slices.DeleteFunc(slices.Clone(runs), func(run projection.ThreadRun) bool { return !named[run.RunID] })
 }
 
+// inRun reads the step records of one run, and returns the wanted replies. It also lists the ids of the other replies, so that
+// the cache can tell whether its entry fits a later prompt.
 func (s *replySearch) inRun(ctx context.Context, run projection.ThreadRun) (all runReplies, _ error) {
 	for from := event.Offset(1); from < run.Tail && ctx.Err() == nil; { // the first event has the input, with its attachments
 		page, err := s.runs.StepRecords(ctx, run.RunID, from, pageRecords, pageBytes)
@@ -126,6 +138,8 @@ func (s *replySearch) inRun(ctx context.Context, run projection.ThreadRun) (all 
 		}
 		for _, r := range page.Records {
 			a, ok := export.ReadAnswer(r.Raw, s.query.format, s.query.model)
+			// A record need not repeat the texts of its reply. Emitted is then the number of events directly before the record that
+			// have these texts. A record that names more events than there are is ignored.
 			if !ok || event.Offset(a.Emitted) > r.Offset {
 				continue
 			}

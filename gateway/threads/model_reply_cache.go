@@ -15,8 +15,8 @@ const (
 	listedBytes = 128
 )
 
-// replyCache has the replies of ended runs. Each turn of a chat needs those of all earlier turns, and a search for them reads
-// every token.
+// replyCache has the original replies of a model that were found in the step records of ended runs. The prompt of each turn
+// of a chat needs those of all earlier turns, and a search for them reads every event of those runs.
 //
 // Nothing has to be removed when a run is deleted. A request asks only for the runs of a branch that it has just read, and a
 // [projection.ThreadRun] differs from each other run with its id. The cache checks no access.
@@ -33,7 +33,7 @@ type repliesKey struct {
 // runReplies is what a search has found in one run.
 type runReplies struct {
 	found   []export.Answer
-	skipped []string // the ids of the replies that the prompt did not show
+	skipped []string // the ids of the run's other replies, which that prompt did not need
 	bytes   int      // of found
 }
 
@@ -52,7 +52,7 @@ func (c replyCache) put(key repliesKey, a runReplies) {
 	if !key.run.Ended {
 		return
 	}
-	// Otherwise the key would keep the whole address of the request in memory.
+	// These strings are slices of the request's URL. Without copies, the cache would keep the whole URL in memory.
 	key.format, key.model = export.Format(strings.Clone(string(key.format))), strings.Clone(key.model)
 	bytes := a.bytes + len(key.run.RunID) + len(key.model)
 	for _, found := range a.found {

@@ -26,26 +26,32 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// This file serves a thread's conversation as a prompt, in the format of a model provider's API.
+// This file serves a thread's conversation as a prompt, in the format of a model provider's API. It selects the messages
+// that fit, adds the model's original replies from step records (model_replies.go), and converts the result.
+//
+// Each host of a run must get the same prompt, also after an upgrade, because the names of its steps can depend on it. So
+// the rules depend on the level that the cluster had when the run began.
 
 // promptQuery is a request for a prompt.
 type promptQuery struct {
 	thread      event.ThreadID
-	head        event.RunID
-	at          event.Offset
-	summary     summary.Query
+	head        event.RunID   // the run for which the prompt is made. Its branch is the conversation
+	at          event.Offset  // the conversation ends before this offset of head. 1: after its input
+	summary     summary.Query // whether a summary replaces the older messages
 	format      export.Format
 	maxChars    int
-	model       string
-	resultsHead event.RunID
-	resultsAt   *event.Offset
-	leftOut     map[string]bool
-	allFiles    bool
-	mark        attachment.Mark
-	known       string
+	model       string          // if set, the prompt has the original replies of this model
+	resultsHead event.RunID     // see resultsAt. Empty: head
+	resultsAt   *event.Offset   // if set, tool calls get the results that resultsHead has before this offset
+	leftOut     map[string]bool // the attachments that a short text replaces, because a model has rejected them
+	allFiles    bool            // false: only the kinds of files that OpenAI's Chat Completions takes
+	mark        attachment.Mark // if set, this placeholder and a digest replace each attached file
+	known       string          // a token that says which messages the reader has from an earlier response
 	roster      func() *event.Roster
 }
 
+// attachmentPosition matches an element of ?leftOut, such as 0a1b2c3d.0: the beginning of the SHA-256 of a message's id, a
+// dot, and the index of the part in that message.
 var attachmentPosition = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
 
 func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
@@ -70,9 +76,10 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	return q
 }
 
-// isOfJavaScript reports whether a request has the form that the JavaScript package sends. A version that does not send allFiles
-// loses a document's URL and a picture's id when it converts a prompt for OpenAI Agents.
-func isOfJavaScript(r *http.Request) bool {
+// isFromOlderJavaScript reports whether a request has the form that older versions of the JavaScript package send. They do not send
+// allFiles, and they lose a document's URL and a picture's id when they convert a prompt for OpenAI Agents. So for them,
+// allFiles is false by default in the format responses.
+func isFromOlderJavaScript(r *http.Request) bool {
 	query := r.URL.Query()
 	return request.ClientLevel(r) == 0 && query.Has("known") && query.Has("attachmentMark") && !request.IsFromPython(r)
 }
@@ -84,7 +91,7 @@ func (api *API) getPrompt(c *gin.Context) error {
 		return err
 	}
 	q := promptQueryOf(&r, api.Threads.Roster)
-	q.allFiles = r.q.Flag("allFiles", q.format != export.FormatResponses || !isOfJavaScript(c.Request))
+	q.allFiles = r.q.Flag("allFiles", q.format != export.FormatResponses || !isFromOlderJavaScript(c.Request))
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -107,6 +114,7 @@ func (api *API) getPrompt(c *gin.Context) error {
 	return response.JSON(c, http.StatusOK, b)
 }
 
+// build returns the JSON of the response.
 func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache) ([]byte, error) {
 	read, err := q.read(ctx, runs)
 	if err != nil {
@@ -122,11 +130,14 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 			return nil, err
 		}
 	}
-	if read.packing.Weighed && len(options.Answers) > 0 && q.maxChars < maxEnvelopeChars { // only now is it known whose reasoning is sent
+	// The reasoning of the original replies counts for maxChars, but only now is it known which replies are sent. So the
+	// messages are selected a second time. Runs with older rules, and requests without a limit, skip this.
+	if read.packing.Weighed && len(options.Answers) > 0 && q.maxChars < maxEnvelopeChars {
 		if err := q.selectMessages(ctx, runs, read, options.Answers); err != nil {
 			return nil, err
 		}
 	}
+	// The messages were shortened, so Anthropic would reject the thinking in the original replies.
 	if read.WithoutThinking {
 		for i, a := range options.Answers {
 			options.Answers[i] = a.WithoutThinking()
@@ -155,13 +166,14 @@ type promptRead struct {
 	projection.Rehydration
 	runs      []projection.ThreadRun // of the branch. The head is the last
 	bytes     int                    // of the transcript
-	older     map[string]bool        // see [projection.ShortConversation]
-	lastReply string                 // the same
+	older     map[string]bool        // the ids of the messages that were written before the summary
+	lastReply string                 // the id of the last reply before the summary
 	kind      projection.Kind        // of the transcript
 	packing   projection.Packing
-	later     projection.Fold // see [projection.ForPrompt]
+	later     projection.Fold // the transcript at resultsAt, from which tool calls get their results, or nil
 }
 
+// read checks the runs that the request names, chooses the rules for the head, and selects the messages.
 func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, err error) {
 	resultsHead := cmp.Or(q.resultsHead, q.head)
 	read := &promptRead{packing: projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}}
@@ -176,11 +188,14 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 		case id == q.head && q.at > run.Tail:
 			return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: run.Tail}
 		case id == q.head:
+			// OlderRun selects the oldest rules for shortening. Weighed selects the newest ones, in which a binary file counts
+			// as an estimate.
 			read.packing.OlderRun = !q.roster().HadLifetimes(run.StartedAt)
 			read.packing.Weighed = q.roster().HadConversations(run.StartedAt)
 			read.kind = hosthistory.Kind(q.roster(), &run)
 		}
 	}
+	// Compute the later transcript, unless it certainly has no new tool results.
 	if q.resultsAt != nil && (resultsHead != q.head || !hasOnlySteps(ctx, runs, q.head, q.at, *q.resultsAt)) {
 		if read.later, _, err = runs.Fold(ctx, resultsHead, read.kind, q.resultsAt, event.ScopeBranch); err != nil {
 			return nil, err
@@ -189,8 +204,9 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 	return read, q.selectMessages(ctx, runs, read, nil)
 }
 
-// selectMessages completes read. It holds the thread's shared transcript, for which other readers wait. So it does not search
-// for the model's replies itself.
+// selectMessages chooses the messages that fit into maxChars, and stores them in read. replies has the model's original
+// replies, or is nil if they are not known yet. The function holds the thread's shared transcript, for which other readers
+// wait. So it does not search for the replies itself.
 func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, replies []export.Answer) error {
 	branch, release, err := hosthistory.Branch(ctx, runs, q.head, q.at, read.kind)
 	if err != nil {
@@ -204,8 +220,9 @@ func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *pr
 	return nil
 }
 
-// hasOnlySteps reports whether a run certainly has only the records and marks of steps between two offsets. It has given no result
-// then. The Go package asks for the results in each turn, and computing them reads the whole branch with all its files.
+// hasOnlySteps reports whether a run certainly has only step records and STEP_ events between two offsets. Then no tool call
+// has got a result there. This shortcut matters because the Go package asks for the results in each turn, and computing them
+// reads the whole branch with all its files.
 func hasOnlySteps(ctx context.Context, runs Records, run event.RunID, from, to event.Offset) bool {
 	if to <= from || to-from > pageRecords {
 		return to == from

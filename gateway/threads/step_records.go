@@ -42,6 +42,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 				b = append(b, ',')
 			}
 			b = tail.AppendEnvelope(b, &page.Records[i].Record)
+			// Add the field runId to the envelope: remove its closing brace, and close it again.
 			b = append(response.AppendString(append(b[:len(b)-1], `,"runId":`...), string(page.Records[i].Run)), '}')
 		}
 		b = append(b, ']')

@@ -51,16 +51,16 @@ type feed struct {
 	replica *replica.State
 	cursors cursorForm
 	thread  event.ThreadID
-	after   event.ThreadCursor
+	after   event.ThreadCursor // where the next read begins
 	fresh   replica.Freshness
-	// whole: the reader began at the start of the thread, which is the oldest run that is kept. Runs that
-	// retention purges before the reader gets to them are skipped.
+	// whole says that the reader has sent no cursor, and so wants all that is kept. If retention purges runs before the reader
+	// gets to them, they are skipped. For a reader with a cursor, such a gap is an error.
 	whole bool
 
 	readerCursor event.ThreadCursor // the last cursor that the reader has got. It lags behind the field after if runs were skipped
-	cycle        uint64             // the thread's cycle to which the field after belongs
-	queue        []event.RunID      // the queue that the reader knows
-	last         event.RunID        // of the last event that a finite feed has sent
+	cycle        uint64             // grows when the thread is deleted and forgotten, and begins again under its id
+	queue        []event.RunID      // the queued runs, as they were last reported to the reader
+	last         event.RunID        // only with live=false: the run of the last event that was sent
 }
 
 // runHeads is the part of a node's own state that says whether a run exists.
@@ -156,7 +156,10 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	if err := t.checkRuns(ctx, page.Records); err != nil {
 		return flow.End, err
 	}
-	if page.Cycle > t.cycle { // the thread has begun, or was forgotten and has begun again
+	// The thread has got its first run, or was forgotten and has begun again. The old cursor means nothing in it, so read
+	// from its start. A reader that has a position gets one more lap, which is a large number that is added to its
+	// further cursors, so that they keep rising.
+	if page.Cycle > t.cycle {
 		if t.after != (event.ThreadCursor{}) {
 			t.cursors.laps += lap
 		}
@@ -171,7 +174,7 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 		return flow.Again, nil
 	}
 	if mayBeDeleted(err) && !t.Finite {
-		return flow.Wait, nil // the state was replaced, and the new one is still behind
+		return flow.Wait, nil // this node has replaced its state, as in a repair, and has not caught up yet
 	}
 	if err != nil {
 		return flow.End, err
@@ -183,8 +186,10 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	return next, err
 }
 
-// checkRuns is called after the read of a page. In a finite feed, it returns an error if a run is gone that the feed has begun
-// to read. A read passes over the rest of such a run, and the reader would take its first part for the whole.
+// checkRuns is called after the read of a page. It matters only for a finite feed (live=false), whose normal end says that the
+// reader has everything. If a run is deleted while the feed reads it, the next read passes over the rest of that run, and
+// the reader would take its first part for the whole. So checkRuns returns an error if a run of this page, or the last run
+// of the page before, is gone.
 func (t *feed) checkRuns(ctx context.Context, records []event.ThreadRecord) (err error) {
 	if !t.Finite {
 		return nil

@@ -31,9 +31,10 @@ type API struct {
 type Node interface {
 	// Inbox returns the queued runs whose messages a run can take.
 	Inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, error)
-	// Called returns the run that decides a call; see [fsm.WaitReader.Called].
+	// Called returns the run whose outcome is the result of a call: the child with this thread, or the run that resumes it. id
+	// is empty if that run is deleted or was never created.
 	Called(ctx context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error)
-	// FirstOfWork returns the run that began the work of a run; see [fsm.WaitReader.FirstOfWork].
+	// FirstOfWork returns the first run of the chain that a run resumes or retries, or "" if that run is not known.
 	FirstOfWork(ctx context.Context, id event.RunID) (event.RunID, error)
 	// WatchWaits subscribes to the inboxes and calls of a thread.
 	WatchWaits(thread event.ThreadID) flow.Watch
@@ -44,6 +45,7 @@ type Node interface {
 // Reader is the part of a node's own state that has the runs.
 type Reader interface {
 	runs.RetryPlanner
+	// OutrunCalls returns the calls of a failed run that have lost a race. Its retry does not continue their children.
 	OutrunCalls(ctx context.Context, retry event.RunID) ([]event.CallID, error)
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
@@ -68,6 +70,7 @@ type host struct {
 	epoch event.Epoch
 }
 
+// hostOf reads the run and the Run-Epoch of a request. If the caller's grant is limited to one epoch, that epoch counts instead.
 func hostOf(c *gin.Context) (h host, err error) {
 	if h.run, err = request.RunID(c); err != nil {
 		return h, err

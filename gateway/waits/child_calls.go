@@ -25,7 +25,8 @@ import (
 // creationsAtOnce is how many children one request proposes at the same time, so that they share log entries.
 const creationsAtOnce = 64
 
-// maxValuesBytes is the size of results after which a response shows further calls as not ended.
+// maxValuesBytes limits the results in one response. Once they have this size, the response shows further calls as not
+// ended, and the host gets their results with its next request.
 const maxValuesBytes = 4 << 20
 
 // callRequest is one call in a request.
@@ -88,6 +89,7 @@ func (api *API) states(ctx context.Context, wanted []callRequest) ([]event.Call,
 		case w.refused != nil:
 			c.Ended, c.Error = true, "the child was not created: "+w.refused.Error()
 			c.Cause = refusalCause(c.Error)
+		// DeferOn is 0 for an ordinary child. A deferred child starts only after the end of its caller.
 		case w.child.DeferOn == 0:
 			if err := api.addState(ctx, c, &size); err != nil {
 				return nil, err
@@ -97,8 +99,8 @@ func (api *API) states(ctx context.Context, wanted []callRequest) ([]event.Call,
 	return calls, nil
 }
 
-// refusalCause returns the cause of a call that runlog has rejected. Hosts pass its field refusal on to the readers of each run
-// that fails because of it.
+// refusalCause returns the cause of a call that runlog has rejected, as the JSON of an error. The message is there twice,
+// because hosts pass the field "refusal" on to the readers of each run that fails because of this call.
 func refusalCause(message string) []byte {
 	return fmt.Appendf(nil, `{"name":"Error","message":%s,"refusal":%[1]s}`, response.AppendString(nil, message))
 }
@@ -126,13 +128,17 @@ func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]callRequest, 
 	return calls, o.Err
 }
 
+// parseCall reads one call, and builds the command that creates its child. An invalid field sets c.refused.
 func parseCall(o *request.Object, caller *event.Run) callRequest {
 	c := callRequest{key: o.Required("key"), child: childOf(caller)}
 	c.start.Input = o.Raw("input", gjson.Result.IsObject, "an object")
 	c.child.Agent, c.child.Limit, c.child.TimeoutMs, c.child.DeferOn = event.AgentName(o.ID("agent")), runs.LimitOf(o), runs.TimeoutOf(o), deferOf(o)
+	// An ordinary child inherits the takeover window of its caller.
 	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
 		c.child.TakeoverMs = window
 	}
+	// A deferred child cannot have metadata. The exception is the field in which a client package says which fields of a typed
+	// input were not set. That field moves into the child's RUN_STARTED, where a copy of the child keeps it.
 	if c.child.Metadata = o.Raw("metadata", gjson.Result.IsObject, "an object"); c.child.Metadata != nil && c.child.DeferOn != 0 {
 		given := gjson.ParseBytes(c.child.Metadata).Map()
 		if unset, ok := given[event.UnsetKey]; ok && len(given) == 1 {
@@ -178,9 +184,12 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []callReque
 			}
 			continue
 		}
+		// The child exists, because the host repeats its request or replays the run. Then its state counts, also if this request
+		// has a fault.
 		if id, ended, err := api.Waits.Called(ctx, c.child.Thread); id != "" && err == nil {
 			c.refused = nil
-			if ended && caller.RetryOf != "" { // an earlier host has made the call
+			// The caller is the retry of a failed run, and finds an ended child. If that child had failed, it is retried, too.
+			if ended && caller.RetryOf != "" {
 				creations.Go(func() (err error) { indexes[i], err = retried.retryChild(ctx, c.key, id); return err })
 			}
 			continue
@@ -198,9 +207,11 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []callReque
 // createChild proposes a child, and returns the index of that command. A refusal that concerns only this call becomes its result.
 func (api *API) createChild(ctx context.Context, c *callRequest) (index uint64, err error) {
 	res, err := api.Log.Submit(ctx, c.child)
+	// Success, a failure of the log, and the loss of the caller's run concern the whole request.
 	if res.Refusal == nil || errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded) {
 		return res.Index, err
 	}
+	// A child that was deleted is no fault of the call. addState reports it.
 	if !errors.Is(err, event.ErrRunDeleted) {
 		c.refused = err
 	}
@@ -256,6 +267,7 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	if err != nil {
 		return err
 	}
+	// The host of a child stores the returned value, or the cause of the failure, in its last step record.
 	var record []byte
 	if run.Status == event.StatusCompleted || run.Status == event.StatusFailed {
 		if record, err = api.lastRecord(ctx, &run); err != nil {
@@ -274,6 +286,7 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 		c.Error = "the child was cancelled"
 	default:
 		c.Unset = event.UnsetOfResult(record)
+		// Use the value that the agent has returned, or else the result in RUN_FINISHED, or else null.
 		if c.Value = event.Returned(record); c.Value == nil {
 			c.Value = run.Result
 		}

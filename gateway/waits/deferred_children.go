@@ -38,14 +38,18 @@ func deferOf(o *request.Object) (on event.StatusSet) {
 
 // createDeferred is [API.createChild] for a deferred child.
 //
-// If a resuming run fails, the interrupt can be resumed again. The new run repeats the keys of the failed one. But the child of
-// the failed run no longer waits, so the new run needs its own. A retry has got a copy from the cluster.
+// Normally the child's id follows from the key of its call. But if a run that resumes an interrupt fails, another run can
+// resume the same interrupt, and repeats the keys of the failed one. The child with that id no longer waits, because its
+// caller has ended. So the new run needs its own child, under another id. A retry does not, because it has got copies of
+// the deferred children when it was created.
 func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callRequest) (index uint64, err error) {
+	// first is the same for a run and all its retries.
 	first := cmp.Or(caller.FirstRunID, caller.RunID)
 	by, err := api.Runs.RunHead(ctx, c.child.Run)
 	if errors.Is(err, event.ErrRunNotFound) {
 		return api.createChild(ctx, c)
 	}
+	// A child with this id exists. Look up its caller. If that is this run, or a run that it retries, nothing is to do.
 	if err == nil && by.CallerRunID != "" {
 		if by, err = api.Runs.RunHead(ctx, by.CallerRunID); err == nil && cmp.Or(by.FirstRunID, by.RunID) == first {
 			return 0, nil
@@ -54,6 +58,7 @@ func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callRe
 	if err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
 		return 0, err
 	}
+	// The id belongs to the child of another run, or of one that is gone. Derive an id that also depends on this run.
 	c.setThread(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
 	return api.createChild(ctx, c)
 }
@@ -67,7 +72,8 @@ func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []ev
 	var calls []callRequest
 	for _, step := range steps {
 		for _, r := range step.Records {
-			if gjson.GetBytes(r.Event, "value").Raw != "null" { // the result of each defer
+			// A step that defers a child always has the result null. So no step with another result can have deferred one.
+			if gjson.GetBytes(r.Event, "value").Raw != "null" {
 				continue
 			}
 			switch c, err := api.deferredBy(ctx, caller, event.StepKey(step.RunID, gjson.GetBytes(r.Event, "step").Str)); {
@@ -88,6 +94,7 @@ func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []ev
 func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (*callRequest, error) {
 	thread := event.CallOf(key).Thread(caller.ThreadID)
 	old, err := api.Runs.RunHead(ctx, event.RunID(thread))
+	// CallerStatus is set only for a deferred child whose caller has ended.
 	if err != nil || old.CallerStatus == "" {
 		return nil, err
 	}

@@ -41,7 +41,9 @@ func (api *API) getFirstInput(c *gin.Context) error {
 	})
 }
 
-// readableStart returns the input of a run, or {}, and the fields of it that were not set.
+// readableStart returns the input of a run that the caller may read, or {}. Start.Unset describes which fields of a typed
+// input were not set, because JSON loses that. A deferred child has this description in its RUN_STARTED, and any other run
+// in its metadata.
 func (api *API) readableStart(ctx context.Context, id event.RunID) (start runs.Start, err error) {
 	if id == "" {
 		return start, event.ErrRunNotFound

@@ -67,11 +67,14 @@ func (api *API) fill(ctx context.Context, a *inboxResponse, id event.RunID, queu
 		if err != nil {
 			return err
 		}
+		// For each queued run, the host gets the step record that takes it, and the events that add its messages to the host's
+		// own transcript.
 		events := append([][]byte{event.TakeRecord(q.Ordinal)}, projection.Take(branch.Folds[0], q.RunID, input)...)
 		size += len(input)
 		for _, e := range events {
 			size += len(e)
 		}
+		// The first run is always included. The limit is doubled, because each message is in the input and in the events.
 		if i > 0 && (size > 2*event.MaxInboxBytes || len(a.Events) > maxInboxEvents) {
 			break
 		}

@@ -16,7 +16,7 @@ import (
 type retriedCaller struct {
 	api    *API
 	run    *event.Run
-	outrun func() ([]event.CallID, error) // reads the failed runs, once for a request
+	outrun func() ([]event.CallID, error) // the calls that had lost a race in the failed run. They are read only once
 }
 
 func (api *API) retriedCaller(ctx context.Context, run *event.Run) retriedCaller {
@@ -27,9 +27,13 @@ func (api *API) retriedCaller(ctx context.Context, run *event.Run) retriedCaller
 // child cannot be retried, its failure stays the result of the call.
 func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunID) (index uint64, err error) {
 	child, err := c.api.Runs.RunHead(ctx, id)
+	// Retry only a child that has not completed, that an earlier run has created, and that had ended when this retry began. A
+	// later failure belongs to this retry, and is the result of the call.
 	if err == nil && child.Status != event.StatusCompleted && child.CallerRunID != c.run.RunID && callEnd(&child) <= c.run.StartedAt {
 		index, err = c.submitRetry(ctx, key, &child)
 	}
+	// A refusal or an invalid retry only means that this child cannot be retried. But the request must fail if the host has
+	// lost its own run.
 	_, refused := errors.AsType[event.Refusal](err)
 	callerLostRun := errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded)
 	if refused && !callerLostRun || response.IsInvalid(err) {
@@ -38,6 +42,8 @@ func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunI
 	return index, err
 }
 
+// submitRetry proposes the retry of a child, with the options of the caller's own retry. It does nothing for a call that had
+// lost a race, because the agent has continued without its result.
 func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event.Run) (index uint64, err error) {
 	outrun, err := c.outrun()
 	if err != nil || slices.Contains(outrun, event.CallOf(key)) {

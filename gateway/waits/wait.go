@@ -14,8 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// wait is POST /v1/runs/{runId}/wait. It releases the run until something happens. With waitMs, the host keeps the run, and
-// the request waits.
+// wait is POST /v1/runs/{runId}/wait. The run waits for a time (until), for a message in its inbox, or for the end of a child
+// (calls). Without waitMs, the host gives up its lease, and the run becomes ready again when one of these happens. With
+// waitMs, the host keeps the run, and the request is a long poll.
 func (api *API) wait(c *gin.Context) error {
 	h, err := hostOf(c)
 	if err != nil {
@@ -114,6 +115,7 @@ func (api *API) setSlot(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// The run wants its slot back, but must still wait for one. The host gets 409, and keeps its lease.
 	if wait := res.Run.Wait; wait != nil && res.Run.Lease.State == event.LeaseStateHeld {
 		return &event.NotReady{Wait: wait, Agent: res.Run.Agent}
 	}

@@ -64,8 +64,8 @@ func getWebUI(c *gin.Context) error {
 
 // site is the web UI as it is served.
 type site struct {
-	build string // hash of all files
-	shell *siteFile
+	build string    // hash of all files
+	shell *siteFile // index.html, which all addresses of the web UI get
 	files map[string]*siteFile
 }
 
@@ -81,6 +81,8 @@ var siteTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
+// loadSite prepares the embedded files once. It hashes them, adds the hash and the preload links to index.html, and compresses
+// each file.
 var loadSite = sync.OnceValues(func() (*site, error) {
 	s, sum := &site{files: make(map[string]*siteFile)}, sha256.New()
 	err := fs.WalkDir(ui.Files, ".", func(name string, entry fs.DirEntry, err error) error {

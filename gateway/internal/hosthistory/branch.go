@@ -16,8 +16,9 @@ type Branches interface {
 	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
 }
 
-// Kind returns the kind of transcript that the hosts of a run get. A run from before [event.LevelSnapshotOrder] keeps its order
-// while a host or a retry can continue it.
+// Kind returns the kind of transcript that the hosts of a run get. [event.LevelSnapshotOrder] has changed the order in which a
+// transcript merges a MESSAGES_SNAPSHOT. A run that began before the cluster had this level keeps the old order as long as a
+// host or a retry can continue it. A failed run can be retried, so it does not count as over.
 func Kind(roster *event.Roster, run *event.Run) projection.Kind {
 	isOver := run.Status == event.StatusCompleted || run.Status == event.StatusCancelled
 	if isOver || roster.HadSnapshotOrder(run.StartedAt) {
@@ -26,7 +27,8 @@ func Kind(roster *event.Roster, run *event.Run) projection.Kind {
 	return projection.KindLevel15Transcript
 }
 
-// Branch is [Branches.BranchTranscript] for a result of [Kind].
+// Branch returns the transcript of a branch, in the kind that [Kind] has chosen. The two kinds differ only if the branch has a
+// MESSAGES_SNAPSHOT. So Branch uses the shared transcript if it can, and computes the old kind only for such a branch.
 func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
 	branch, release, err = branches.BranchTranscript(ctx, id, at)
 	if err != nil || kind == projection.KindTranscript || !projection.HasSnapshot(branch.Folds[0]) {

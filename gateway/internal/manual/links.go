@@ -20,6 +20,7 @@ func relink(file string, source []byte, link *ast.Link) {
 		link.Destination = []byte(to.String())
 		return
 	}
+	// Replace the link with its label: move its children in front of it, add the path, and remove the empty link.
 	parent, label := link.Parent(), ""
 	for link.HasChildren() {
 		if text, ok := link.FirstChild().(*ast.Text); ok {

@@ -55,6 +55,7 @@ func find(q query, entries []*entry) (hits []hit) {
 // match scores a section by its heading, by its best passage, and by how much of its text is about the query.
 func (e *entry) match(q query) (h hit, ok bool) {
 	var density float64 // below 1
+	// Each word adds up to its weight. Repetitions add less and less, and a longer section needs more of them.
 	for _, t := range q.terms {
 		count := float64(strings.Count(e.text, t.stem))
 		density += t.weight * count / (count + 1 + float64(len(e.text))/1000)
@@ -69,6 +70,7 @@ func (e *entry) match(q query) (h hit, ok bool) {
 		}
 	}
 	heading := q.fit(e.heading)
+	// The heading counts twice, unless a passage fits better. The part of the manual scales the sum.
 	h.entry, h.score = e, (heading+max(heading, best)+2*density)*weights[e.page.part()]
 	return h, true
 }

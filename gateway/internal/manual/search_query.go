@@ -74,6 +74,7 @@ func normalize(text string) string {
 // stem removes the ending of an English word, so that "deleting" finds "delete", and "retries" finds "retry".
 func stem(word string) string {
 	for _, ending := range []string{"ing", "ion", "ies", "ed", "es", "s", "e", "y"} {
+		// At least four letters must remain, or three before a plural s, as in "runs".
 		if rest, ok := strings.CutSuffix(word, ending); ok && (len(rest) > 3 || len(rest) == 3 && ending == "s") {
 			return rest
 		}

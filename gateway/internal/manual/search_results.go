@@ -54,6 +54,7 @@ func outcome(q query, hits int) string {
 func excerpt(q query, passage string) string {
 	words := strings.Fields(passage)
 	matches := func(word string) bool { return q.fit(normalize(word)) > 0 }
+	// Begin a quarter of the excerpt before the first match. Near the end of the passage, begin earlier, to fill the excerpt.
 	from := max(0, min(slices.IndexFunc(words, matches)-excerptWords/4, len(words)-excerptWords))
 	to := min(from+excerptWords, len(words))
 	var shown []string

@@ -18,7 +18,8 @@ type group struct {
 	pages   []page
 }
 
-// allGroups has the list of pages at the side. If several sections link a page, it belongs to the last one.
+// allGroups has the pages for the sidebar. They are grouped as docs/README.md links them: each heading of level 2 begins a
+// group. If several sections link a page, it belongs to the last one.
 var allGroups = sync.OnceValues(func() (groups []group, err error) {
 	pages, err := allPages()
 	if err != nil {
@@ -72,7 +73,8 @@ func sidebar(file string) (string, error) {
 		return "", err
 	}
 	open := slices.IndexFunc(groups, func(g group) bool { return slices.ContainsFunc(g.pages, hasFile(file)) })
-	if open == 0 { // the first pages have no group
+	// groups[0] has no heading, and is always visible. For one of its pages, the first group with a heading is open.
+	if open == 0 {
 		open = 1
 	}
 	var b strings.Builder

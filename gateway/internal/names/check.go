@@ -20,7 +20,8 @@ import (
 type pendingKey struct{}
 
 // Check lists the unknown names of a request in the response. For a strict request with such names, it returns an
-// [*Unknown]. If the route has fields, [CheckFields] does both instead, so that the body is parsed only once.
+// [*Unknown]. A request is strict if it has "Prefer: handling=strict". If the route has fields, [CheckFields] does both
+// instead, when the handler parses the body. So the body is parsed only once.
 func (r *Route) Check(c *gin.Context) error {
 	switch {
 	case r.Fields != nil:
@@ -51,6 +52,7 @@ func CheckFields(c *gin.Context, sent iter.Seq[string]) ([]string, error) {
 
 func (r *Route) check(c *gin.Context, unknownFields []string) error {
 	var found list
+	// An append ignores Idempotency-Key. A client that sends it wrongly believes that a retry is safe, so it is reported.
 	if r.Producer != "" && c.Request.Header[idempotencyKey] != nil {
 		found.add(inHeader, idempotencyKey)
 	}

@@ -10,8 +10,8 @@ import (
 // Some events, such as a snapshot of messages, list tool calls again. An open run could use one to change a call whose
 // approval already waits in a later run of the thread. This file prevents that.
 
-// reviewCallLists rejects an append whose messages change a call that a later run has approved. It records the review in
-// the events.
+// reviewCallLists rejects an append whose messages change a call that a later run has approved. Otherwise it stamps the events
+// with the version of the thread that it has checked (an [event.Review]). Apply refuses them if that version is outdated.
 func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error {
 	run, events := appendedBy(cmd)
 	thread, err := p.threadAtRisk(ctx, run, events)

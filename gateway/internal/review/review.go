@@ -23,6 +23,10 @@ type Reader interface {
 }
 
 // Proposer reviews the decisions and the listed calls of a command, and then hands it to Next.
+//
+// An approval must apply only to the tool call that the person has seen. Checking that needs transcripts, which Apply cannot
+// read. So the check is optimistic: the node does it here, and stamps the event with the version of the thread that it has
+// seen. Apply only verifies that this version is still current.
 type Proposer struct {
 	Next   replica.Proposer
 	Reader Reader
@@ -70,6 +74,7 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error
 		thread = cmp.Or(head.ThreadID, started.Header.ThreadID, event.ThreadID(run))
 	}
 	review, err := p.Reader.ReviewAnswers(ctx, thread, run, started, p.admit)
+	// Older members do not know the stamp. With them, the check above is the only one.
 	if err == nil && p.State.Runs.Roster().Level >= event.LevelConversations {
 		started.Header.Dialogue.Review = review
 	}
@@ -122,7 +127,7 @@ func firstToReview(events []event.Event) *event.Event {
 }
 
 // needsReview reports whether an event has a decision that lets a host act, or that names the interrupted run. Other
-// decisions fit any call.
+// decisions, such as a plain no, fit any call.
 func needsReview(e *event.Event) bool {
 	if d := e.Header.Dialogue; d == nil || len(d.Answers) == 0 {
 		return false

@@ -15,9 +15,9 @@ import (
 
 // Query has the parameters of a request for the short conversation.
 type Query struct {
-	Wanted bool
-	Limits projection.SummaryLimits
-	At     string // the id of the summary after which the conversation ends, or ""
+	Wanted bool                     // the request has summarized=true
+	Limits projection.SummaryLimits // the size above which a new summary is due, and how much stays unsummarized then
+	At     string                   // the id of the summary after which the conversation ends, or ""
 }
 
 // QueryOf reads the parameters.
@@ -52,8 +52,9 @@ func (s Query) CheckLevel(ctx context.Context, state *replica.State) error {
 	return raftlog.ErrUpgrading
 }
 
-// Of returns the conversation that the request wants. weighed says that the head of the branch has begun at
-// [event.LevelConversations]. An older run keeps its rules, because the names of its steps depend on its prompt.
+// Of returns the conversation that the request wants: the whole branch, or the one in which the newest summary replaces the
+// messages that it covers. The parameter weighed says that the branch's last run began at [event.LevelConversations] or later,
+// and so gets the newer rules. An older run keeps its rules, because the names of its steps depend on its prompt.
 func (s Query) Of(branch projection.ThreadFold, weighed bool) projection.ShortConversation {
 	switch {
 	case !s.Wanted:
