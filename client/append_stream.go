@@ -14,7 +14,7 @@ import (
 )
 
 // An append stream is one long request that carries many appends. Each append is a line of NDJSON with an id, and the
-// server responds with a line that has the same id. An empty line is a ping. append_stream_pool.go decides when the
+// server responds with a line that has the same id. An empty line is a ping. append_stream_policy.go decides when the
 // client uses a stream.
 
 // Reasons why a stream ended.

@@ -89,7 +89,7 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 		}()
 	}
 	var value json.RawMessage
-	// Count the function as running until it really returns, also after its timeout; see running_user_code.go.
+	// Count the function as running until it really returns, also after its timeout; see running_functions.go.
 	ended := a.outer.execution.functions.begin()
 	returned := isolate(func() (err error) {
 		defer ended()

@@ -72,8 +72,8 @@
 // finds its stored outcome, and attempt.go, which runs its function. The files form these groups:
 //
 //	hosting      serve.go, concurrency_*.go, drain.go, give_back.go, agent_call.go, typed_agent.go
-//	one run      run.go, execution.go, held_run.go, run_writer.go, events.go, running_user_code.go, calls_after_stop.go
-//	one step     do.go, step.go, step_call.go, attempt.go, retry.go, step_timeout.go, scope.go, idle_release.go
+//	one run      run.go, execution.go, held_run.go, run_writer.go, events.go, running_functions.go, calls_after_stop.go
+//	one step     do.go, step.go, step_call.go, attempt.go, retry.go, step_timeout.go, scope.go, open_steps.go
 //	its output   live_message.go, reasoning.go, step_results.go, token_usage.go, tracing.go
 //	records      step_record.go, start_records.go, journal.go, step_history.go, steps_of_earlier_resumes.go
 //	replay       replay_order.go, replay_check.go, determinism_warnings.go, slow_replay_warning.go

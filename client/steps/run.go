@@ -95,7 +95,7 @@ func (c Config) run(host context.Context, h *client.Handle, p *slot, agent func(
 	// The root scope numbers the steps that the agent calls directly.
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
 	root.order.caughtUp = x.timeReplay(began)
-	// The agent counts as running user code until it calls its first step; see running_user_code.go.
+	// The agent counts as running user code until it calls its first step; see running_functions.go.
 	x.uncountAgent = x.functions.begin()
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	x.reach(probe.End, probe.Step{})

@@ -27,7 +27,7 @@ from ._cancel_watch import CancelWatch
 from ._concurrency_slots import ConcurrencySlots
 from ._crash_points import CrashProbe
 from ._drain_deadline import LastRequests, avoid_silent_nodes
-from ._running_user_code import RunningFunctions
+from ._running_functions import RunningFunctions
 
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
