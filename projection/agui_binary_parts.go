@@ -44,6 +44,7 @@ func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary boo
 	if a.has(attachmentKey(kind, sourceType, value, mime, file)) {
 		return nil, true
 	}
+	// The new form is {"type":KIND,"source":{"type":"data" or "url","value":…,"mimeType":…},"metadata":{"filename":…}}.
 	upgraded = appendField([]byte{'{'}, "type", `"`+kind+`"`)
 	upgraded = appendField(append(appendFieldName(upgraded, "source"), '{'), "type", `"`+sourceType+`"`)
 	upgraded = append(appendFieldName(upgraded, "value"), value...)
@@ -63,6 +64,7 @@ func (a *binaryPartUpgrader) has(key string) bool {
 			source := scan.Member(v, "source")
 			kind, sourceType := string(keyBytes(scan.Member(v, "type"))), string(keyBytes(scan.Member(source, "type")))
 			value, mime := scan.Member(source, "value"), scan.Member(source, "mimeType")
+			// An old part without a file name matches any name. So each attachment gets a key without its name, and one with it.
 			a.current[attachmentKey(kind, sourceType, value, mime, nil)] = true
 			if file := scan.Member(scan.Member(v, "metadata"), "filename"); file != nil {
 				a.current[attachmentKey(kind, sourceType, value, mime, file)] = true

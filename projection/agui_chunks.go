@@ -62,6 +62,7 @@ func (l *chunkStreams) apply(f *eventFields) expansion {
 		return expansion{}
 	}
 	switch f.typ {
+	// These events end the streams of all agents.
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
 		l.closed = append(l.closed, l.open...)
 		l.open = l.open[:0]
@@ -71,6 +72,7 @@ func (l *chunkStreams) apply(f *eventFields) expansion {
 		if f.has(fSubagent) {
 			l.close(f.key(fSubagent))
 		}
+	// Any other event ends the stream of its own agent.
 	default:
 		l.close(f.key(fSubagent))
 	}
@@ -84,10 +86,12 @@ func (l *chunkStreams) chunk(f *eventFields, kind streamKind, idField field) exp
 		return expansion{reject: true}
 	}
 	content := f.has(fDelta) || (f.has(fRawEvent) && !scan.IsNull(f.get(fRawEvent)))
+	// The chunk continues its agent's stream if that has the same kind, and the chunk has the same id or none.
 	if stream := l.ofAgent(owner); stream != nil && stream.kind == kind &&
 		(!f.has(idField) || string(f.key(idField)) == stream.key) {
 		return expansion{stream: stream, content: content || f.has(fMetadata)}
 	}
+	// Otherwise it is a first chunk. It needs an id, and for a tool call also the tool's name.
 	if !f.has(idField) || (kind == streamTool && !f.has(fToolCallName)) {
 		return expansion{reject: true} // the client's error is "First …_CHUNK must have …"
 	}

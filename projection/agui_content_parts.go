@@ -59,6 +59,7 @@ func normalizedParts(raw []byte) []byte {
 	it := scan.Elements(raw)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		if upgraded, isBinary := upgrader.upgrade(v); isBinary {
+			// The message has the same attachment in the current form too.
 			if upgraded == nil {
 				continue
 			}
@@ -67,6 +68,7 @@ func normalizedParts(raw []byte) []byte {
 		if len(out) > 1 {
 			out = append(out, ',')
 		}
+		// If the part turns out to be unknown or malformed, what was appended from start on is replaced.
 		start := len(out)
 		var check partCheck
 		out, check = appendTypedObject(out, v, partFields)
@@ -134,7 +136,7 @@ func appendAllowedFields(dst, raw []byte, allowed map[string]fieldRule) ([]byte,
 	}
 }
 
-// contentParts returns the parts in a new list. A plain text has none.
+// contentParts returns the parts of a message's content in a new list. A plain text has none.
 func (m *message) contentParts() (parts []json.RawMessage) {
 	if m.kind != contentJSON {
 		return nil

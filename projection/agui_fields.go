@@ -114,6 +114,7 @@ func (f *eventFields) scan(raw []byte) bool {
 			name = scan.Unescape(name)
 		}
 		n := fieldOf(name)
+		// A state can be null, so a snapshot keeps that value.
 		if n < fieldCount && scan.IsNull(value) && n != fSnapshot {
 			f.drop(n) // producers write null for an absent field
 		} else if n < fieldCount {
@@ -175,6 +176,7 @@ func fieldOf(name []byte) field {
 	return rareFieldOf(name)
 }
 
+// rareFieldOf is the second half of [fieldOf].
 func rareFieldOf(name []byte) field {
 	switch string(name) {
 	case "stepName":

@@ -88,6 +88,8 @@ func (s *spans) apply(f *eventFields) {
 	}
 }
 
+// start opens a span, and stores its start event with only the [startFields]. A second start of an open span is ignored, except
+// for a call.
 func (s *spans) start(f *eventFields, key spanKey) {
 	existing := s.open[key]
 	if existing != nil && key.kind != spanCall {

@@ -65,6 +65,7 @@ var stringFields = [...]uint64{
 // wellFormed drops the fields of the wrong form, and reports whether a fold can still use the event.
 func (f *eventFields) wellFormed() bool {
 	if int(f.typ) < len(stringFields) {
+		// A missing field is accepted. A field that is not a string is dropped, or makes the event unusable if it is required.
 		for want := stringFields[f.typ]; want != 0; want &= want - 1 { // for each bit that is set
 			n := field(bits.TrailingZeros64(want))
 			if !f.has(n) || scan.IsString(f.get(n)) {

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Connect is [Prelude] for a client that may already have messages. clientIDs are their ids, in the client's order.
+// Connect returns the events that bring a connecting AG-UI client up to date. It is [Prelude] for a client that may already have
+// messages. clientIDs are their ids, in the client's order.
 //
 // The client merges a MESSAGES_SNAPSHOT into its messages and keeps its own order. So a result that was inserted in the
 // middle since then would come last. To avoid this, a snapshot with only the first message is sent before the real one.
@@ -25,7 +26,8 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, cli
 func (c *conversation) clearingSnapshot() []byte {
 	m := &message{id: c.firstID(), role: roleReasoning, kind: contentText}
 	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
-	if c.hasActivity() { // otherwise the client's own activities stay
+	// The client keeps its activities if a snapshot has none. With null here, the snapshot counts for activities of all types.
+	if c.hasActivity() {
 		b = append(b, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
 	}
 	return append(b, '}')
@@ -41,9 +43,9 @@ func (c *conversation) firstID() string {
 	return ""
 }
 
-// differsInOrder reports whether a client with these ids would show the transcript in another order. This is the case if the
-// ids that the transcript also has are not the transcript's first ones. Clients do not send the ids of their
-// activities.
+// differsInOrder reports whether a client with these ids would show the transcript in another order. The client keeps its order, and
+// appends what is new. So those of its messages that the transcript still has must be the transcript's first ones. For example, a
+// client with A, C would turn the transcript A, B, C into A, C, B. Clients do not send the ids of their activities.
 func (t *transcriptFold) differsInOrder(clientIDs []string) bool {
 	e := t.conv.head
 	for _, id := range clientIDs {
@@ -54,6 +56,7 @@ func (t *transcriptFold) differsInOrder(clientIDs []string) bool {
 			continue // the snapshot removes it
 		}
 		if e == nil || keyOf(e.msg.id) != id {
+			// Without a first id there can be no clearing snapshot, so the difference does not count.
 			return t.conv.firstID() != ""
 		}
 		e = e.next

@@ -2,9 +2,11 @@ package projection
 
 import "bytes"
 
+// A chunk stream is a text or a tool call that comes as *_CHUNK events. Only its first chunk must have an id, and most other events
+// of the same agent end it.
+//
 // runStreams has the chunk streams that are open in the run, so that [Joined] can open them again for its client. The client's
-// streams can differ from these: an event that Joined has corrected or added can end the stream of another agent than the
-// run's event does.
+// streams can differ from the run's, because an event that Joined has corrected or added can end another agent's stream.
 type runStreams struct {
 	chunks chunkStreams
 	args   map[string]argBlocks // by agent: the arguments of its call so far
@@ -39,11 +41,14 @@ func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 	}
 	clientStream := j.client.chunks.withSpan(s.stream.span())
 	switch {
+	// The run continues a stream that has ended for the client. Open it again, with a call's arguments so far.
 	case !s.start && clientStream == nil:
 		out = j.synthesize(s.stream.reopen(quoted(bytes.Join(streams.args[s.stream.owner], nil))))
-	case s.start && clientStream != nil && clientStream.kind == streamTool: // the arguments start again
+	// The run starts a call again that is still open for the client. End it, or the client would append to the old arguments.
+	case s.start && clientStream != nil && clientStream.kind == streamTool:
 		out = j.endStream(clientStream)
 	}
+	// Keep the arguments of a call, in case its stream must be opened again.
 	if delta := f.get(fDelta); s.stream.kind == streamTool && len(delta) > len(`""`) {
 		put(&streams.args, s.stream.owner, streams.args[s.stream.owner].with(delta[1:len(delta)-1]))
 	}

@@ -9,6 +9,9 @@ import (
 
 // clientState mirrors what the published client knows about the events that it has got (verify.ts and chunks/transform.ts).
 // With it, [Joined] can tell which events the client would reject, and correct them first.
+//
+// A span is something with a start and an end event: a message, a call, a step or a subagent. An agent is the run's own agent, or a
+// subagent. A method corrects an event by parsing the changed JSON into the same f.
 type clientState struct {
 	started bool // the client has got RUN_STARTED
 	chunks  chunkStreams
@@ -93,7 +96,8 @@ func (v *clientState) admitStepOrSubagent(f *eventFields) bool {
 		if sp != nil {
 			return true
 		}
-		for other, sp := range v.spans.open { // another agent can have started the step
+		// This agent has no such step. If exactly one other agent has an open step with the name, end that one instead.
+		for other, sp := range v.spans.open {
 			if other.kind == spanStep && other.id == key.id && v.isOnlyStepWithName(other) {
 				f.parse(endEvent(other, sp))
 				return true
@@ -101,11 +105,13 @@ func (v *clientState) admitStepOrSubagent(f *eventFields) bool {
 		}
 		return false
 	case event.TypeSubagentStarted:
+		// The client accepts only a parent that was started.
 		if f.has(fParentSubagent) && v.spans.open[spanKey{spanSubagent, "", string(f.key(fParentSubagent))}] == nil {
 			f.parse(withoutFields(f.raw, "parentSubagentRunId"))
 		}
 		return sp == nil && f.has(fSubagent)
 	}
+	// The event ends a subagent. A subagent stays in the map after its end, and then has sp.end.
 	return sp != nil && sp.end == ""
 }
 
@@ -223,11 +229,13 @@ func (v *clientState) recordOwner(f *eventFields) {
 		v.owners[ownsMessage.key(f.key(fMessageID))] = v.agentHash(f.get(fSubagent))
 	case event.TypeActivitySnapshot:
 		id := ownsActivity.key(f.key(fMessageID))
+		// With replace: false, an existing activity keeps its owner.
 		if _, known := v.owners[id]; !known || string(f.get(fReplace)) != "false" {
 			v.owners[id] = v.agentHash(f.get(fSubagent))
 		}
 	case event.TypeActivityDelta:
 		v.checkOwner(f, ownsActivity, fMessageID)
+	// The value belongs to a call, or else to a message, which can be a reasoning message.
 	case event.TypeReasoningEncryptedValue:
 		kind := ownsCall
 		if string(f.key(fSubtype)) != "tool-call" {
@@ -256,14 +264,17 @@ func (v *clientState) checkOwner(f *eventFields, kind ownerKind, id field) {
 
 // recordCallOwner records the owner of a new call: the agent to which the call's message belongs.
 func (v *clientState) recordCallOwner(f *eventFields) {
+	// inherits says that the call names a message that the client knows. known says that the client knows the call itself.
 	owner, inherits := v.owners[ownsMessage.key(f.key(fParentMessageID))]
 	inherits = inherits && f.has(fParentMessageID)
 	key := ownsCall.key(f.key(fToolCallID))
 	oldOwner, known := v.owners[key]
+	// The event names a subagent that contradicts the owner of the message or of the call.
 	if subagent := v.agentHash(f.get(fSubagent)); subagent != 0 && (inherits && subagent != owner || known && subagent != oldOwner) {
 		f.parse(withoutFields(f.raw, "subagentRunId"))
 	}
 	switch {
+	// A call that starts again names a message of another agent.
 	case known && inherits && oldOwner != owner:
 		f.parse(withoutFields(f.raw, "parentMessageId"))
 	case !known && inherits:

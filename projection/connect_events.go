@@ -13,7 +13,9 @@ import (
 // The published AG-UI client stops at the first event that breaks its rules: a RUN_STARTED without ids, the end of a
 // step that did not start, RUN_FINISHED while a subagent is open. Agents send such events, and runs keep them as they
 // were sent. Joined adds what is missing and removes what the client cannot accept. It also replaces ids that are used
-// again by the ids that the snapshot has; see [Names].
+// again by the ids that the snapshot has; see [Names]. The snapshot is the MESSAGES_SNAPSHOT that the client got when it joined.
+//
+// A method corrects an event by parsing the changed JSON into the same f.
 type Joined struct {
 	names       Names
 	run, thread string // JSON strings
@@ -55,6 +57,7 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 	}
 	var f eventFields
 	var usable bool
+	// A flaw is a field that the client would reject. Only lenient runs store such events.
 	if e.Header.Flaw == "" {
 		usable = f.parse(e.Raw)
 	} else {
@@ -64,17 +67,20 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 		return nil
 	}
 	var before [][]byte
+	// The client needs a RUN_STARTED first. pairUp adds the ids to this one.
 	if !j.client.started && f.typ != event.TypeRunStarted && f.typ != event.TypeRunError {
 		before = j.synthesize([]byte(`{"type":"RUN_STARTED"}`))
 	}
 	if ofRun {
+		// If the event continues a stream of chunks that has ended for the client, open that stream again.
 		before = append(before, j.restoreStream(&f)...)
 	}
 	return append(before, j.pairUp(&f)...)
 }
 
-// pairUp returns an event and the events that must come before it. It returns nothing if the event ends something that is
-// not open.
+// pairUp makes the starts and ends of messages, calls, steps and subagents fit together for the client. It returns the event, after
+// the events that must come before it. It drops an event that starts something open, or that continues or ends something that is
+// not open: see [Joined.substitute].
 func (j *Joined) pairUp(f *eventFields) [][]byte {
 	var before [][]byte
 	v := &j.client
@@ -85,6 +91,7 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 		}
 		v.started = true
 		f.parse(j.withRunIDs(f))
+	// The client accepts the end of a run only if nothing is open.
 	case event.TypeRunFinished:
 		for _, end := range v.endEvents() {
 			before = append(before, j.synthesize(end)...)
@@ -111,6 +118,7 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 		if !v.isOpen(f) {
 			return j.substitute(f)
 		}
+	// The transcript ignores some results, such as that of a withdrawn call. The client must not get them either.
 	case event.TypeToolCallResult:
 		if j.names.ids.ignoresResult(f) {
 			return j.substitute(f)
@@ -127,6 +135,8 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 	v := &j.client
 	sender := string(f.key(fSubagent))
+	// The first chunk of this sender's stream was given to another agent, at the end of the next block. A later chunk without an id
+	// would not find that stream, so it gets the stream's id instead of its subagentRunId.
 	if id, ok := v.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
 		raw := withoutFields(f.raw, "subagentRunId")
 		f.parse(slices.Concat(raw[:len(raw)-1], []byte(","+id+"}")))
@@ -138,6 +148,8 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 				out = append(out, j.synthesize(end)...)
 			}
 		}
+		// A chunk that continues another agent's stream loses its subagentRunId. A chunk that opens a stream must name the owner of
+		// its message or call.
 		if stream := v.chunks.withSpan(key); stream != nil && f.has(fSubagent) && string(f.key(fSubagent)) != stream.owner {
 			f.parse(withoutFields(f.raw, "subagentRunId"))
 		} else if stream == nil {
@@ -151,9 +163,11 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 		}
 	}
 	s := v.chunks.apply(f)
+	// The client could not assign the chunk to a stream, so it is dropped.
 	if s.reject {
 		return out
 	}
+	// The client stops at a later chunk whose fields differ from those of the first one.
 	if !s.start && !s.stream.matchesFirstChunk(f) {
 		f.parse(withoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
 	}
@@ -164,6 +178,7 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 // event would end a stream of chunks, the client gets another event that ends it.
 func (j *Joined) substitute(f *eventFields) (out [][]byte) {
 	for _, stream := range slices.Clone(j.client.chunks.open) {
+		// A RUN_STARTED would end all streams, a SUBAGENT_STARTED none, and any other event that of its own agent.
 		if f.typ == event.TypeRunStarted || f.typ != event.TypeSubagentStarted && stream.owner == string(f.key(fSubagent)) {
 			out = append(out, j.endStream(stream)...)
 		}
@@ -203,6 +218,7 @@ func addMissingFields(raw, object []byte, wanted []defaultField) []edit {
 	if _, _, hasFields := it.Next(); hasFields {
 		added = append([]byte{','}, added...)
 	}
+	// The difference of the capacities is where object begins in raw. The fields go before its closing brace.
 	end := cap(raw) - cap(object) + len(object) - 1
 	return []edit{{end, end, string(added)}}
 }
@@ -225,6 +241,7 @@ func (f *eventFields) parseRepaired(raw []byte) bool {
 			message = []byte(`""`)
 		}
 		b = appendField(b, "message", string(message))
+	// Keep the interrupts if they can be made valid. Otherwise the event has no outcome.
 	case event.TypeRunFinished:
 		if with := appendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(with, '}')) {
 			return true

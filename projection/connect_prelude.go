@@ -49,6 +49,7 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 		}
 		sp := t.spans.open[k]
 		out = append(out, []byte(sp.start))
+		// Only a subagent that has finished has an end here. The client must know it, because a later subagent can name it as its parent.
 		if sp.end != "" {
 			out = append(out, []byte(sp.end))
 		}
@@ -78,6 +79,7 @@ func (t *transcriptFold) reopenChunkStreams() (out [][]byte) {
 // the snapshot in the client.
 func (t *transcriptFold) argumentsSoFar(key string) string {
 	ref, ok := t.conv.calls[key]
+	// t.streaming has the calls whose arguments are being sent. Its value says that the call was started again.
 	if replaces, streaming := t.streaming[key]; !ok || !streaming || replaces || len(ref.call.args) == 0 {
 		return ""
 	}
@@ -96,8 +98,8 @@ func (t *transcriptFold) wasRemoved(k spanKey) bool {
 	return false
 }
 
-// startOfRemoved returns the start event of such a span. A call needs an assistant message. That message gets an id
-// that is not used elsewhere, so that the snapshot removes it.
+// startOfRemoved returns the start event of an open span whose message or call is no longer in the transcript. A call needs an
+// assistant message. That message gets an id that is not used elsewhere, so that the snapshot removes it.
 func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
 	b := []byte{'{'}
 	it := scan.Members([]byte(t.spans.open[k].start))

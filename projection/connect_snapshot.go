@@ -9,6 +9,7 @@ import (
 // IsSnapshot reports whether an event is a MESSAGES_SNAPSHOT. A joined client then needs [Joined.Snapshot] instead of
 // [Joined.Event].
 func IsSnapshot(raw []byte) bool {
+	// Most events need no parsing. But JSON can also spell the type with escapes such as \u004d.
 	if !bytes.Contains(raw, []byte("MESSAGES_SNAPSHOT")) && !bytes.Contains(raw, []byte(`\u00`)) {
 		return false
 	}
@@ -30,6 +31,8 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	if !reorders(t, clientMessages) || !f.parse(raw) {
 		return j.Tell(raw)
 	}
+	// The client gets two snapshots: one that makes it drop its messages, and then the event with the transcript's messages in
+	// their order.
 	others := withoutFields(f.raw, "messages")
 	ordered := t.AppendJSON(appendFieldName(others[:len(others)-1], "messages"))
 	return append(j.Tell(t.conv.clearingSnapshot()), j.Tell(append(ordered, '}'))...)
@@ -44,6 +47,7 @@ func reorders(t *transcriptFold, clientMessages []*message) bool {
 			continue // the snapshot removes it
 		}
 		if len(visible) == 0 || keyOf(visible[0].id) != keyOf(m.id) {
+			// Without a first id there can be no snapshot that clears the client, so the difference does not count.
 			return t.conv.firstID() != ""
 		}
 		visible = visible[1:]

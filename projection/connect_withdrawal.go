@@ -7,9 +7,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Withdraws reports whether an event withdraws a message or a call. A joined client then needs [Joined.Withdrawal]
-// instead of [Joined.Event].
+// Withdraws reports whether an event withdraws a message or a call. A host withdraws what a step has left unfinished, before that
+// step runs again. A joined client then needs [Joined.Withdrawal] instead of [Joined.Event].
 func Withdraws(raw []byte) bool {
+	// Most events need no parsing. But JSON can also spell the key with escapes such as \u0077.
 	if !bytes.Contains(raw, []byte("withdrawn")) && !bytes.Contains(raw, []byte(`\u00`)) {
 		return false
 	}
@@ -28,6 +29,8 @@ func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 	raw = j.names.Event(raw)
 	snapshot := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
 	out = append(j.Tell(raw), j.Tell(append(snapshot, '}'))...)
+	// If the snapshot could not remove a reasoning message, turn that message into an activity. Then send the snapshot again, with
+	// metadata that makes the client drop activities of this type.
 	if activity := t.replaceReasoning(raw); activity != nil {
 		const dropsActivity = `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":[` + withdrawnActivity + `]}}}`
 		out = slices.Concat(out, j.Tell(activity), j.Tell(slices.Concat(snapshot, []byte(dropsActivity))))

@@ -35,7 +35,9 @@ func (w *WholeRun) Apply(r event.Record) {
 		w.tallier.apply(f, r)
 		return
 	}
-	if w.tallier.reading == nil { // while the tallier has its reading, it applies the event to this same transcript
+	// The tallier's reading shares this transcript, and applies each event to it. The tallier drops its reading when it knows the
+	// titles, and from then on the event must be applied here. ids.apply changes the event, so it gets a copy.
+	if w.tallier.reading == nil {
 		copied := f
 		w.transcript.ids.apply(&copied)
 		w.transcript.apply(&copied)

@@ -52,7 +52,9 @@ func (l HistoryList) Append(dst []byte, i int) []byte { return l.messages[i].app
 // out. It can separate a call from its result, because it is meant to show the end of a long conversation first.
 func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted int) {
 	t := transcript.(*transcriptFold)
-	if n == 0 && !t.conv.hasDuplicates { // frontends request this several times in each turn
+	// Frontends request only the number of messages several times in each turn, so that case builds no list. Readers do not get
+	// the results that a later run has replaced.
+	if n == 0 && !t.conv.hasDuplicates {
 		return append(dst, "[]"...), t.conv.len - len(t.replacedResults())
 	}
 	all := t.history()
@@ -66,6 +68,7 @@ func (t *transcriptFold) history() []*message {
 	visible := t.visibleMessages()
 	inOrder := visible[:0]
 	var preceding *message // the last message that is not a tool message
+	// First take out each result that does not follow the message with its call.
 	for _, m := range visible {
 		if m.role != roleTool {
 			preceding = m
@@ -78,6 +81,7 @@ func (t *transcriptFold) history() []*message {
 	if len(separated) == 0 {
 		return inOrder
 	}
+	// Then put these results back, after that message and the results that it has already.
 	out := make([]*message, 0, t.conv.len)
 	preceding = nil
 	for _, m := range inOrder {

@@ -30,6 +30,8 @@ type Page struct {
 // Page returns a part of the list. The error is [event.ErrBadCursor] if the list lacks the turn that q.Before names.
 func (l HistoryList) Page(q PageQuery) (Page, error) {
 	starts, cursors := l.turns()
+	// The page has the turns from first up to, but not including, end. A cursor names the turn before a page, so it is one less than
+	// the first turn of that page. Index returns -1 for a cursor that is empty or unknown, which gives 0 here.
 	end := len(cursors)
 	if q.Before != "" {
 		if end = slices.Index(cursors, q.Before) + 1; end == 0 {
@@ -40,6 +42,7 @@ func (l HistoryList) Page(q PageQuery) (Page, error) {
 	if first == 0 {
 		first = end - q.Turns
 	}
+	// The oldest page also has the messages before the first user message, and no cursor.
 	if first <= 0 {
 		return Page{HistoryList: HistoryList{l.messages[:starts[end]]}}, nil
 	}

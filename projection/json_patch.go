@@ -148,6 +148,7 @@ func (d *document) applyOp(op patchOp) bool {
 	}
 	switch op.op {
 	case "add":
+		// The client's library ignores a field that is added to a scalar document. Only null makes it fail.
 		if len(op.path) == 1 && d.root.isScalar() {
 			return !scan.IsNull(d.root.raw)
 		}
@@ -269,6 +270,7 @@ func (d *document) add(path []string, n *jsonNode, clamp bool) bool {
 		if !ok || (i > len(parent.arr) && !clamp) {
 			return false
 		}
+		// An index that has overflowed can be negative. It then counts from the end, as in JavaScript's splice.
 		if i < 0 {
 			i = max(0, len(parent.arr)+i)
 		}

@@ -60,6 +60,8 @@ func quote(s string) string {
 			b = append(b, '\\', c)
 		case c < 0x20:
 			b = append(b, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
+		// WTF-8 writes a surrogate (U+D800 to U+DFFF) as three bytes: 0xed, a byte from 0xa0 on, and one more. Each of the last two has
+		// six bits of it.
 		case c == 0xed && i+2 < len(s) && s[i+1] >= 0xa0:
 			u := 0xd000 | int(s[i+1]&0x3f)<<6 | int(s[i+2]&0x3f)
 			b = append(b, '\\', 'u', hexDigits[u>>12], hexDigits[u>>8&15], hexDigits[u>>4&15], hexDigits[u&15])

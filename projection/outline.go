@@ -61,6 +61,7 @@ func (o *outlineFold) Apply(r event.Record) {
 	if n := len(o.epochs); n == 0 || o.epochs[n-1].epoch != r.Epoch {
 		o.epochs = append(o.epochs, epochStart{epoch: r.Epoch, first: now})
 	}
+	// The event begins a burst of its own, which is joined with the one before it if the resolution allows that.
 	o.bursts = append(o.bursts, burst{now, now.at})
 	o.joinBursts(len(o.bursts) - 1)
 	if len(o.bursts) > maxBursts {
@@ -116,7 +117,7 @@ func (o *outlineFold) joinBursts(i int) {
 	o.bursts = kept
 }
 
-// applyMessageEvent records an event of a text or reasoning message.
+// applyMessageEvent records an event of a text or reasoning message. s.stream is set if the event is a *_CHUNK.
 func (o *outlineFold) applyMessageEvent(f *eventFields, s expansion, now moment) {
 	if s.stream != nil {
 		if s.stream.kind == streamText {
@@ -136,6 +137,7 @@ func (o *outlineFold) applyMessageEvent(f *eventFields, s expansion, now moment)
 		o.recordWrite(id, r, true, now)
 	case event.TypeReasoningMessageStart:
 		o.recordWrite(id, roleReasoning, true, now)
+	// A CUSTOM event can bring user messages that the run has taken from its inbox.
 	case event.TypeCustom:
 		o.recordInboxMessages(f.takenMessages(), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:

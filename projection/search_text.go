@@ -14,9 +14,13 @@ import (
 
 // Reading computes the messages of one run as the plain text that people read, for a search. It has the same messages
 // with the same ids as the run's transcript. Only one goroutine can use a Reading.
+//
+// It also records in which event each message first appeared, so that a search can tell new messages from repeated history. The
+// second half of this file removes the escapes from JSON in arguments and results, so that a search finds "Köln" in "K\u00f6ln".
 type Reading struct {
-	transcript     *transcriptFold
-	origins        map[messageKey]origin
+	transcript *transcriptFold
+	origins    map[messageKey]origin
+	// The next two fields tell a [Tallier] when the run's titles are known.
 	hasUserMessage bool // the run has a message of the user
 	hasReply       bool // after it, the run began a message with another role
 }
@@ -56,6 +60,7 @@ func (r *Reading) Apply(rec event.Record) {
 	}
 }
 
+// apply applies an event to the transcript, and records the origin of each message that the event has added.
 func (r *Reading) apply(f *eventFields, offset event.Offset) {
 	t := r.transcript
 	before := t.conv.len
@@ -67,14 +72,14 @@ func (r *Reading) apply(f *eventFields, offset event.Offset) {
 		for e := t.conv.head; e != nil; e = e.next {
 			r.recordOrigin(e.msg, at)
 		}
-	case f.typ == event.TypeCustom: // taken messages are new
+	case f.typ == event.TypeCustom: // it appends the messages that the run has taken from its inbox
 		for e, n := t.conv.tail, t.conv.len; n > before; e, n = e.prev, n-1 {
 			r.recordOrigin(e.msg, at)
 		}
 	case t.conv.len > before: // the event has added one message
 		added := t.conv.tail
 		if call, ok := t.conv.calls[string(f.key(fToolCallID))]; ok && f.typ == event.TypeToolCallResult && f.has(fToolCallID) {
-			added = call.owner.next.sequence.last // a result is inserted after its call
+			added = call.owner.next.sequence.last // a result goes to the end of the results that follow its call's message
 		}
 		r.recordOrigin(added.msg, at)
 		r.hasReply = r.hasReply || r.hasUserMessage && added.msg.role != roleUser
@@ -235,6 +240,7 @@ func appendReadable(dst, text []byte, layers int) []byte {
 	if from == 0 {
 		return append(dst, text...)
 	}
+	// In each round, text[from:to] is the part between a quote and the next one, or the end of the text.
 	for dst = append(dst, text[:from]...); from < len(text); {
 		to := scan.StringEnd(text, from-1) - 1
 		if to < 0 {
@@ -261,6 +267,7 @@ func isEscapedString(text []byte, from, to int) bool {
 	if escapedLetter.Match(text[from:to]) {
 		return true
 	}
+	// In JSON, a string comes after one of { [ , : and before one of : , ] }.
 	before, after := bytes.TrimRight(text[:from-1], " \t\r\n"), bytes.TrimLeft(text[min(to+1, len(text)):], " \t\r\n")
 	return bytes.ContainsAny(before[max(0, len(before)-1):], "{[,:") && bytes.ContainsAny(after[:min(1, len(after))], ":,]}") &&
 		json.Valid(text[from-1:to+1])
@@ -274,6 +281,7 @@ func appendDecoded(dst, text []byte, layers int) []byte {
 		if start >= 0 {
 			end = scan.StringEnd(text, start)
 		}
+		// No complete string is left.
 		if end < start+2 {
 			break
 		}

@@ -38,10 +38,12 @@ func NewStatistics() *Statistics {
 }
 
 // Add adds a run. The newest run must come first. The calls of an imported run count with their recorded durations.
-// The thread matters only if the tally [Tally.Waits].
+// The thread matters only if the run has a call without a result ([Tally.Waits]).
 func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
 	s.runs[status]++
 	for _, c := range t.Calls {
+		// The call has no result in its own run, but a later run of the thread can have one, as after an approval. The call takes the
+		// oldest such result that is left, which is the last of the list.
 		if c.Waiting != 0 {
 			key := threadCall{thread, c.Waiting}
 			if late := s.lateResults[key]; len(late) > 0 {

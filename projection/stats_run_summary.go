@@ -127,12 +127,14 @@ func (t ThreadSummary) NeedsTitle() bool { return !t.hasUserTitle }
 // With returns the summary after one more run.
 func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	if !t.hasUserTitle {
+		// A thread keeps the title from its first user message. Until a run has one, the first title of any run stands in.
 		t.Title, t.hasUserTitle = cmp.Or(run.threadTitle, t.Title, run.Title), run.threadTitle != ""
 	}
 	t.ToolCalls += run.ToolCalls
 	t.FailedToolCalls += run.FailedToolCalls
 	t.InputTokens, t.OutputTokens = AddTokens(t.InputTokens, run.InputTokens), AddTokens(t.OutputTokens, run.OutputTokens)
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
+	// A call counts in the run that has made it. If its result comes in this later run, only a failure must still be added.
 	for _, late := range newestCalls(run.Late) {
 		if i := slices.Index(t.waiting, late.Call); i >= 0 {
 			t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:])

@@ -53,6 +53,9 @@ func (t *Tally) Size() int {
 }
 
 // Tallier computes the [Tally] of one run. Only one goroutine can use it.
+//
+// It takes the calls from a tool history without texts, and the titles from a [Reading], which has the run's messages. A late result
+// is the result of a call that an earlier run has made, as after an approval.
 type Tallier struct {
 	reading            *Reading // nil once the run has begun to reply to its user message, because the titles are then known
 	title, threadTitle string
@@ -146,6 +149,7 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 // recordLateResult records a result if it belongs to a call of an earlier run.
 func (t *Tallier) recordLateResult(f *eventFields) {
 	id := string(f.key(fToolCallID))
+	// The run has neither made the call, nor withdrawn it.
 	if call := t.tools.ids.call(id); t.tools.byID[call] == nil && !t.tools.ids.withdrawn[hashID(callIDs, call)] {
 		meta := f.get(fMetadata)
 		t.lateResults = append(t.lateResults, LateResult{Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true"})
@@ -160,6 +164,7 @@ func (t *Tallier) recordLateToolDuration(raw []byte) {
 	record := scan.Member(raw, "event")
 	name := goString(scan.Member(record, "step")) // such as "outer#1/tool:CALL#1"
 	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
+	// The step of a tool has the label "tool:CALL" or "execute:CALL". A call that this run has made is not late.
 	kind, escaped, _ := strings.Cut(label, ":")
 	if kind != "tool" && kind != "execute" {
 		return
@@ -227,6 +232,7 @@ func (t *Tallier) Tally() *Tally {
 			out.waiting = append(out.waiting, out.Calls[i].Waiting)
 		}
 	}
+	// The usage of the terminal event counts. Without one, the tokens in the step records do.
 	if len(out.Usage) == 0 {
 		out.Usage = t.spent.Usage()
 	}

@@ -9,6 +9,8 @@ import (
 
 // toolsFold computes the history of a run's tool calls. If a call appears only in a message (of a snapshot or of the
 // run's input), the run did not make it, and it is not listed. But a listed call can get its result from such a message.
+//
+// "The client" is the published AG-UI client. A call that comes as *_CHUNK events is a stream, and ends when its stream does.
 type toolsFold struct {
 	ids    uniqueIDs
 	chunks chunkStreams
@@ -94,8 +96,10 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.applyResult(f, now)
 	case event.TypeRunStarted:
 		t.leaveRun()
+		// A retry withdraws the calls that the failed run has left unfinished.
 		t.ids.withdrawLeftoverCalls(f, t.withdraw)
 		t.inputResults(scan.Member(f.get(fInput), "messages"), now)
+	// A CUSTOM event can bring messages from the run's inbox. They count like those of an input.
 	case event.TypeCustom:
 		t.inputResults(f.takenMessages(), now)
 	case event.TypeMessagesSnapshot:
@@ -129,6 +133,7 @@ func (t *toolsFold) start(id, name, parent, subagent string, now moment, at stam
 	} else {
 		t.bytes += len(name) - len(c.name)
 		c.name = name
+		// The old arguments are replaced if the call had ended, or is from an earlier run. A repeated start of an open call keeps them.
 		c.restarted = c.restarted || c.ended != nil || !c.inRun
 		c.ended = nil
 	}
@@ -159,6 +164,7 @@ func (t *toolsFold) end(key []byte, now moment) {
 // call has failed or was interrupted, a later run can also replace its result.
 func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
+	// When the cluster ends a run, it marks open calls as interrupted. That does not count if a snapshot has the real result.
 	if c == nil || t.ids.closesCompleted(f) {
 		return
 	}
@@ -203,6 +209,7 @@ func (t *toolsFold) finish(outcome []byte) {
 	default:
 		named := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
 		v, more := named.Next()
+		// No calls are named, or the outcome is missing or has an unknown type.
 		if !more || string(keyBytes(kind)) != "success" {
 			for _, c := range t.started {
 				c.pending = c.resulted == nil

@@ -30,7 +30,8 @@ func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 	}
 }
 
-// listedResults returns the first result in a list of messages for each call that is wanted. Those of envelopes do not count.
+// listedResults returns the first result in a list of messages for each call that is wanted. A result from an envelope does not
+// count. An envelope is the shortened transcript that a new run gets, so it only repeats what the log has.
 func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) iter.Seq2[*toolCall, *message] {
 	return func(yield func(*toolCall, *message) bool) {
 		var seen map[*toolCall]bool

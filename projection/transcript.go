@@ -8,6 +8,9 @@ import (
 
 // transcriptFold computes the messages of a run or a thread. Each event is parsed, gets unique ids, has its chunks expanded, and
 // then changes the messages: see [transcriptFold.reduce].
+//
+// Ids and names are JSON strings with their quotes, and a key is the decoded text of an id. [entry.beforeEdit] precedes each change
+// of a message, to clear its cached hash. It accepts nil, and returns its receiver.
 type transcriptFold struct {
 	ids    uniqueIDs
 	chunks chunkStreams
@@ -91,6 +94,7 @@ func (t *transcriptFold) reduce(f *eventFields) {
 		t.textStart(f, string(f.get(fMessageID)), roleReasoning, "", string(f.get(fSubagent)))
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent:
 		t.textContent(f, f.key(fMessageID))
+	// An END event can withdraw its message or call. A host does so with what a step has left unfinished.
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
 		if f.withdraws() {
 			t.withdrawText(string(f.key(fMessageID)))
@@ -117,8 +121,10 @@ func (t *transcriptFold) reduce(f *eventFields) {
 	case event.TypeActivityDelta:
 		t.activityDelta(f)
 	case event.TypeRunStarted:
+		// A retry withdraws what the failed run has left unfinished. Then the messages of the input are added.
 		t.withdrawLeftover(f)
 		t.runStarted(f)
+	// A CUSTOM event can bring messages from the run's inbox.
 	case event.TypeCustom:
 		t.appendInput(f.takenMessages())
 	case event.TypeReasoningEncryptedValue:
@@ -156,6 +162,7 @@ func (t *transcriptFold) textContent(f *eventFields, key []byte) {
 func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent string) {
 	key := keyOf(id)
 	ref, exists := t.conv.calls[key]
+	// If the call exists and has ended, its next arguments replace the old ones. A repeated start of an open call changes nothing here.
 	if _, open := t.streaming[key]; !open {
 		t.streaming[key] = exists
 	}
@@ -171,7 +178,8 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 	t.bytes += c.size() + c.meta.merge(f.get(fMetadata))
 }
 
-// findOrAddCallOwner finds or creates the assistant message for a new call.
+// findOrAddCallOwner finds or creates the assistant message for a new call. That is the message that parentMessageId names, and it is
+// created if it is missing. If the call names no parent, or one with another role, a new message gets the call's own id.
 func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *entry {
 	id := callID
 	if len(parent) > len(`""`) { // an empty string does not name a parent
@@ -221,12 +229,14 @@ func (t *transcriptFold) callEnd(key []byte) *call {
 
 // callResult adds a message, or corrects the message that has the same id and belongs to the same call.
 func (t *transcriptFold) callResult(f *eventFields) {
+	// The result of a withdrawn call, for example, would make the history unusable for models.
 	if t.ids.ignoresResult(f) {
 		return
 	}
 	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *message) bool {
 		return m.role == roleTool && keyOf(m.toolCallID) == string(f.key(fToolCallID))
 	})
+	// This is a correction. It changes a copy, because another position of the array can share the message.
 	if e.beforeEdit() != nil {
 		m := *e.msg
 		m.setContent(f.get(fContent))
@@ -245,6 +255,7 @@ func (t *transcriptFold) callResult(f *eventFields) {
 	m.setContent(f.get(fContent))
 	m.meta.merge(f.get(fMetadata))
 	ref, ok := t.conv.calls[string(f.key(fToolCallID))]
+	// The result of an unknown call goes to the end. Any other goes after its call's message, and after the results there.
 	if !ok || !f.has(fToolCallID) {
 		t.push(m)
 		return

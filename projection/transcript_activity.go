@@ -19,11 +19,14 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 		m.subagent = string(f.get(fSubagent))
 		t.bytes += m.size() - e.msg.size()
 		e.msg = &m
+	// The id belongs to a message with another role, which the activity replaces.
 	case e.msg.role != roleActivity && replace:
 		m := newActivity(f)
 		t.bytes += m.size() - e.msg.size()
 		t.conv.replace(e, m)
+		// replace can have built the list again, so the entry must be looked up once more.
 		e = t.conv.byID[string(f.key(fMessageID))].beforeEdit()
+	// With replace: false, a message with another role stays as it is, also its metadata.
 	case e.msg.role != roleActivity:
 		return
 	}

@@ -69,5 +69,6 @@ func decimalOf(n json.Number) decimal {
 	if err != nil {
 		return decimal{digits: string(n)}
 	}
+	// The exponent grows by the digits before the point, and falls by the zeros that are trimmed at the front.
 	return decimal{negative, strings.TrimLeft(digits, "0"), exponent + int64(len(whole)-len(digits))}
 }

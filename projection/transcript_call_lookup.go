@@ -30,6 +30,7 @@ func CallOfEvent(transcript Fold, id string) Call {
 func CallWithID(transcript Fold, id string) Call {
 	t := transcript.(*transcriptFold)
 	c := Call{ID: id, OriginalID: id}
+	// t.ids.reused has each original id that was used several times, with the unique ids of its uses.
 	for key, uses := range t.ids.reused { // in any order: an id is given only once
 		if key.space == callIDs && key.id != id && slices.Contains(uses, id) {
 			c.OriginalID = key.id

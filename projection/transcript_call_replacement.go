@@ -28,6 +28,7 @@ func WatchCall(transcript Fold, id string) *CallWatch {
 // with the same id counts while it has no result, because the result of the approved call would go to it.
 func (w *CallWatch) Replaced() bool {
 	current, newest := CallWithID(w.transcript, w.watched.ID), CallOfEvent(w.transcript, w.watched.OriginalID)
+	// A call differs if it has changed since the last check, and has not changed back to the watched call.
 	differs := func(now, before Call) bool { return now.Known && !sameCall(now, before) && !sameCall(now, w.watched) }
 	duplicates := w.countDuplicates()
 	replaced := differs(current, w.current) || differs(newest, w.newest) && !newest.Answered || duplicates > w.duplicates

@@ -4,6 +4,7 @@ package projection
 // being sent, the unique ids, the open chunk streams, the open spans, the newest summary, and whether it has had a snapshot.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(t.kind(), transcriptVersion, t.Size())
+	// One message can be at several positions of the array. So table has each message once, and order has an index for each position.
 	number := make(map[*message]int, t.conv.len)
 	var table []*message
 	var order []int
@@ -118,6 +119,7 @@ func (d *decoder) message() *message {
 	default:
 		d.Fail()
 	}
+	// An activity has a document as its content, and no other message has.
 	if m.role == roleNone || m.role > roleOther || (m.role == roleActivity) != (m.kind == contentDoc) {
 		d.Fail()
 	}
@@ -173,6 +175,7 @@ func (d *decoder) chunkStreams(l *chunkStreams) {
 			*p = d.jsonString()
 		}
 		stream.owner, stream.key = keyOf(stream.subagent), keyOf(stream.id)
+		// A text stream has a role, and no other stream has.
 		if stream.kind < streamText || stream.kind > streamReasoning || (stream.kind == streamText) != (stream.role != "") {
 			d.Fail()
 		}

@@ -33,6 +33,7 @@ func (f *eventFields) takenMessages() []byte {
 // before it.
 func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 	t := transcript.(*transcriptFold)
+	// Apply the input to the transcript, which skips the messages that it has already. The new ones are those after its old tail.
 	last := t.conv.tail
 	if list := scan.Member(input, "messages"); scan.IsArray(list) {
 		t.Apply(event.Record{Raw: takenEvent(run, list)})
@@ -57,6 +58,7 @@ func takenEvent(run event.RunID, messages []byte) []byte {
 func takenAsText(messages []*message) (events [][]byte) {
 	size := 0
 	for i, m := range messages {
+		// Text events can write only a user message with an id and a plain text, without further fields.
 		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.subagent == ""
 		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
 			return nil
@@ -68,6 +70,7 @@ func takenAsText(messages []*message) (events [][]byte) {
 		end := appendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
 	}
+	// A flaw is a field that an AG-UI client would reject.
 	for _, raw := range events {
 		if e, err := event.ParseEvent(raw); err != nil || e.Header.Flaw != "" {
 			return nil

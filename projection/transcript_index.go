@@ -49,9 +49,9 @@ func (c *conversation) reset() {
 // resolveID returns the first of id, id--m2, id--m3 … that is free, or for whose message same is true. In the second case it also
 // returns the entry. Ids are JSON strings, and an absent id stays absent.
 //
-// It is needed because [uniqueIDs] does not see the messages. So that type can refer to a message that is gone, and whose id now
-// belongs to another one. This happens if a text that a snapshot has removed comes back as reasoning. The tool history and live
-// events keep the original id, so a connected client then has two messages with it.
+// It is needed because [uniqueIDs], which gives the events their ids, does not see the messages. For example, a snapshot removes the
+// text m1, and m1 later comes back as reasoning. uniqueIDs can then give an event the id m1, although another message has it now.
+// The tool history and live events keep the original id, so a connected client then has two messages with it.
 func (c *conversation) resolveID(id string, same func(*message) bool) (string, *entry) {
 	if id == "" {
 		return "", nil
@@ -60,6 +60,7 @@ func (c *conversation) resolveID(id string, same func(*message) bool) (string, *
 		if e := c.byID[keyOf(name)]; e == nil || same(e.msg) {
 			return name, e
 		}
+		// The suffix goes before the closing quote.
 		name = id[:len(id)-1] + messageMark + strconv.Itoa(n) + `"`
 	}
 }
@@ -168,6 +169,7 @@ func (c *conversation) addCall(e *entry, cl *call) {
 // remove removes e's message, which must be neither a result nor an activity, and must have no calls. It returns the
 // size of what it has removed.
 func (c *conversation) remove(e *entry) (bytes int) {
+	// Build the list again if the entry is the head, if another message can have its id, or if it separates two result sequences.
 	if c.hasDuplicates || e.prev == nil || e.prev.sequence != nil && e.next != nil && e.next.sequence != nil {
 		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two result sequences become one
 	}
@@ -224,6 +226,7 @@ func (c *conversation) rebuild(msgs []*message) {
 func (c *conversation) replace(e *entry, m *message) {
 	old := e.msg
 	e.msg = m
+	// The result sequences change, or the index has calls that are gone.
 	if old.isResultOrActivity() != m.isResultOrActivity() || len(old.calls) > 0 {
 		c.rebuild(c.list())
 	}

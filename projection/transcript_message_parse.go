@@ -18,6 +18,7 @@ func parseMessages(raw []byte) ([]*message, bool) {
 }
 
 func parseMessage(raw []byte) *message {
+	// For a role that AG-UI does not define, the field activityType stores the role's name.
 	m := &message{role: roleOther, activityType: `"unknown"`}
 	if r := scan.Member(raw, "role"); scan.IsString(r) {
 		if known := roleOf(r[1 : len(r)-1]); known != roleNone {
@@ -33,6 +34,7 @@ func parseMessage(raw []byte) *message {
 	if m.role == roleActivity && m.doc == nil {
 		m.kind, m.doc = contentDoc, newDocument([]byte("{}"))
 	}
+	// An envelope is the shortened transcript that a new run gets. A host can send it back inside a message.
 	m.removeEnvelopes()
 	return m
 }
@@ -64,6 +66,7 @@ func (m *message) stringField(name string) *string {
 	case "subagentRunId":
 		return &m.subagent
 	case "name":
+		// The roles up to roleUser are developer, system, assistant and user.
 		if m.role <= roleUser || m.role == roleOther {
 			return &m.name
 		}

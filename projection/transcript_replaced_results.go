@@ -6,7 +6,7 @@ import (
 )
 
 // A tool can run again in a later run, after it has failed, was interrupted or was denied. Its call then gets a second
-// result. Models accept only one, and the first one is no longer true.
+// result. Models accept only one, and the first one is no longer true. This file hides the first result from readers.
 
 // failureMarks are the fields of a result's metadata that say that the tool has not succeeded.
 var failureMarks = []string{"failed", "interrupted", "denied"}
@@ -18,6 +18,7 @@ func (m *message) isUnsuccessful() bool {
 // runOf returns the number of the run that added a message. It is 0 for the input of the first run.
 func (t *transcriptFold) runOf(m *message) uint64 {
 	id := keyOf(m.id)
+	// A message whose id was taken has a suffix such as "--m2", which t.ids does not know. Look it up without the suffix.
 	if at := strings.LastIndex(id, messageMark); at >= 0 && !t.ids.isUsed(messageIDs, id) {
 		id = id[:at]
 	}

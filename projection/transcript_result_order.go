@@ -19,6 +19,7 @@ func moveResultsToCalls(msgs []*message) []*message {
 	}
 	out := make([]*message, 0, len(msgs))
 	var pending []int // the results that belong after the current message
+	// insertPending puts these results at the end of out, but before any reasoning there. Reasoning belongs to the next message.
 	insertPending := func() {
 		at := len(out)
 		for i := at - 1; i >= 0 && (out[i].role == roleActivity || out[i].role == roleReasoning); i-- {
@@ -72,8 +73,10 @@ func strayResults(msgs []*message) map[int][]int {
 		at, callSeen := callPositions[key]
 		_, isStray := stray[key]
 		switch {
+		// The result follows the message with its call, so the call needs no other.
 		case callSeen && at == preceding && !hasResult[key]:
 			hasResult[key] = true
+		// The result comes after another message, and the call has none in the right position. Or it is the first one before its call.
 		case callSeen && at != preceding && !hasResult[key], !callSeen && !isStray:
 			stray[key] = i
 		}

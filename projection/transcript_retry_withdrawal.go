@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A retry begins by withdrawing what the failed run has left unfinished: see [event.RetryKey].
+// A retry begins by withdrawing what the failed run has left unfinished. The metadata of its RUN_STARTED lists these messages and
+// calls under [event.RetryKey], with their original ids. Models use ids again, so a fold must find the unique id of each.
 
 // leftover returns the ids in one list of a RUN_STARTED's [event.Leftover].
 func (f *eventFields) leftover(list string) iter.Seq[string] {
@@ -25,6 +26,7 @@ func (f *eventFields) leftover(list string) iter.Seq[string] {
 // withdrawLeftoverCalls calls remove with the unique id of each call that a RUN_STARTED withdraws.
 func (n *uniqueIDs) withdrawLeftoverCalls(f *eventFields, remove func(key string)) {
 	resolve := n.call
+	// "from" names the step from which the run is retried. The list then also has the finished calls after that step.
 	if scan.Member(scan.Member(f.get(fMetadata), event.RetryKey), "from") != nil {
 		resolve = n.lastRemainingCall
 	}
@@ -36,8 +38,8 @@ func (n *uniqueIDs) withdrawLeftoverCalls(f *eventFields, remove func(key string
 	}
 }
 
-// lastRemainingCall returns the unique id of the newest call with an id that is not withdrawn. A retry from a step can go back
-// over several calls with one id.
+// lastRemainingCall returns the unique id of the newest call that has this original id and is not withdrawn yet. A retry from a step
+// can go back over several calls with one id. Each mention of the id then withdraws one more of them.
 func (n *uniqueIDs) lastRemainingCall(id string) string {
 	for _, uniqueID := range slices.Backward(n.reused[idKey{callIDs, id}]) {
 		if !n.isWithdrawn(callIDs, uniqueID) {

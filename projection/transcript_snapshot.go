@@ -5,6 +5,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// Two events carry a whole list of messages. A MESSAGES_SNAPSHOT replaces the conversation, and the input of a RUN_STARTED adds to
+// it. Either list can repeat an envelope, which is the shortened transcript that a new run gets. Its messages are never new.
+
 // messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. Some messages stay although the snapshot lacks them:
 // see [omissions.keeps].
 func (t *transcriptFold) messagesSnapshot(f *eventFields) {
@@ -13,6 +16,7 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 		return
 	}
 	var msgs []*message
+	// level15 selects the older rule for the order, on which the steps of older runs depend.
 	if omitted := omissionsOf(snapshot, f.get(fMetadata)); t.ids.level15 {
 		msgs = t.conv.inClientOrder(snapshot, omitted)
 	} else {
@@ -26,14 +30,16 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 	}
 }
 
-// inheritUntrusted keeps the mark of the message that m replaces, because many hosts repeat their input without its metadata.
+// inheritUntrusted gives m the mark [event.UntrustedKey] if the message that it replaces has it. The mark keeps a system message from
+// a frontend from becoming an instruction to a model. Many hosts repeat their input without its metadata, which would remove it.
 func (m *message) inheritUntrusted(replaced *message) {
 	if replaced.untrusted() && m.role == replaced.role {
 		m.meta.merge([]byte(`{"` + event.UntrustedKey + `":true}`))
 	}
 }
 
-// omissions decides what it means that a message is missing in a snapshot.
+// omissions decides what it means that a message is missing in a snapshot. A snapshot owns a type of activity if it lists all
+// activities of that type, so that a missing one is removed.
 type omissions struct {
 	activity, reasoning bool            // the snapshot contains such messages
 	declared, ownsAll   bool            // its metadata says which activity types it owns; it owns all of them

@@ -25,9 +25,11 @@ func (c *conversation) inClientOrder(snapshot []*message, omitted *omissions) []
 		key := keyOf(e.msg.id)
 		m := last[key]
 		switch {
+		// The snapshot's version replaces the message. If its id occurs twice in the conversation, both positions share that version.
 		case m != nil:
 			m.shared = present[key]
 			m.inheritUntrusted(e.msg)
+		// The message stays as it is: an envelope (a shortened transcript) repeats it, or the snapshot does not cover its kind.
 		case inEnvelope[key], omitted.keeps(e.msg):
 			m = e.msg
 		default:

@@ -18,6 +18,8 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, 
 		key := keyOf(m.id)
 		_, repeated := positions[key]
 		switch e := c.byID[key]; {
+		// An envelope is the shortened transcript that a new run gets. Its copy of a message adds nothing if the original is gone, or
+		// is listed already.
 		case m.isFromEnvelope() && (e == nil || repeated):
 			continue
 		case m.isFromEnvelope(): // it stands for the message that it repeats
@@ -81,8 +83,9 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.findTurns(isOld)
 }
 
-// findTurns sets turns. A sequence of new messages can begin at each position of the snapshot. turns has the position after the
-// last user message of that sequence. If there is none, it has the position itself.
+// findTurns sets turns. isOld says which messages of the snapshot the conversation has already. A sequence of new messages can begin
+// at each position. turns has the position after the last user message of that sequence. If there is none, it has the position
+// itself. For example, [old, new system, new user, new reply] gives the turns [0, 3, 3, 3, 4].
 func (s *snapshotMerge) findTurns(isOld []bool) {
 	s.turns = make([]int, len(s.listed)+1)
 	s.turns[len(s.listed)] = len(s.listed)
@@ -130,6 +133,7 @@ func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
 
 // positionBetween returns the position in the snapshot before which m belongs. Both neighbours can be nil.
 func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
+	// m stays directly before its next neighbour, if the snapshot has that one and it is not from a later run.
 	if at, found := s.positions[next]; found && s.runOf(next) <= s.runOf(m) {
 		return at
 	}
@@ -137,6 +141,7 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 	if previous != nil {
 		at = s.positions[previous] + 1
 	}
+	// If m began the current run, the snapshot can bring the user message to which it replies. m must come after that message.
 	if beginsRun := previous == nil || s.runOf(previous) < s.runOf(m); beginsRun && s.runOf(m) == s.ids.run {
 		return s.turns[at]
 	}

@@ -33,8 +33,9 @@ func (n *uniqueIDs) isWithdrawn(space idSpace, uniqueID string) bool {
 	return len(n.withdrawn) > 0 && n.withdrawn[hashID(space, uniqueID)]
 }
 
-// ignoresResult reports whether an event with unique ids is the result of a withdrawn call, or [uniqueIDs.closesCompleted]. The
-// cluster writes such results when it ends the run. Either would make the history unusable for models.
+// ignoresResult reports whether an event with unique ids is a result that the folds must ignore: that of a withdrawn call, or the
+// mark "interrupted" for a call whose real result is in a snapshot. The cluster writes such results when it ends the run. Either
+// would make the history unusable for models.
 func (n *uniqueIDs) ignoresResult(f *eventFields) bool {
 	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.closesCompleted(f)
 }
@@ -75,6 +76,7 @@ func (t *transcriptFold) withdrawCall(key string) {
 	m := ref.owner.beforeEdit().msg
 	t.bytes -= ref.call.size()
 	t.bytes -= t.conv.removeCall(ref)
+	// A message whose text is still being written stays, although it is empty now.
 	text := spanKey{spanText, "", keyOf(m.id)}
 	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))

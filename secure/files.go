@@ -112,6 +112,7 @@ func (c contents) parse(now time.Time) (*Files, error) {
 	if f.nodeID = NodeID(f.node.Leaf); f.nodeID == "" {
 		return nil, fmt.Errorf("%s names no node: it has no URI %s…", FileCert, nodeURI)
 	}
+	// A node is both the server and the client of other nodes, so its certificate must allow both uses.
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if err := f.covers(f.node.Leaf, chain(f.node)[1:], usage, now); err != nil {
 			return nil, fmt.Errorf("%s is not signed by %s: %w", FileCert, FileCA, err)
@@ -141,6 +142,7 @@ func (c contents) pair(cert, key string, now time.Time, expires map[string]time.
 	}
 	pair, err := tls.X509KeyPair(Text([]byte(c[cert])), keyText)
 	if err != nil {
+		// Find a helpful cause: the key may fit a certificate in the file that is not the first one.
 		if i := slices.IndexFunc(list, func(c *x509.Certificate) bool { return certifies(c, keyText) }); i > 0 {
 			return tls.Certificate{}, fmt.Errorf("%s has the chain in the wrong order: the certificate for %s is number %d. It must be the first, and each further one must be the issuer of the one before it", cert, key, i+1)
 		}

@@ -72,6 +72,7 @@ func (g *handshakeListener) run() {
 			}
 			continue // the caller of Accept decides how long to wait
 		}
+		// Each connection needs a slot in g.waiting. If none is free, closing the oldest handshake frees one, and the select waits for it.
 		if len(g.waiting) == cap(g.waiting) {
 			g.closeOldest()
 		}
@@ -87,7 +88,7 @@ func (g *handshakeListener) run() {
 	}
 }
 
-// prepare waits until a connection is ready for its first request. element is its entry in g.greeting.
+// prepare does the handshake of a connection, and passes the connection to Accept. element is its entry in g.handshaking.
 func (g *handshakeListener) prepare(c net.Conn, element *list.Element) {
 	defer func() { <-g.waiting }()
 	_ = c.SetDeadline(time.Now().Add(g.timeout))
@@ -96,6 +97,7 @@ func (g *handshakeListener) prepare(c net.Conn, element *list.Element) {
 	g.mu.Lock()
 	g.handshaking.Remove(element)
 	g.mu.Unlock()
+	// stop returns false if the listener was closed meanwhile.
 	if !stop() || err != nil {
 		c.Close()
 		return
@@ -121,6 +123,8 @@ func (g *handshakeListener) closeOldest() {
 	}
 }
 
+// handshake returns the connection from which the server reads its requests, with or without TLS. [socket.Wrap] adds writes that
+// do not wait, and limits what the kernel keeps for a slow reader.
 func (g *handshakeListener) handshake(c net.Conn) (net.Conn, error) {
 	if g.plain {
 		again, isTLS, err := firstbyte.Peek(c)
@@ -133,7 +137,8 @@ func (g *handshakeListener) handshake(c net.Conn) (net.Conn, error) {
 		c = again
 	}
 	t := tls.Server(socket.Wrap(c), g.conf) // so that one goroutine can write to many readers
-	// The server gets the same error, and responds to it: a client without TLS reads that this port needs it.
+	// A failed handshake is passed on too. The HTTP server gets the same error from the connection, and tells a client without TLS
+	// that this port needs it.
 	_ = t.HandshakeContext(g.open)
 	return t, nil
 }

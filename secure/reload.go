@@ -66,6 +66,7 @@ const pollEvery = 3 * time.Second
 func (f *Folder) Watch(ctx context.Context) {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
+	// last is what the previous poll has found. rejected is the last content that was not valid, and is already in the log.
 	last := f.read
 	var rejected contents
 	for {
@@ -76,10 +77,12 @@ func (f *Folder) Watch(ctx context.Context) {
 		}
 		found, err := readContents(f.dir)
 		if err != nil {
-			found = contents{"": err.Error()} // a state of the folder like others: it is reported once
+			// Treat the error like the content of a file without a name. So it too must occur twice, and is logged only once.
+			found = contents{"": err.Error()}
 		}
 		stable := maps.Equal(found, last)
 		last = found
+		// There is nothing to do if the files are still changing, are in use already, or were rejected before.
 		if !stable || maps.Equal(found, f.read) || maps.Equal(found, rejected) {
 			continue
 		}

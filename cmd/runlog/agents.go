@@ -122,6 +122,7 @@ func (c *agentsResumeCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) error {
+	// The command needs exactly one of the two: a name or --all.
 	if c.All == (c.Agent != nil) {
 		return cli.UsageError("name one agent, or use --all")
 	}
@@ -146,8 +147,8 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 	return nil
 }
 
-// warnIfNoEffect warns if the pause of an agent, or its end, may have no effect. It prints nothing if the credential lacks the
-// permission "observe".
+// warnIfNoEffect warns if the pause of an agent, or its end, may have no effect: all agents are paused anyway, or the agent has
+// no hosts and no open runs, so its name may be misspelled. It prints nothing if the credential lacks the permission "observe".
 func warnIfNoEffect(ctx context.Context, t *cli.Terminal, cl *client.Client, name event.AgentName) {
 	list, err := cl.Agents(ctx)
 	if list.Paused {
@@ -159,6 +160,8 @@ func warnIfNoEffect(ctx context.Context, t *cli.Terminal, cl *client.Client, nam
 	}
 }
 
+// printPauseOfAll confirms the start or the end of the pause of all agents. After the end, it names the agents that still have
+// a pause of their own.
 func printPauseOfAll(ctx context.Context, w io.Writer, cl *client.Client, paused bool) {
 	if paused {
 		fmt.Fprintln(w, allPausedNotice)
@@ -187,9 +190,9 @@ func (c *agentsSetCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	switch n, err := strconv.Atoi(c.Concurrency); {
 	case c.Concurrency == "" && c.KeepWaiting == nil:
 		return cli.UsageError("use --concurrency, --keep-waiting or --no-keep-waiting")
-	case c.Concurrency == "":
+	case c.Concurrency == "": // the concurrency stays as it is
 	case c.Concurrency == "none":
-		patch.Concurrency = new(0)
+		patch.Concurrency = new(0) // 0 means no limit
 	case err != nil || n < 1 || n > event.MaxLimit:
 		return cli.UsageError(fmt.Sprintf("--concurrency must be a number from 1 to %d, or none", event.MaxLimit))
 	default:

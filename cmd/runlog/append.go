@@ -18,6 +18,10 @@ import (
 )
 
 // appendCmd appends events from a file or a pipe.
+//
+// Each request names a producer: an id, an epoch and a sequence number, by which the cluster recognises a retry. The user can
+// choose the id with --producer. Otherwise the command takes a shared producer: see [sharedProducer]. If the command stops
+// halfway, its error says what is in the run, and how to continue.
 type appendCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	File  string      `arg:"" optional:"" default:"-" help:"File of events: one per line, a JSON array or a saved event stream. - means standard input."`
@@ -79,10 +83,12 @@ type appender struct {
 	cmd      *appendCmd
 	cl       *client.Client
 	producer event.Producer
-	// full means that the batches depend only on the input. If the same input is sent again with the same
-	// producer id, the requests are then the same, and their events are written only once.
+	// full means that a batch is sent only when it has --batch events, or when the input ends. The batches then depend only on
+	// the input, and not on its timing. If the same input is sent again with the same producer, the requests are the same, and
+	// their events are written only once.
 	full bool
-	// resumable means that the batches are full, and that one producer has sent all of them.
+	// resumable means that the user can continue after a failure by repeating the command with the same producer. For that, the
+	// batches must be full, and one producer must have sent all of them.
 	resumable bool
 
 	create  bool // the run must be created before the first batch
@@ -104,6 +110,7 @@ func (a *appender) summary() string {
 func (a *appender) send(ctx context.Context, in io.Reader, t *cli.Terminal) error {
 	ahead := eventfile.ReadAhead(in)
 	defer ahead.Stop() // a blocked read ends only with the process
+	// Next can return events together with an error. Those are the events before the invalid line, or before the end.
 	for {
 		batch, inputErr := ahead.Next(ctx, a.cmd.Batch, a.full)
 		ended := errors.Is(inputErr, io.EOF)
@@ -139,6 +146,7 @@ func (a *appender) send(ctx context.Context, in io.Reader, t *cli.Terminal) erro
 func (a *appender) createRun(ctx context.Context, batch []eventfile.Entry) error {
 	a.create = false
 	id, thread := a.cmd.RunID, event.ThreadID(a.cmd.Thread)
+	// Check the batch here against the grammar, as if it began a new strict run. Such a run has used no id yet.
 	walk := event.NewWalk(event.Progress{}, event.Rules{
 		Strict: true, Reuse: true, Run: id, Thread: cmp.Or(thread, event.ThreadID(id)), Used: func(event.IDHash) bool { return false },
 	})
@@ -158,7 +166,9 @@ func (a *appender) createRun(ctx context.Context, batch []eventfile.Entry) error
 	return err
 }
 
-// append sends one batch. If another command has taken the shared producer, it continues with another one.
+// append sends one batch. Another append command can have used the same shared id with a higher producer epoch. The cluster then
+// rejects the batch as fenced, and append sends it again with a new shared producer. It does not do so after an unknown outcome:
+// the batch may be in the run already, and another producer would write it twice.
 func (a *appender) append(ctx context.Context, batch []eventfile.Entry) (client.Appended, error) {
 	b := event.Batch{Run: a.cmd.RunID, Epoch: a.cmd.epoch(), Producer: &a.producer, Events: make([]event.Event, len(batch))}
 	for i, e := range batch {
@@ -181,11 +191,13 @@ func (a *appender) append(ctx context.Context, batch []eventfile.Entry) (client.
 	return done, nil
 }
 
-// explainStop adds to an error what is in the run now, and how to continue.
+// explainStop adds to an error what is in the run now, and how to continue. batch has the events of the request that has failed.
+// It is nil if the error comes from reading the input.
 func (a *appender) explainStop(err error, batch []eventfile.Entry) error {
 	var invalid *event.InvalidEvent
 	var broken *eventfile.LineError
 	unknown := errors.Is(err, client.ErrOutcomeUnknown)
+	// If the error is about one event, name the line of the input that has this event.
 	if errors.As(err, &invalid) && invalid.Index < len(batch) && !unknown {
 		err = &eventfile.LineError{Line: batch[invalid.Index].Line, Err: errors.New(invalid.Reason)}
 	}
@@ -197,22 +209,30 @@ func (a *appender) explainStop(err error, batch []eventfile.Entry) error {
 	if errors.As(err, &broken) {
 		correct = "correct the line and "
 	}
+	// First say what was written. The cases that return need no further advice.
 	switch {
+	// The run does not exist, and neither --create nor a RUN_STARTED has created it.
 	case a.events == 0 && errors.Is(err, event.ErrRunNotFound) && !a.cmd.Create:
 		return fmt.Errorf("%w. The first event of a new run must be RUN_STARTED", err)
+	// The user has resumed with a shared producer from an earlier error message, but another command has taken it since.
 	case !unknown && errors.As(err, new(*event.ProducerFenced)) && strings.HasPrefix(a.cmd.Producer, sharedPrefix):
 		return fmt.Errorf("%w: a later command has used this producer. To continue, read the end of the run (runlog tail --no-follow), then send the missing events without --producer", err)
+	// --create has left an empty run.
 	case a.events == 0 && !unknown && a.created:
 		return fmt.Errorf("%w; no event was written, but the run was created. Repeat the command with correct input, or end the run with runlog cancel", err)
+	// Nothing was written, and no line of the input is the cause.
 	case a.events == 0 && !unknown && correct == "":
 		return err
+	// Nothing was written, because a line is invalid.
 	case a.events == 0 && !unknown:
 		return fmt.Errorf("%w; nothing was written", err)
+	// The cluster may or may not have written the last batch.
 	case unknown:
 		err = fmt.Errorf("%w; before that: %s; lines %d to %d may also be in the run", err, a.summary(), batch[0].Line, batch[len(batch)-1].Line)
 	default:
 		err = fmt.Errorf("%w; before that: %s", err, a.summary())
 	}
+	// The run has, or may have, a part of the input. Say how to send the rest.
 	switch {
 	case a.resumable:
 		return fmt.Errorf("%w. To continue, %srepeat the command with --producer %s: events that are already in the run are not written again", err, correct, formatProducer(a.producer))

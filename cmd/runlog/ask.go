@@ -76,6 +76,7 @@ func (c *askCmd) newRun() (client.NewRun, error) {
 	if c.Thread == "" { // a new thread is not busy, and an older cluster knows no queues
 		c.OnBusy = ""
 	}
+	// The message's id is derived from the idempotency key, so that a repeated command sends the same input.
 	key := cmp.Or(c.Key, rand.Text())
 	sum := sha256.Sum256([]byte(key))
 	message := map[string]string{"id": "user-" + hex.EncodeToString(sum[:12]), "role": "user", "content": c.Text}

@@ -18,6 +18,9 @@ import (
 )
 
 // backupCmd copies the cluster's state into a file, from a node or from the archive.
+//
+// The archive has a continuous backup: bases, which are copies of the state, and log objects, which have the later Raft entries.
+// A replay applies these entries to a base. The events of archived runs are in further objects of the archive, the packs.
 type backupCmd struct {
 	cli.Connection
 	Output string `short:"o" env:"-" help:"The file to write. Default: standard output." default:"-" placeholder:"FILE"`
@@ -80,7 +83,8 @@ func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// save gives the output to write. A file gets its name only when it is complete and checked.
+// save calls write with standard output, or with a temporary file. That file gets the name of --output only when it is complete
+// and checked.
 func (c *backupCmd) save(t *cli.Terminal, write func(io.Writer) error) (err error) {
 	if c.Output == "-" {
 		return write(t.Out)
@@ -170,7 +174,8 @@ func lostPacksError(lost []backup.LostPack) error {
 		cli.Plural(runs, "run"), &list)
 }
 
-// withUntil adds to a loss how to accept it.
+// withUntil adds advice to the error of a backup that can be replayed only up to some entry: with --until, the user accepts the
+// loss of the later writes. Other errors stay as they are.
 func withUntil(err error) error {
 	if loss, ok := errors.AsType[*backup.LossError](err); ok && loss.LastGood > 0 {
 		return fmt.Errorf("%w\nTo accept the loss of all later writes: runlog backup --from-archive URL --until %d", err, loss.LastGood)

@@ -42,13 +42,15 @@ type cancelResult struct {
 	// Outcome is "cancelled", "ended", "refused" or "selected".
 	Outcome string `json:"outcome"`
 	Detail  string `json:"detail,omitempty"`
-	// Interrupts says that the run had ended, and that its interrupts are cancelled.
+	// Questions says that the run had already ended with interrupts, and that these are now cancelled.
 	Questions bool `json:"questions,omitempty"`
 }
 
 // AfterApply rejects a filter with an empty value, as from a shell variable that is not set. Such a filter would select more
 // runs than intended. The parser calls it.
 func (c *cancelCmd) AfterApply(parsed *kong.Context) error {
+	// The flags that select runs have the tag file:"-", which keeps them out of configuration files. parsed.Path has the flags of
+	// the command line.
 	for _, given := range parsed.Path {
 		if f := given.Flag; f != nil && f.Tag.Get("file") == "-" && f.Target.Kind() == reflect.String && f.Target.IsZero() {
 			return cli.UsageError("--" + f.Name + " is empty. Give it a value, or leave it out to select all")
@@ -84,6 +86,7 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 // cancelNamed cancels one run, and says who will end it.
 func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	run, err := c.send(ctx, cl, c.RunID)
+	// A run that has ended with an interrupt cannot be cancelled, but its interrupts can. Tell the user how.
 	if errors.Is(err, event.ErrRunEnded) {
 		if ended, readErr := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest}); readErr == nil && pendingInterrupts(&ended) > 0 {
 			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingInterrupts(&ended)), "open interrupt"))
@@ -94,10 +97,13 @@ func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.T
 		return err
 	case c.Output == "json":
 		return cli.PrintJSONLine(t.Out, run)
+	// The status "waiting" means that the run has ended with an interrupt. So --questions has cancelled its interrupts.
 	case run.Status == event.StatusWaiting:
 		fmt.Fprintln(t.Out, "the interrupts of the run are cancelled")
+	// The run was queued behind other runs of its thread, and never got its turn.
 	case run.Skipped:
 		fmt.Fprintln(t.Out, "cancel requested; the run has left the queue of its thread")
+	// A live host has the run, and gets the time of --within to end it.
 	case !run.Ended && run.Lease != nil && run.Lease.State == event.LeaseStateHeld && c.Within > 0:
 		fmt.Fprintf(t.Out, "cancel requested; %s has %s to end the run\n", cli.OneLine(string(run.Lease.Holder)), c.Within)
 	default:
@@ -113,7 +119,8 @@ func (c *cancelCmd) send(ctx context.Context, cl *client.Client, id event.RunID)
 	return cl.Cancel(ctx, id, c.Reason, c.Within)
 }
 
-// skips reports whether the filters skip a run, because it is a deferred child.
+// skips reports whether the filters skip a run, because it is a deferred child: a run that starts after the end of its caller,
+// to clean up. Only such a run has DeferOn.
 func (c *cancelCmd) skips(run *event.Run) bool { return run.DeferOn != 0 && !c.Deferred }
 
 func (c *cancelCmd) query() event.RunQuery {
@@ -152,6 +159,8 @@ func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cl
 	if !c.DryRun {
 		fmt.Fprintf(t.Err, "%s: %d cancelled, %d had ended, %d refused.\n", cli.Plural(uint64(len(runs)), "run"), counts["cancelled"], counts["ended"], counts["refused"])
 	}
+	// Say how many interrupts stay pending. A dry run with --questions leaves this out, because it has just listed their runs. The
+	// report gets the selected runs that were on a host (they have no Wait) and are not children.
 	if !c.DryRun || !c.Questions {
 		c.reportInterrupts(ctx, cl, t, slices.DeleteFunc(runs, func(r event.Run) bool { return r.Wait != nil || r.CallerRunID != "" }))
 	}
@@ -189,9 +198,13 @@ func (c *cancelCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Te
 	return runs, c.Confirm(ctx, t, cli.Verb{Do: "Cancel", Does: "cancels", Done: "cancelled"}, len(runs))
 }
 
-// cancelRounds orders runs so that the end of one starts no work in another. Runs in the queue of a thread come before
-// the runs that they wait for, and waiting runs before those whose slots they would get. Children come after their
-// callers, which would otherwise handle their failure.
+// cancelRounds divides runs into four rounds, which are cancelled one after the other. In another order, the end of one run could
+// start work in another selected run:
+//
+//  1. Runs in the queue of a thread. They would get their turn when the run before them ends.
+//  2. Other runs without a host. They could get the concurrency slot of a cancelled run.
+//  3. Runs on hosts.
+//  4. Children whose caller is selected too, the oldest first. A caller that is still open would handle their failure.
 func cancelRounds(runs []event.Run) [][]event.RunID {
 	selected := map[event.RunID]bool{}
 	for _, run := range runs {
@@ -214,7 +227,8 @@ func cancelRounds(runs []event.Run) [][]event.RunID {
 	return [][]event.RunID{queued, waiting, working, children}
 }
 
-// cancel returns an error only if the cluster has not decided about the run.
+// cancel cancels one selected run. A refusal is a result, so that the command continues with the other runs. cancel returns an
+// error only if the cluster has not decided about the run.
 func (c *cancelCmd) cancel(ctx context.Context, cl *client.Client, id event.RunID) (cancelResult, error) {
 	if c.DryRun {
 		return cancelResult{RunID: id, Outcome: "selected"}, nil

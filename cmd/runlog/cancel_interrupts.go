@@ -17,7 +17,7 @@ import (
 func interruptedRuns(ctx context.Context, cl *client.Client, q event.RunQuery) iter.Seq2[event.Run, error] {
 	q.Status, q.Limit = event.StatusWaiting, event.MaxRunLimit
 	return func(yield func(event.Run, error) bool) {
-		if q.Wait != "" { // it selects only open runs
+		if q.Wait != "" { // only open runs match --wait, and these runs have ended
 			return
 		}
 		for run, err := range cl.RunsWith(ctx, q, cli.Latest) {
@@ -35,8 +35,8 @@ func pendingInterrupts(run *event.Run) int {
 	return *run.PendingInterrupts
 }
 
-// reportInterrupts says how many interrupts a cancel has left pending. ending has the cancelled runs that were on hosts. The
-// cancel has happened, so a failure is only a warning.
+// reportInterrupts says how many interrupts a cancel has left pending. ending has the cancelled runs that were on hosts, and so
+// may not have ended yet. The cancel has happened, so a failure to count is only a warning.
 func (c *cancelCmd) reportInterrupts(ctx context.Context, cl *client.Client, t *cli.Terminal, ending []event.Run) {
 	advice := "--questions"
 	if c.Questions {
@@ -52,8 +52,9 @@ func (c *cancelCmd) reportInterrupts(ctx context.Context, cl *client.Client, t *
 	}
 }
 
-// countInterrupts counts the pending interrupts of the filters. It adds those that the ending runs have resumed, because these
-// become pending again when the runs have ended.
+// countInterrupts counts the pending interrupts of the runs that the filters select. It also counts those that are about to become
+// pending: if run A has ended with an interrupt, and run B has resumed it and is now cancelled, the interrupt is pending again
+// when B has ended. ending has the runs like B.
 func (c *cancelCmd) countInterrupts(ctx context.Context, cl *client.Client, ending []event.Run) (total int, err error) {
 	open := map[event.RunID]int{} // by the interrupted run
 	for _, run := range ending {
@@ -71,7 +72,7 @@ func (c *cancelCmd) countInterrupts(ctx context.Context, cl *client.Client, endi
 			return 0, err
 		}
 		if !c.skips(&run) {
-			open[run.RunID] = max(open[run.RunID], pendingInterrupts(&run)) // an interrupt can have opened since the loop above
+			open[run.RunID] = max(open[run.RunID], pendingInterrupts(&run)) // no sum, because both loops can have seen the same interrupt
 		}
 	}
 	for _, n := range open {

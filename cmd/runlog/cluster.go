@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/doctor"
 )
 
-// clusterCmd groups the commands for the cluster itself.
+// clusterCmd groups the commands for the cluster itself. This file has `cluster status` and `cluster transfer`, and the wait
+// for a leader that changes of the members need.
 type clusterCmd struct {
 	Status    clusterStatusCmd    `cmd:"" help:"Print the nodes, the log entries that each has applied, and the level."`
 	Add       clusterAddCmd       `cmd:"" help:"Add a node to the cluster."`
@@ -37,6 +38,7 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	// Ask each server for its view of the cluster, and print the most current one. "" prefers no particular cluster id.
 	views, err := census.Take(ctx, cl)
 	if err != nil {
 		return err
@@ -47,12 +49,15 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	} else {
 		err = printCluster(t, &cluster)
 	}
+	// Split returns an error if the servers belong to different clusters.
 	if split := views.Split(); split != nil {
 		return split
 	}
 	if cluster.Leader == "" {
 		fmt.Fprintln(t.Err, "warning: no node that responds knows a leader, so this view can be out of date")
 	}
+	// Warn of nodes that disagree with the printed view, and of given addresses that have not responded. The default addresses
+	// of runlog dev need not all be in use.
 	var report doctor.Report
 	doctor.Views(&report, views, &cluster, doctor.Warning)
 	if !slices.Equal(c.Server, cli.DevServers) {

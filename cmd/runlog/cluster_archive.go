@@ -53,6 +53,7 @@ func (c *clusterArchiveCmd) conflictAdvice() string {
 If you need none of its writes, stop it and add --take-over. This deletes its objects for ever`
 }
 
+// change returns the change that the command line requests. It is the zero value if the command only prints the status.
 func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 	switch c.Switch {
 	case "on", "off":
@@ -69,6 +70,7 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 		if change.KeepLocalMs, err = parseDurationMs(c.KeepLocal, "forever"); err != nil {
 			return change, cli.UsageError("--keep-local " + err.Error() + ", or forever")
 		}
+		// parseDurationMs returns nil for "forever", but in a change, nil means "leave it as it is".
 		if change.KeepLocalMs == nil {
 			change.KeepLocalMs = new(event.KeepLocalForever)
 		}
@@ -94,7 +96,8 @@ func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change ev
 		return status, err
 	}
 	status, err = cl.SetArchive(ctx, change)
-	// The conflict ends when the leader has deleted the objects of the other cluster.
+	// A conflict means that another cluster with this cluster's id has written to the archive. After --take-over, the conflict
+	// ends when the leader has deleted the objects of that cluster. Poll until then.
 	until := time.Now().Add(archiveChangeTimeout)
 	for err == nil && change.TakeOver && status.Problem == event.CodeArchiveConflict && time.Now().Before(until) {
 		if err = sleep.For(ctx, time.Second/4); err == nil {

@@ -42,6 +42,7 @@ func (c *clusterRecoverCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	id := datadir.NewID()
 	last, summary, err := c.recoverLog(id, state)
+	// Record in the data directory from which cluster and from which entry the new cluster comes.
 	if err == nil {
 		err = datadir.Origin{ClusterID: id, From: state.ClusterID, Index: last, Recovered: true}.Write(c.Data)
 	}
@@ -74,9 +75,12 @@ const withoutLogAdvice = "If no other node has the data, copy the data directory
 
 // recoveryAdvice says how a recovery can help a node that has stopped with err. It returns "" if none can.
 func recoveryAdvice(dir string, err error) string {
+	// A node that finds damage leaves a note in its directory, which names the damaged part: the log or the state.
 	switch note, _ := damage.Noted(dir); { // a note that cannot be read gives no advice
+	// The node has lost its Raft term and vote.
 	case errors.Is(err, damage.ErrVote):
 		return "If this is the only node, copy the data directory as a backup, and run \"runlog cluster recover\""
+	// The log is damaged, and there is no other node from which a repair could fetch the data.
 	case errors.Is(err, repair.ErrNoPeers) && note != nil && note.Part == damage.Log:
 		return withoutLogAdvice
 	}

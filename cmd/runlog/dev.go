@@ -33,8 +33,10 @@ type devCmd struct {
 // Run runs the cluster until ctx is done.
 func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) error {
 	queueLog(t, textLogger)
+	// --temporary chooses its own directory and ports, so reject these flags if the user has typed them. Values from a
+	// configuration file (p.Resolved) or from the environment are ignored, because they can be meant for other commands.
 	if c.Temporary {
-		for _, p := range given.Path { // not the environment and the file, which are for other commands, too
+		for _, p := range given.Path {
 			if p.Flag != nil && !p.Resolved && slices.Contains([]string{"data", "http-port", "raft-port"}, p.Flag.Name) {
 				return cli.UsageError("--temporary and --" + p.Flag.Name + " cannot be used together")
 			}
@@ -83,7 +85,8 @@ func startArchive(ctx context.Context, group *supervise.Cluster) error {
 		return err
 	}
 	started := filepath.Join(group.Dir, "archive-started-"+cluster.ClusterID)
-	// A base shows that the archive was switched on in another way, or by a version that wrote no such file.
+	// The empty file started records that this function has switched the archive on before. A folder of bases (copies of the state)
+	// in the archive shows that it was switched on in another way, or by a version that wrote no such file. Either one is enough.
 	for _, proof := range []string{started, filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")} {
 		if _, err := os.Stat(proof); !errors.Is(err, os.ErrNotExist) {
 			return err

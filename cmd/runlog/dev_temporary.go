@@ -36,6 +36,7 @@ func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal) (err error) 
 	defer watching.Wait()
 	defer stop()
 	parent := os.Getppid()
+	// When the parent ends, the system gives this process another parent. Stop the node then.
 	watching.Go(func() {
 		for os.Getppid() == parent && sleep.For(ctx, parentEvery) == nil {
 		}
@@ -51,6 +52,7 @@ func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal) (err error) 
 		return err
 	}
 	defer l.Close()
+	// server.Run blocks, so another goroutine prints the address when the node is ready.
 	watching.Go(func() {
 		url := "http://" + l.Addr().String()
 		if !awaitTemporary(ctx, url) {
@@ -63,6 +65,8 @@ func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal) (err error) 
 	return server.Run(ctx, c.temporaryConfig(dir, l, t))
 }
 
+// temporaryConfig returns the settings of a node for tests: short timeouts, little need for free disk space, webhooks to this
+// machine, and a clock that tests can move forward (Skips).
 func (c *devCmd) temporaryConfig(dir string, l net.Listener, t *cli.Terminal) server.Config {
 	addr := l.Addr().String()
 	return server.Config{

@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/internal/openfiles"
 )
 
-// doctorCmd checks this machine, the node of a configuration, and the cluster.
+// doctorCmd checks this machine, the node of a configuration, and the cluster. This file also has `runlog serve --check`, which
+// runs the same checks before a node starts.
 type doctorCmd struct {
 	Server []string `help:"URLs of nodes. Default: those in the node's configuration or in the access file, or the three nodes of runlog dev." type:"node" placeholder:"URL"`
 	cli.CredentialFile
@@ -29,6 +30,7 @@ func (c *doctorCmd) Run(ctx context.Context, t *cli.Terminal, all *commandLine) 
 	if e.Access, err = c.ReadAccess(); err != nil {
 		return err
 	}
+	// Without the configuration of a node, only the limit of open files and the cluster can be checked.
 	if node == nil {
 		doctor.OpenFiles(&e.Report, openfiles.Own().Limit)
 		if len(e.Servers) == 0 && e.Access != nil {
@@ -38,11 +40,13 @@ func (c *doctorCmd) Run(ctx context.Context, t *cli.Terminal, all *commandLine) 
 			if e.Access != nil {
 				return cli.UsageError(cli.NoServers)
 			}
+			// Implied says that the user has not named these servers, so it is no finding if some of them do not respond.
 			e.Servers, e.Implied = cli.DevServers, true
 		}
 	} else if err := node.examine(ctx, &e); err != nil {
 		return err
 	}
+	// The level is that of the finding that no server responds.
 	e.Cluster(ctx, doctor.Problem)
 	if c.Output == "json" {
 		err = cli.PrintJSON(t.Out, e.Report)
@@ -61,6 +65,8 @@ func settingsOfNode(file string) (*serveCmd, error) {
 	}
 	var cl commandLine
 	_, err := newParser(&cl).Parse(args)
+	// serve requires --id and --data. If neither a file nor the environment can have given both, the error only means that this
+	// machine has no node.
 	if err != nil && file == "" && (os.Getenv("RUNLOG_ID") == "" || os.Getenv("RUNLOG_DATA") == "") {
 		return nil, nil
 	}
@@ -70,6 +76,7 @@ func settingsOfNode(file string) (*serveCmd, error) {
 // check examines the configuration, the machine and the other nodes instead of serving.
 func (c *serveCmd) check(ctx context.Context, t *cli.Terminal) error {
 	var e doctor.Examination
+	// If no process has locked the data directory, the node is about to start. An outage is then only a warning.
 	if !dirlock.Taken(c.Data) {
 		e.Starting = c.ID
 	}
@@ -90,6 +97,7 @@ func (c *serveCmd) examine(ctx context.Context, e *doctor.Examination) error {
 	if err != nil {
 		return err
 	}
+	// An error about the folder of --secure does not stop the checks. e.Node reports it as a finding.
 	if cfg.Security.Folder, err = c.folder(slog.New(slog.DiscardHandler)); err == nil {
 		err = withFlags(cfg.Security.CheckDir(c.Data))
 	}

@@ -35,6 +35,8 @@ func explain(err error) string {
 	if !unexpected || !errors.As(err, &parse) {
 		return err.Error()
 	}
+	// group is the command that the parser had reached, such as "cluster", or nil at the top level. word can end with the parser's
+	// own suggestion after a comma. If group has no subcommands (a leaf), the word is a surplus argument, and no command.
 	group := parse.Context.Selected()
 	if name, _, _ := strings.Cut(word, ","); group == nil && suggestions[name] != "" {
 		return fmt.Sprintf("there is no command %s; %s", name, suggestions[name])

@@ -25,8 +25,8 @@ import (
 	"github.com/runlog/runlog/internal/address"
 )
 
-// hostCmd is `runlog host`, which runs an ACP agent under a lease. The process starts itself again with --worker: see package
-// process.
+// hostCmd is `runlog host`, which runs an ACP agent under a lease. It has two processes. The parent listens for clients, and
+// starts this program again with the hidden flag --worker. That worker runs the agent. Package process has both parts.
 type hostCmd struct {
 	Listen string `help:"Where clients of the agent connect. Default: ${default}." type:"word" default:"127.0.0.1:2468" placeholder:"HOST:PORT"`
 	cli.Connection
@@ -77,6 +77,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 			Workspace: c.workspace(), AgentLog: agentLog, Logger: log,
 		})
 	}
+	// This is the parent. It locks the host's name with a client that gives up soon, so that it can log why it waits.
 	brief, err := c.Client()
 	if err != nil {
 		return err
@@ -97,8 +98,8 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return parent.Run(ctx)
 }
 
-// agentEnvironment returns an environment without the variables that lead to the host's credential. With it, the agent's
-// commands could read and write all sessions. access can be nil.
+// agentEnvironment returns an environment without the variables that contain the host's credential, or name a file with it. With
+// that credential, the agent's commands could read and write all sessions. access can be nil.
 func agentEnvironment(all []string, access *client.Access) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
@@ -161,7 +162,8 @@ func (c *hostCmd) workspace() string {
 	return strings.TrimSpace(*c.Workspace)
 }
 
-// workerArgs returns the same flags for the worker, including the connection flags.
+// workerArgs returns the same flags for the worker, including the connection flags. private says that only this machine can reach
+// the nodes. The worker then accepts the runs of other clients even without --accept-runs.
 func (c *hostCmd) workerArgs(servers []string, private bool) []string {
 	args := []string{"host", "--worker", "--listen", c.Listen, "--server", strings.Join(servers, ","), "--agent", c.Agent, "--name", c.Name,
 		"--interrupted", c.Interrupted, "--lease-ms", strconv.FormatInt(c.LeaseMs, 10), "--takeover-ms", strconv.FormatInt(c.TakeoverMs, 10)}
@@ -180,8 +182,8 @@ func (c *hostCmd) workerArgs(servers []string, private bool) []string {
 	return append(append(args, "--"), c.Command...)
 }
 
-// prefix returns how the ids that this host creates begin: with the first prefix for which its credential may create
-// runs. Without a credential there is none.
+// prefix returns the text with which the ids that this host creates must begin, such as "acme:". It is the first prefix for which
+// the host's credential may create runs. It is empty without a credential, and in a cluster without access control (who.Open).
 func (c *hostCmd) prefix(ctx context.Context, cl *client.Client) (string, error) {
 	if c.Access == "" {
 		return "", nil

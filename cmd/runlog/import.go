@@ -23,6 +23,7 @@ type importCmd struct {
 
 // Run imports all files that can be read. It fails if a file or a run could not be imported.
 func (c *importCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	// The "x" stands for the rest of an id, because the prefix can be empty.
 	if len(c.Prefix) > importer.MaxPrefixBytes || event.CheckID("prefix", c.Prefix+"x") != nil {
 		return cli.UsageError(fmt.Sprintf("--prefix must have at most %d bytes, and no control characters", importer.MaxPrefixBytes))
 	}
@@ -58,6 +59,8 @@ type importReport struct {
 	file         string    // of the last result
 	progressAt   time.Time // when the progress was last shown
 
+	// runs and events count what this import has written. lenient counts those of its runs that break the strict grammar. present
+	// counts the runs that an earlier import has written completely, and failed the runs and files with an error.
 	runs, lenient, events, present, failed uint64
 }
 

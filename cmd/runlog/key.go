@@ -39,7 +39,8 @@ type grantFlags struct {
 	Runs   string   `help:"With create: the values of each run that it creates, as a JSON object with agent, onBusy, limit, priority and metadata." placeholder:"JSON"`
 }
 
-// grants returns the grants of the flags. Verbs for the whole cluster get a grant of their own, without an object.
+// grants returns the grants of the flags. A grant is a list of verbs, and the object to which they apply: a prefix, a thread, a run
+// or a stream. The verbs keys, observe, backup and operate apply to the whole cluster, so they get a second grant without an object.
 func (f *grantFlags) grants() ([]event.Grant, error) {
 	object := event.Grant{Prefix: f.Prefix, Thread: event.ThreadID(f.Thread), Run: event.RunID(f.Run), Stream: event.StreamName(f.Stream)}
 	if f.Tenant != "" {
@@ -71,6 +72,7 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 	switch {
 	case len(object.May) > 0:
 		grants = append(grants, object)
+	// The user has named an object, but no verb applies to it. The key would allow more than the user expects.
 	case limited && len(whole.May) > 0:
 		return nil, cli.UsageError(strings.Join(f.May, ",") + " always applies to the whole cluster: leave out --tenant and the other limits")
 	}
@@ -83,7 +85,8 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 	return grants, nil
 }
 
-// fixedRuns reads --runs with the rules of a grant.
+// fixedRuns parses --runs: the values that each run gets which the key creates. It wraps the JSON in a minimal grant, so that
+// [event.ParseGrants] checks it.
 func fixedRuns(text string) (*event.FixedRuns, error) {
 	if !json.Valid([]byte(text)) {
 		return nil, cli.UsageError(`--runs must be a JSON object, such as {"agent":"support"}`)

@@ -13,7 +13,8 @@ import (
 
 // This file sets up the log of the commands that run for long. A reader of their output that blocks must not stop them.
 
-// queueLog puts a queue before the terminal's standard error, so that a blocked log does not stop a server. run flushes it.
+// queueLog replaces the terminal's standard error with a queue in front of it, so that a blocked log does not stop a server. If
+// the queue has dropped lines, a logger from the function logger reports their number. [run] flushes the queue at the end.
 func queueLog(t *cli.Terminal, logger func(io.Writer) *slog.Logger) *logqueue.Queue {
 	queue := logqueue.New(t.Err, func(to io.Writer, lines uint64) {
 		logger(to).Error("lines of this log were dropped, because its output was blocked", "lines", lines)
@@ -42,6 +43,7 @@ func pipeTo(log io.Writer) (_ *os.File, finish func(), _ error) {
 	copying.Go(func() { _, _ = io.Copy(log, r) }) // only the deadline can cause an error
 	return w, func() {
 		w.Close()
+		// A process that still has the pipe open would keep the copy running for ever. So the copy gets only a moment to finish.
 		_ = r.SetReadDeadline(time.Now().Add(100 * time.Millisecond)) // pipes have deadlines
 		copying.Wait()
 		r.Close()

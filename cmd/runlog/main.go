@@ -23,6 +23,9 @@ import (
 	"github.com/runlog/runlog/internal/webproxy"
 )
 
+// This file lists all commands, runs the selected one, and turns its error into a message and an exit code. It also handles
+// signals and crashes.
+
 // commandLine has all commands and global flags.
 type commandLine struct {
 	Config      cli.ConfigFile   `help:"Read flags from a JSON file." placeholder:"FILE"`
@@ -147,6 +150,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err, Screen: screen}
 	defer flushLog(t)
 	var cl commandLine
+	// After --help or --version, the parser wants to end the process. exited gets that exit code instead. -1: it has not happened.
 	exited := -1
 	parser := newParser(&cl,
 		kong.Writers(t.Out, t.Err),
@@ -171,18 +175,21 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		return exitOK
 	case errors.Is(err, errReportedUsage):
 		return exitUsage
-	case errors.Is(err, cli.ErrReported):
+	case errors.Is(err, cli.ErrReported): // the command has printed its error
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):
 		fmt.Fprintln(t.Err, "runlog: interrupted")
 	case errors.As(err, new(cli.UsageError)):
 		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 		return exitUsage
-	case errors.As(err, new(*webproxy.Error)) && cli.TrustAdvice(err) == "": // a failed connection says nothing about the nodes
+	// The request went to a proxy from the environment. A failed connection then says nothing about the nodes, so the advice of the
+	// next two cases would mislead.
+	case errors.As(err, new(*webproxy.Error)) && cli.TrustAdvice(err) == "":
 		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNREFUSED):
 		fmt.Fprintf(t.Err, "runlog: %s. Is the cluster running? \"runlog dev\" starts one on this machine\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNRESET):
 		fmt.Fprintf(t.Err, "runlog: %s. Is this the HTTP address of a node? Its port is usually 4437\n", cli.OneLine(err.Error()))
+	// A certificate or a credential was not accepted.
 	case cli.TrustAdvice(err) != "":
 		fmt.Fprintf(t.Err, "runlog: %s. Next: %s\n", cli.OneLine(err.Error()), cli.TrustAdvice(err))
 	default:

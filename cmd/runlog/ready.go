@@ -30,6 +30,7 @@ const readyTimeout = 3 * time.Second
 // Run returns an error that says which node is not ready.
 func (c *readyCmd) Run(ctx context.Context, all *commandLine) error {
 	node, _ := settingsOfNode(string(all.Config)) // wrong settings are for serve and doctor to report
+	// If the configuration or the environment names a data directory, this command runs beside a node, as its health check.
 	hc, err := c.connect(node != nil && node.Data != "" || os.Getenv("RUNLOG_DATA") != "")
 	if err != nil {
 		return err
@@ -64,6 +65,8 @@ func (c *readyCmd) connect(besideNode bool) (*http.Client, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	hc := &http.Client{Transport: transport}
+	// The access file is needed only for its list of servers and for its CA. So it is not read if the servers are known, and none
+	// of them uses TLS.
 	if c.Access == "" || len(c.Server) > 0 && !slices.ContainsFunc(c.Server, func(s string) bool { return strings.HasPrefix(s, "https:") }) {
 		return hc, nil
 	}
@@ -104,7 +107,7 @@ func expectOK(hc *http.Client, req *http.Request) error {
 		return err
 	}
 	resp.Body.Close()
-	if resp.StatusCode == http.StatusBadRequest { // HTTP without TLS
+	if resp.StatusCode == http.StatusBadRequest { // a port with TLS responds so to a request without TLS
 		return fmt.Errorf("%s responds with %s%s", req.URL, resp.Status, secured)
 	}
 	if resp.StatusCode != http.StatusOK {

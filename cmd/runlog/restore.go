@@ -51,13 +51,17 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	defer release()
+	// First restore the state. Fatal tells a running node that it must exit, so it does nothing here.
 	info, report, err := fsm.RestoreBackup(ctx, f, fsm.Config{Dir: filepath.Join(c.Data, "state"), Fatal: func(error) {}})
-	if err == nil && info.WasSecure() { // before the log exists, so that the node can never start without the mark
+	// The node of a secure cluster gets a mark, with which it starts only with --secure. The mark is written before the Raft log,
+	// so that a crash cannot leave a node that can start without it.
+	if err == nil && info.WasSecure() {
 		err = server.MarkSecure(c.Data)
 	}
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", cli.OneLine(c.File), err)
 	}
+	// Then create a Raft log that continues at the index of the backup, with the new members. Record where the cluster comes from.
 	id := c.newClusterID(info.Digest, members)
 	err = offline.Seed(offline.SeedConfig{Dir: c.Data, NodeID: c.ID, LogStore: c.LogStore, Members: server.RaftMembers(members),
 		ClusterID: id, Index: info.Index, Term: info.Term, ForgetKeys: c.ForgetKeys, Paused: c.Paused})
@@ -174,7 +178,9 @@ func (c *restoreCmd) newClusterID(digest uint64, members []raftlog.Member) strin
 	}
 	slices.Sort(list)
 	text := fmt.Appendf(nil, "runlog restore %016x %s", digest, strings.Join(list, ","))
-	if c.ForgetKeys { // so that members with another state cannot form one cluster
+	// These two flags change the state. So they change the id too, and nodes that were restored with different flags cannot form
+	// one cluster.
+	if c.ForgetKeys {
 		text = append(text, " without keys"...)
 	}
 	if c.Paused {

@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has two commands: `runlog cluster retention` for all ended runs, and `runlog retain` for one run.
+
 // clusterRetentionCmd prints or changes how long ended runs are kept.
 type clusterRetentionCmd struct {
 	cli.Connection
@@ -21,7 +23,8 @@ type clusterRetentionCmd struct {
 	Output      string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// forgetWarning comes when the setting is made, because old hosts fail only when its time is over.
+// forgetWarning is printed when the user sets --forget-after. Hosts with old packages fail only much later, when the cluster
+// forgets the first id.
 const forgetWarning = `warning: upgrade the packages of all hosts within %s. When the first id is forgotten, epochs no longer begin at 1.
 Packages that are older than this option can then fail runs with too_many_takeovers, and programs that always send "Run-Epoch: 1" are fenced.
 "--forget-after never" prevents this only until then.
@@ -57,7 +60,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		if err := cl.SetRetention(ctx, r); err != nil {
 			return err
 		}
-		r.Suspended = false // a retention that is set again counts
+		r.Suspended = false // a restore suspends the retention, and setting it again ends that
 	}
 	if c.ForgetAfter != "" && r.ForgetAfterMs != nil {
 		fmt.Fprintf(t.Err, forgetWarning, days(*r.ForgetAfterMs))
@@ -125,6 +128,7 @@ type retainCmd struct {
 // Run changes the run's retention and prints it.
 func (c *retainCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	forever := event.RetainForever
+	// ms is the run's retention in milliseconds, or the special value for "forever". nil means that the cluster's retention applies.
 	ms := &forever
 	if c.Term != "forever" {
 		var err error
@@ -152,8 +156,8 @@ func (c *retainCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// parseDurationMs parses a duration, also in days, and returns it in milliseconds. For the word in absent it returns
-// nil.
+// parseDurationMs parses a duration such as 720h or 30d, and returns it in milliseconds. absent is the word with which the user
+// gives no duration, such as "none". For this word, the result is nil.
 func parseDurationMs(s, absent string) (*int64, error) {
 	if s == absent {
 		return nil, nil
@@ -162,6 +166,7 @@ func parseDurationMs(s, absent string) (*int64, error) {
 	if n, whole := strings.CutSuffix(s, "d"); whole {
 		var count int64
 		count, err = strconv.ParseInt(n, 10, 32)
+		// A time.Duration overflows a little above 100,000 days.
 		d = min(time.Duration(count), 100_000) * 24 * time.Hour
 	}
 	if err != nil || d < 0 {

@@ -13,6 +13,8 @@ import (
 
 // confirmMaxAge asks the user for confirmation if a new maximum age would purge runs that the cluster has kept so far.
 func confirmMaxAge(ctx context.Context, t *cli.Terminal, cl *client.Client, before, after event.Retention) error {
+	// No confirmation is needed without a maximum age, or if the same or a shorter one is in force already. A retention that a
+	// restore has suspended is not in force.
 	if after.MaxAgeMs == nil || !before.Suspended && before.MaxAgeMs != nil && *before.MaxAgeMs <= *after.MaxAgeMs {
 		return nil
 	}
@@ -33,6 +35,7 @@ const maxCounted = 10_000
 // countEnded says how many runs without a retention of their own have ended before a time.
 func countEnded(ctx context.Context, cl *client.Client, cutoff event.Time) string {
 	var seen, due uint64
+	// The query selects runs by their start. A run that has ended before the cutoff has also started before it.
 	for r, err := range cl.RunsWith(ctx, event.RunQuery{Until: &cutoff, Ascending: true, Limit: event.MaxRunLimit}, cli.Latest) {
 		if err != nil { // a key may operate without reading
 			return cli.OneLine(fmt.Sprintf("their number is unknown (%v)", err))

@@ -13,8 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// retryCmd continues runs that have failed or are lost. No filter comes from the environment or from a file, so only the
-// command line decides which runs go on.
+// retryCmd continues runs that have failed or are lost. A retry is a new run, which keeps the finished steps of the old one. No
+// filter comes from the environment or from a file, so only the command line decides which runs go on.
 type retryCmd struct {
 	Runs []event.RunID `arg:"" optional:"" name:"run" help:"The ids of the runs. Without them, the filters select the runs."`
 	cli.Connection
@@ -27,10 +27,11 @@ type retryCmd struct {
 	Output    string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
-// retryResult is the result of the command for one run.
+// retryResult is the result of the command for one run. Passed has the later runs of the thread that a forced retry has skipped.
+// Kept has the failed steps that the retry does not run again.
 type retryResult struct {
 	RunID event.RunID `json:"runId"`
-	// Outcome is "retried", "exists", "refused" or "selected".
+	// Outcome is "retried", "exists" (the run had a retry already), "refused", or "selected" (with --dry-run).
 	Outcome string           `json:"outcome"`
 	Retry   event.RunID      `json:"retryRunId,omitempty"`
 	Passed  []event.RunID    `json:"passedRunIds,omitempty"`
@@ -95,10 +96,12 @@ func (c *retryCmd) query() event.RunQuery {
 // the first retry, so a retry that fails at once is not retried again.
 func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Terminal) ([]event.RunID, error) {
 	var runs []event.Run
+	// continued has the runs whose retry has failed too. Only the last run of such a chain is retried.
 	continued := map[event.RunID]bool{}
 	for _, status := range []event.Status{event.StatusFailed, event.StatusLost} {
 		q := c.query()
 		q.Status, q.Limit = cmp.Or(q.Status, status), event.MaxRunLimit
+		// --status names the other one of the two.
 		if q.Status != status {
 			continue
 		}
@@ -107,6 +110,7 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 				return nil, err
 			}
 			continued[run.RetryOf] = true
+			// The retry of a caller continues its children. So children are selected only with --caller.
 			if run.CallerRunID == "" || c.Caller != "" {
 				runs = append(runs, event.Run{RunID: run.RunID, StartedAt: run.StartedAt})
 			}
@@ -122,7 +126,8 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 	return ids, c.Confirm(ctx, t, cli.Verb{Do: "Retry", Does: "retries", Done: "retried"}, len(ids))
 }
 
-// retry returns an error only if the cluster has not decided about the run.
+// retry retries one run. A refusal is a result, so that the command continues with the other runs. retry returns an error only if
+// the cluster has not decided about the run.
 func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID) (retryResult, error) {
 	if c.DryRun {
 		return retryResult{RunID: id, Outcome: "selected"}, nil

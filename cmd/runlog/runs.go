@@ -122,18 +122,23 @@ func leaseCell(r event.Run) string {
 	switch {
 	case r.Lease != nil && r.Ended: // the run only remembers its last lease
 		return fmt.Sprintf("ended (%s)", cli.Shorten(string(r.Lease.Holder), 24))
+	// The run waits on purpose: for a time, a message or its children.
 	case r.Wait != nil && slices.Contains([]event.WaitReason{event.WaitTime, event.WaitMessage, event.WaitCalls}, r.Wait.For):
 		return cli.Waits(r) // any host continues it, so the last one does not matter
+	// The run has or has had a host. If it waits for the next one, the cell adds the reason, unless that is just "any host".
 	case r.Lease != nil:
 		cell := fmt.Sprintf("%s (%s)", r.Lease.State, cli.Shorten(string(r.Lease.Holder), 24))
 		if r.Wait != nil && (r.Wait.For != event.WaitHost || r.Agent != "") {
 			cell += ", " + cli.Waits(r)
 		}
 		return cell
+	// The run has never had a host.
 	case r.Wait != nil:
 		return cli.Waits(r)
+	// The run was queued, and an open run of its thread has taken its messages from the inbox.
 	case r.TakenBy != "":
 		return "taken by " + cli.OneLine(string(r.TakenBy))
+	// The run was cancelled in the queue, before its turn.
 	case r.Skipped:
 		return "skipped"
 	}

@@ -42,6 +42,7 @@ func (c *runsCmd) watch(ctx context.Context, cl *client.Client, w io.Writer) err
 	return nil
 }
 
+// wants applies the filters that the request for the changes does not have.
 func (c *runsCmd) wants(change *event.Change) bool {
 	return strings.HasPrefix(string(change.RunID), c.Prefix) &&
 		(c.Thread == "" || event.ThreadID(c.Thread) == change.ThreadID) &&
@@ -57,6 +58,7 @@ func (c *runsCmd) changePrinter(w io.Writer) func(client.PlacedChange) error {
 		return func(p client.PlacedChange) error { return cli.PrintJSONLine(w, changeWithOffset(p)) }
 	}
 	return func(p client.PlacedChange) error {
+		// An edit is a deletion, a purge or a patch. p.Change.Change is the kind of the change, such as "created".
 		if p.Change.Change.IsEdit() {
 			_, err := fmt.Fprintf(w, "%s  %-15s %s  thread %s\n", cli.Clock(p.Time), p.Change.Change, cli.OneLine(string(p.RunID)), cli.OneLine(string(p.ThreadID)))
 			return err

@@ -30,7 +30,9 @@ func (c *searchCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	q := event.SearchQuery{Words: strings.Join(c.Words, " "), RunFilter: c.Filter(), Limit: event.MaxSearchLimit}
+	// archived counts the runs that were not searched, because their events could not be read from the archive.
 	var hits, scanned, archived uint64
+	// Read page after page, until the response has no cursor or --max is reached.
 	for more := true; more; more = q.Cursor != "" && (c.Max == 0 || hits < uint64(c.Max)) {
 		if c.Max > 0 {
 			q.Limit = min(c.Max-int(hits), event.MaxSearchLimit)

@@ -55,7 +55,8 @@ func (c *securePKICmd) Run(t *cli.Terminal) error {
 	return nil
 }
 
-// printReplacementStep explains the step that the replacement of the CA or of the root key has reached. done says that this call did it.
+// printReplacementStep explains step n of the three in which the CA or the root key is replaced. It prints nothing for 0, which
+// means no replacement. done says that this command has done the step. Otherwise an earlier one has, and the text is a reminder.
 func printReplacementStep(t *cli.Terminal, what, flag string, done bool, n int) {
 	still := ""
 	if !done {

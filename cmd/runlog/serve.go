@@ -119,7 +119,9 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if err != nil {
 		log.Error("start failed", "error", err)
-		if errors.As(err, new(*secure.OtherNodeError)) { // files that are missing or invalid can still be replaced
+		// The exit code for a wrong configuration tells a supervisor that a restart does not help. That is so for the folder of
+		// another node. Files that are missing or invalid can still be replaced, so they get the code of an ordinary failure.
+		if errors.As(err, new(*secure.OtherNodeError)) {
 			return errReportedUsage
 		}
 		return cli.ErrReported
@@ -143,7 +145,7 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return cli.ErrReported
 }
 
-// withFlags adds the flags that matter to an error of the node.
+// withFlags adds advice about flags to an error of package server, which does not know the command line.
 func withFlags(err error) error {
 	switch {
 	case errors.Is(err, server.ErrWasSecure):
@@ -208,7 +210,9 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
 		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.TrustAdvice,
 		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
+		// A node that has failed may hang while it closes. The process then ends anyway.
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
+		// The state is checked by `runlog verify` in another process, because a damaged database can crash the process that reads it.
 		VerifyState: func(ctx context.Context) (uint64, error) {
 			var state stored.Report
 			err := (&verifyCmd{Path: c.Data}).checkInSubprocess(ctx, &state, "--part", "state")
@@ -295,7 +299,7 @@ func (c *serveCmd) tuneRuntime(ctx context.Context) (stop func()) {
 		follow.Go(func() { memory.Pace(ctx) })
 	}
 	switch {
-	case isSet("GOMEMLIMIT"):
+	case isSet("GOMEMLIMIT"): // the runtime has read it by itself
 	case c.MemoryLimit != nil:
 		debug.SetMemoryLimit(*c.MemoryLimit << 20)
 	default:

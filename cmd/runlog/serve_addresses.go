@@ -17,7 +17,8 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
-// This file checks the addresses in the flags of `runlog serve`, and chooses those that the node advertises to others.
+// This file checks the addresses in the flags of `runlog serve`, and chooses those that the node advertises to others. It also
+// parses the list of --bootstrap, and checks node ids.
 
 // checkAddresses rejects addresses that other machines can reach, unless the node is secure or --insecure is set.
 func (c *serveCmd) checkAddresses() error {
@@ -55,6 +56,8 @@ func (c *serveCmd) checkAddresses() error {
 // addresses on which it listens. If it listens on all addresses of its machine, it needs another one: that of its
 // entry in --bootstrap, or the one that the cluster already knows.
 func (c *serveCmd) advertise(ctx context.Context, members []raftlog.Member) error {
+	// own is this node's entry in --bootstrap. raft has all Raft addresses of that list. others has one address of each other node
+	// in --bootstrap or --join.
 	var own raftlog.Member
 	var raft, others []string
 	for _, m := range members {
@@ -78,6 +81,7 @@ func (c *serveCmd) advertise(ctx context.Context, members []raftlog.Member) erro
 	}
 	if c.AdvertiseRaft == "" {
 		c.AdvertiseRaft = c.Raft
+		// For an address such as 0.0.0.0:5437, take the first better one: from --bootstrap, or else from the stored members.
 		for _, known := range append([]datadir.Member{{ID: c.ID, Raft: own.Raft}}, datadir.ReadCluster(c.Data).Members...) {
 			if address.Any(c.AdvertiseRaft) && known.ID == c.ID && known.Raft != "" {
 				c.AdvertiseRaft = known.Raft
@@ -96,6 +100,7 @@ func checkReach(ctx context.Context, own string, raft, others []string) error {
 	if !isLocalOnly(own) && localOnly < 0 {
 		return nil
 	}
+	// This node or a member of --bootstrap has a local-only address. So every other node must be on this machine.
 	for _, other := range others {
 		if onThisMachine(ctx, other) {
 			continue

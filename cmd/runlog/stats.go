@@ -38,6 +38,7 @@ func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := printStats(t.Out, &stats); err != nil {
 		return err
 	}
+	// The node counts from the newest run back, for a limited time. stats.Since is how far it has come.
 	if !stats.Complete {
 		fmt.Fprintf(t.Err, "The node had no time for older runs. Repeat the command, or count them with --until %d.\n", stats.Since)
 	}

@@ -39,6 +39,7 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, tree)
 	}
+	// The next two reads can reach another node. It must have at least the events from which the tree was made.
 	same := client.View{Read: client.Read{MinOffset: tree.Tail}}
 	run, err := cl.Run(ctx, c.RunID, same)
 	if err != nil {
@@ -61,8 +62,8 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// retryNames returns the steps from which a failed run can be retried. It adds those of the runs that it retries, as far as
-// they can be read.
+// retryNames returns the names that `runlog retry --from` accepts for a failed run: those of the agent's top-level steps. If the run
+// is itself a retry, the steps of the runs before it come first, as far as these runs can be read.
 func retryNames(ctx context.Context, cl *client.Client, run event.Run, steps []event.Step) (names []string) {
 	for run.RetryOf != "" {
 		tree, err := cl.Steps(ctx, run.RetryOf, client.Read{})
@@ -132,6 +133,7 @@ func printSteps(w io.Writer, tree event.StepTree, calls []client.ToolCall) error
 	if err := tw.Flush(); err != nil {
 		return err
 	}
+	// Below the table, print the errors that do not fit into their row, or that have a stack.
 	for _, s := range tree.Steps {
 		if s.Status == event.StepFailed && (s.Stack != "" || cli.Shorten(s.Error, resultWidth) != s.Error) {
 			fmt.Fprintf(w, "\nstep %s\n%s\n", cli.OneLine(s.Name), withStack(s.Error, s.Stack))
@@ -143,7 +145,8 @@ func printSteps(w io.Writer, tree event.StepTree, calls []client.ToolCall) error
 // resultWidth is the number of characters of a result in a row.
 const resultWidth = 60
 
-// print prints the steps inside one step. A step with several attempts has a row for each.
+// print prints the steps inside the step with the name parent, and those inside them. "" is the top level. A step with several
+// attempts has a further row for each attempt.
 func (t stepTable) print(parent string, depth int) {
 	indent := strings.Repeat("  ", min(depth, 20))
 	for _, s := range t.children[parent] {
@@ -154,6 +157,7 @@ func (t stepTable) print(parent string, depth int) {
 		last := s.Attempts[len(s.Attempts)-1]
 		t.row(indent+cli.Shorten(label, 40), statusCell(s), tookCell(s.StartedAt, s.EndedAt), last.Host, tokensCell(s.Usage), resultCell(s))
 		for i, a := range s.Attempts {
+			// An attempt without an error that is not the last one was cut off: it has stored no outcome, as when its host dies.
 			status := "cut off"
 			if a.Error != "" {
 				status = "failed"

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// tailCmd follows a run.
+// tailCmd follows a run, or all runs of a thread.
 type tailCmd struct {
 	RunID event.RunID `arg:"" optional:"" name:"run" help:"The run's id."`
 	cli.Connection
@@ -70,6 +70,8 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 			return cli.UsageError("--after is " + err.Error())
 		}
 	}
+	// Read the thread without its messages, only to learn whether it has a run. A command that follows the thread goes on after an
+	// error here.
 	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Limit: 1, Messages: new(int), Read: client.Read{Linearizable: true}})
 	if err != nil && !c.Follow {
 		return err
@@ -83,6 +85,7 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 	}
 	records := cl.ThreadTail
 	if !c.Follow {
+		// A zero cursor means that the thread has no events.
 		if thread.Cursor == (event.ThreadCursor{}) {
 			return nil
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// transcriptCmd prints a run's messages.
+// transcriptCmd prints the messages of a run or a thread: for people, as JSON or Markdown, or in the form of a model's API.
 type transcriptCmd struct {
 	RunID event.RunID `arg:"" optional:"" name:"run" help:"The run's id."`
 	cli.Connection
@@ -115,9 +115,11 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	return nil
 }
 
-// newestBranch returns the messages of a thread without the replies that the user has replaced.
+// newestBranch returns the messages of a thread without the replies that the user has replaced. Such an edit starts a new branch of
+// the thread. The newest branch ends at the newest run that has had its turn. thread.Runs has the newest run first.
 func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thread *client.Thread) ([]client.Message, error) {
 	for _, r := range thread.Runs {
+		// This run has ended in the queue, or is still in it.
 		if r.Skipped || r.Wait != nil && r.Wait.For == event.WaitThread {
 			continue
 		}
@@ -125,7 +127,7 @@ func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thr
 		if err != nil || branch.MissingRunID == "" {
 			return branch.Messages, err
 		}
-		break
+		break // a run of the branch does not exist any more, so use all messages of the thread
 	}
 	return thread.Messages, nil
 }
@@ -143,6 +145,7 @@ func printTranscript(w io.Writer, messages []client.Message) {
 		}
 		if text := m.Text(); text != "" {
 			fmt.Fprintln(w, cli.Indent(cli.Printable(text)))
+			// The content of an activity is a JSON object.
 		} else if len(m.Content) > 0 && m.Content[0] == '{' {
 			fmt.Fprintln(w, cli.Indent(cli.Printable(string(m.Content))))
 		}

@@ -24,7 +24,8 @@ import (
 	"github.com/runlog/runlog/raftlog/offline"
 )
 
-// verifyCmd checks a stopped node's data, a backup, or an archive.
+// verifyCmd checks a stopped node's data, a backup, or an archive. For a data directory, it starts itself twice with the hidden flag
+// --part: once for the state, and once for the Raft log.
 type verifyCmd struct {
 	Path    string `arg:"" optional:"" help:"A stopped node's data directory, or a backup."`
 	Archive string `help:"Check this archive, and try to restore its backup: s3://bucket/prefix or a directory." placeholder:"URL"`
@@ -37,7 +38,8 @@ type verifyCmd struct {
 
 // Run reads and checks all data. If something is damaged, the error names it, and the exit code is 1.
 func (c *verifyCmd) Run(ctx context.Context, t *cli.Terminal, parsed *kong.Context) error {
-	// The configuration of a node names its archive. That must not keep anybody from checking a file.
+	// A node's configuration file or environment can set --archive too. That must not keep anybody from checking a file. So the flag
+	// conflicts with a path only if the user has typed it. p.Resolved marks a value that was not typed.
 	typed := slices.ContainsFunc(parsed.Path, func(p *kong.Path) bool { return p.Flag != nil && !p.Resolved && p.Flag.Name == "archive" })
 	switch {
 	case c.Path == "" && c.Archive == "":
@@ -84,7 +86,8 @@ func (c *verifyCmd) directory(ctx context.Context, t *cli.Terminal) error {
 	return errors.Join(stateErr, logErr)
 }
 
-// checkInSubprocess checks one part in another process, which prints its report as JSON.
+// checkInSubprocess checks one part in another process, which prints its report as JSON. args must begin with "--part" and the
+// name of the part.
 func (c *verifyCmd) checkInSubprocess(ctx context.Context, report any, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -100,6 +103,7 @@ func (c *verifyCmd) checkInSubprocess(ctx context.Context, report any, args ...s
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
+	// An ordinary error of this program begins with "runlog: ". Any other output means that the process has crashed.
 	if message, ok := strings.CutPrefix(errorText.String(), "runlog: "); ok {
 		return errors.New(strings.TrimSpace(message))
 	}

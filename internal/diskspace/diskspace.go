@@ -49,6 +49,8 @@ func (r Reading) Tight() bool { return r.Free < r.Full+(r.Low-r.Full)/2 }
 // the file exists. The level would then change twice at each attempt to write the file.
 func (r Reading) Spare() uint64 {
 	above := func(mark uint64) uint64 { return r.Free - min(r.Free, mark) }
+	// The file may use all space above the low mark. Near or below that mark, it may still use one margin, if this leaves another
+	// margin above the full mark.
 	return max(above(r.Low), min(r.margin(), above(r.Full+r.margin())))
 }
 

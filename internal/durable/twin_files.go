@@ -40,6 +40,7 @@ func (t Twins) Files() [2]string { return [2]string{t.Path + ".1", t.Path + ".2"
 // Read returns the value and repairs the files, so that both have it. The next Read then returns the same value
 // even if one file is damaged in the meantime.
 func (t Twins) Read() ([]byte, error) {
+	// found is the value of the first valid file, which is the newer one if a write was interrupted. whole says which files have it.
 	var found []byte
 	var whole [2]bool
 	missing := 0
@@ -48,7 +49,7 @@ func (t Twins) Read() ([]byte, error) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			missing++
-		case errors.Is(err, ErrDamaged):
+		case errors.Is(err, ErrDamaged): // it is repaired below, if the other file is valid
 		case err != nil:
 			return nil, err
 		case found == nil:

@@ -33,7 +33,9 @@ type sized[V any] struct {
 
 // NewCache returns a cache of at most maxBytes. It is smaller if the runtime has a low memory limit.
 func NewCache[K comparable, V any](maxBytes int64) *Cache[K, V] {
+	// A negative argument only reads the memory limit.
 	c := &Cache[K, V]{limit: int(min(maxBytes, debug.SetMemoryLimit(-1)/cacheShare))}
+	// The list has no limit on its number of entries, because Put evicts by size. The callback runs for each removed entry.
 	// NewLRU fails only if the size is not positive.
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(_ K, e sized[V]) { c.bytes -= e.bytes })
 	return c

@@ -43,7 +43,8 @@ func Pace(ctx context.Context) {
 		case <-tick.C:
 			debug.SetGCPercent(p.next(readHeap()))
 		case <-collected:
-			// The percentage now applies to another size. While Badger merges tables, this can be twice the last one.
+			// GOGC is a percentage of the live heap, and the collection has just measured that again. While Badger merges tables, it can
+			// have doubled. So compute the percentage again, for the same growth in bytes.
 			collected = nextCollection()
 			debug.SetGCPercent(p.percent(readHeap()))
 		case <-ctx.Done():
@@ -55,7 +56,9 @@ func Pace(ctx context.Context) {
 // nextCollection returns a channel that is closed soon after the next garbage collection.
 func nextCollection() <-chan struct{} {
 	done := make(chan struct{})
-	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done) // a pointer never shares its memory
+	// The next collection frees this unused object, and so runs its cleanup. The object is a pointer, because the runtime packs
+	// tiny objects without pointers together, and then may never run their cleanups.
+	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
 	return done
 }
 
@@ -75,6 +78,7 @@ type pace struct {
 // next adapts the growth to the collections since its last call, and returns the new percentage.
 func (p *pace) next(h heap) int {
 	switch n := h.collections - p.collections; {
+	// More than one collection since the last tick: the node is busy, so allow more growth.
 	case n > 1:
 		p.growth = min(p.growth*3/2, maxGrowth)
 	case n == 0:
@@ -86,6 +90,7 @@ func (p *pace) next(h heap) int {
 
 // percent returns the growth as the percentage that [debug.SetGCPercent] needs.
 func (p *pace) percent(h heap) int {
+	// Limit the growth so that the heap stays below largeHeapBytes. But always allow minGrowth, and as much as a collection reads.
 	growth := max(min(p.growth, largeHeapBytes-h.live), minGrowth, h.read)
 	return int(min(growth*100/max(h.live, 1<<20)+1, maxPercent))
 }

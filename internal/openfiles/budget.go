@@ -27,8 +27,9 @@ func Own() Share {
 	return shareOf(uint64(limit.Cur))
 }
 
-// shareOf leaves a quarter to the node, an eighth of the rest to new connections, and a quarter of what remains to clients that
-// do not wait for events. Where a quarter is less than a node needs, the node gets up to a half.
+// shareOf leaves a quarter to the node, an eighth of the rest to handshakes, and a quarter of what remains to clients that do not
+// wait for events. Where a quarter is less than a node needs, the node gets up to a half. For example, a limit of 1024 gives 256 to
+// the node, 96 to handshakes and 672 to clients, of which 504 can be readers.
 func shareOf(limit uint64) Share {
 	all := int(min(limit, math.MaxInt32)) // "unlimited" is a very large number
 	clients := all - max(all/4, min(forNode, all/2))

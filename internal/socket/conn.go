@@ -67,6 +67,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		}
 		return Write(c.tcp, b)
 	}
+	// Send what the socket takes at once, and keep the rest. If earlier bytes still wait, all of b must queue behind them.
 	rest, err := b, error(nil)
 	if len(c.unsent) == 0 {
 		rest, err = c.sender.Send(b)

@@ -52,6 +52,8 @@ func (s *Sender) Send(b []byte) (rest []byte, err error) {
 	return rest, err
 }
 
+// try is the callback of [syscall.RawConn.Write]. It writes s.left once. It always returns true, because false would make the
+// runtime wait until the socket takes more.
 func (s *Sender) try(fd uintptr) (done bool) {
 	for {
 		n, err := Send(fd, s.left)

@@ -14,7 +14,8 @@ const kernelBytes = 128 << 10
 const (
 	// bulkBytes is the size from which a write is a part of a large response. The buffer of net/http has this size.
 	bulkBytes = 4 << 10
-	// maxGrowingBuffers is how many of such writes can wait before further connections get a fixed send buffer.
+	// maxGrowingBuffers is how many bulk writes can be in progress before further connections get a fixed send buffer. By default,
+	// the kernel lets the buffer of each connection grow.
 	maxGrowingBuffers = 256
 )
 

@@ -22,7 +22,7 @@ var (
 
 const (
 	longestInterval = 400 * 24 * time.Hour
-	allHours        = 1<<24 - 1
+	allHours        = 1<<24 - 1 // the parser gives the hours as a set, with one bit for each
 )
 
 var (
@@ -30,6 +30,7 @@ var (
 	// parser combines day and weekday as the cron of Unix does. February 29 can need 40 years to return to a weekday.
 	parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard).WithMaxSearchYears(41)
 
+	// dialect finds the extensions of other cron programs, such as L, 15W, H and FRI#2.
 	dialect = regexp.MustCompile(`(?i)#|\b\d*(L|W|LW|H)\b`)
 )
 
@@ -79,10 +80,11 @@ func Parse(expression, zone string, origin time.Time) (Table, error) {
 // comes only once, unless the expression is for every hour.
 func (t Table) After(moment time.Time) time.Time {
 	if t.fields == nil {
-		since := (moment.Sub(t.origin)%t.every + t.every) % t.every // the last time
+		since := (moment.Sub(t.origin)%t.every + t.every) % t.every // since the previous time of the series; the moment can be before origin
 		return moment.Add(t.every - since)
 	}
 	next := t.fields.Next(moment)
+	// When the clocks go back, 02:30 occurs twice. Skip the second one, unless the expression is for every hour.
 	for t.fields.Hour&allHours != allHours && !next.IsZero() && repeats(next.In(t.fields.Location)) {
 		next = t.fields.Next(next)
 	}
@@ -91,6 +93,7 @@ func (t Table) After(moment time.Time) time.Time {
 
 // Nearest returns the time that is closest to a moment, but at most a day before it. Of two, it returns the earlier one.
 func (t Table) Nearest(moment time.Time) time.Time {
+	// later is the first time at or after the moment. Then search back by the same distance for a time that is at least as close.
 	later := t.After(moment.Add(-time.Millisecond))
 	if first := t.After(moment.Add(-min(later.Sub(moment), 24*time.Hour) - time.Millisecond)); !first.After(moment) {
 		return t.Latest(first, moment)
@@ -98,23 +101,25 @@ func (t Table) Nearest(moment time.Time) time.Time {
 	return later
 }
 
-// repeats reports whether the clocks of a moment's zone have shown the same before.
+// repeats reports whether the clocks of a moment's zone have shown the same time before, because they were just set back.
 func repeats(moment time.Time) bool {
 	change, _ := moment.ZoneBounds()
 	if change.IsZero() {
 		return false
 	}
+	// before and after are the zone's offsets in seconds. The clocks repeat themselves for as long as the offset has fallen.
 	_, before := change.Add(-time.Second).Zone()
 	_, after := moment.Zone()
 	return moment.Sub(change) < time.Duration(before-after)*time.Second
 }
 
-// Latest returns the last time from first up to now. first is a time that has come. Each step halves the rest, so years of
-// missed times cost little.
+// Latest returns the last time of the series that is not after now. first must be a time of the series that is not after now either.
+// It is a binary search, so years of missed times cost little.
 func (t Table) Latest(first, now time.Time) time.Time {
 	latest, end := first, now // no time is between end and now
 	for next := t.After(latest); !next.After(end); next = t.After(latest) {
 		middle := next.Add(end.Sub(next) / 2)
+		// If the first time after the middle is beyond the end, the later half has no time. Continue in the earlier half.
 		if latest = t.After(middle); latest.After(end) {
 			latest, end = next, middle
 		}

@@ -22,7 +22,8 @@ var embeddedZones string
 var (
 	// zoneName leaves out the other files in a system's folder of zones, such as localtime.
 	zoneName = regexp.MustCompile(`^[A-Z][\w+-]*(/[A-Z][\w+-]*)*$`)
-	edition  = regexp.MustCompile(`^(?:# version )?(\d{4}[a-z]+)`)
+	// edition finds the version at the start of a file, as in "2026b" or "# version 2026b".
+	edition = regexp.MustCompile(`^(?:# version )?(\d{4}[a-z]+)`)
 
 	databases = sync.OnceValue(func() []fs.FS { return newestFirst(os.DirFS("/usr/share/zoneinfo")) })
 	zones     sync.Map // of *time.Location, by name

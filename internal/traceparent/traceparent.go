@@ -34,6 +34,7 @@ func Parse(text string) (p Parent, ok bool) {
 	_, spanErr := hex.Decode(p.Span[:], []byte(text[36:52]))
 	_, flagsErr := hex.Decode(flags[:], []byte(text[53:]))
 	p.Sampled = flags[0]&1 != 0
+	// Ids of only zeros are invalid. The comparison with the written form checks the version, the dashes and the lower case.
 	if traceErr != nil || spanErr != nil || flagsErr != nil || p.Trace == [16]byte{} || p.Span == (SpanID{}) || p.String()[:53] != text[:53] {
 		return Parent{}, false
 	}

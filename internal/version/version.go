@@ -48,9 +48,11 @@ func recorded(info *debug.BuildInfo) string {
 
 // complete adds to a version of Go what installers need to tell it from earlier ones.
 func complete(version string, hash func() string) string {
+	// Go has recorded no version, or "(devel)".
 	if !strings.HasPrefix(version, "v") {
 		return withoutTag + "0-" + hash()
 	}
+	// Go knows the commit, but no tag before it.
 	if commit, ok := strings.CutPrefix(version, "v0.0.0-"); ok {
 		version = withoutTag + commit
 	}

@@ -56,6 +56,7 @@ func (b *Builder) Add(r event.Record) {
 	kind := textIn(r.Raw, "type")
 	switch kind {
 	case "RUN_STARTED":
+		// Epoch 0 means that no host had the run when it was created.
 		b.hosts.queued = r.Epoch == 0
 		if resume := elements(scan.Member(scan.Member(r.Raw, "input"), "resume")); len(resume) > 0 {
 			b.resumedInterrupt = textIn(resume[0], "interruptId")
@@ -66,6 +67,7 @@ func (b *Builder) Add(r event.Record) {
 			b.addStepRecord(r, scan.Member(r.Raw, "event"))
 		}
 	case "CUSTOM":
+		// With this event, a host releases the run to let it wait.
 		if textIn(r.Raw, "name") == event.WaitingEventName {
 			b.hosts.current().released = r.Time
 		}
@@ -95,7 +97,8 @@ func (b *Builder) partID(name string) traceparent.SpanID {
 	return traceparent.OfPart(string(b.run.RunID), name)
 }
 
-// addAGUIStep reads a STEP_STARTED or a STEP_FINISHED. Both end an open step with their name.
+// addAGUIStep reads a STEP_STARTED or a STEP_FINISHED. These are AG-UI's own steps, and not those of step records. Both events end
+// an open step with their name. A step without an end lasts until the end of the run.
 func (b *Builder) addAGUIStep(r event.Record, starts bool) {
 	name := textIn(r.Raw, "stepName")
 	key := textIn(r.Raw, "subagentRunId") + "\x00" + name
@@ -124,7 +127,9 @@ func (b *Builder) end() event.Time {
 // Spans returns the spans of the run. The first one is the run's own, below parent.
 func (b *Builder) Spans(parent traceparent.SpanID) []Span {
 	spans := append(b.appendCalls(b.appendSteps([]Span{b.runSpan(parent)})), b.aguiSteps...)
-	endedInQueue := b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted // it has only its start and its end
+	// A run that began without a host gets a span for its time in the queue, if a host has got it later (its epoch is above 0), or
+	// if it has ended there. Then it was skipped, or has only two events, its start and its end. The span ends at the first sign of work.
+	endedInQueue := b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted
 	if b.hosts.queued && (b.run.Epoch > 0 || endedInQueue) {
 		queue := Span{ID: b.partID("queue"), Parent: b.id, Name: "queue", Start: b.run.StartedAt, End: b.end()}
 		if len(b.hosts.epochs) > 0 {
@@ -149,7 +154,7 @@ func (b *Builder) Spans(parent traceparent.SpanID) []Span {
 
 func (b *Builder) runSpan(parent traceparent.SpanID) Span {
 	s := Span{ID: b.id, Start: b.run.StartedAt, End: b.end(), Events: b.hostEvents()}
-	if parent != b.id { // see [traceparent.Root]
+	if parent != b.id { // a run that begins a trace names its own span as the parent
 		s.Parent = parent
 	}
 	s.operation("invoke_agent", string(b.run.Agent))
@@ -162,11 +167,13 @@ func (b *Builder) runSpan(parent traceparent.SpanID) Span {
 		s.count("runlog.omitted", b.omitted)
 	}
 	failure, _, usage, result := projection.Terminal(b.terminal)
+	// If the terminal event has no usage, use the sum of the step records.
 	if len(usage) <= len("[]") {
 		usage = b.spent.JSON()
 	}
 	s.setUsage(usage)
 	if failure != nil {
+		// "_OTHER" is OpenTelemetry's value for an error without a known type.
 		s.fail(cmp.Or(b.failure, failure.Code, "_OTHER"))
 		b.texts.setMessage(&s, failure.Message)
 	}

@@ -70,6 +70,8 @@ func (b *Builder) hostEvents() (events []Event) {
 	var before hostEpoch
 	for _, host := range b.hosts.epochs {
 		name := "runlog.takeover"
+		// Leases is the number of the lease within the run. If one is missing in between, a host has got the run and written nothing.
+		// That counts as a takeover.
 		if before.released != 0 && before.epoch.Leases()+1 == host.epoch.Leases() {
 			name = "runlog.resume"
 		}
@@ -79,6 +81,7 @@ func (b *Builder) hostEvents() (events []Event) {
 		case len(events) == maxEvents:
 			b.omitted++
 		default:
+			// The span only collects the attributes.
 			var s Span
 			s.count("runlog.epoch", int64(host.epoch))
 			s.set("runlog.host", b.holderOf(host))

@@ -54,7 +54,7 @@ func newTexts() *spanTexts {
 	return &spanTexts{open: map[string]*joinedDeltas{}, instructions: map[string]string{}}
 }
 
-// join adds the delta of an event.
+// join adds the delta of an event to a text. It stops at twice the limits, which leaves room for the escapes of JSON.
 func (t *spanTexts) join(to *joinedDeltas, raw []byte) {
 	if t == nil || len(*to) > 2*maxTextBytes || t.keptBytes > 2*maxTextsBytes {
 		return
@@ -81,11 +81,13 @@ func (t *spanTexts) add(raw []byte, kind string) {
 			t.join(text, raw)
 		}
 	case "TEXT_MESSAGE_CHUNK":
+		// A chunk with a new id begins a message. A chunk without an id continues the last one.
 		if id != "" && id != t.chunk || t.reply == nil {
 			t.chunk, t.reply = id, new(joinedDeltas)
 		}
 		t.join(t.reply, raw)
 	case "TEXT_MESSAGE_END":
+		// A host withdraws the unfinished message of a step that was cut off. Such a message is no reply.
 		if text := t.open[id]; text != nil && len(*text) > 0 && !isWithdrawal(raw) {
 			t.reply, t.output = text, append(t.output, textPart(text.String()))
 		}
@@ -93,8 +95,8 @@ func (t *spanTexts) add(raw []byte, kind string) {
 	}
 }
 
-// readInput keeps the messages after the assistant's last one. The others belong to earlier runs. A job has none, and its whole
-// input counts.
+// readInput keeps the messages after the assistant's last one. The others belong to earlier runs. The input of a job has no messages,
+// and its whole JSON counts as one user message.
 func (t *spanTexts) readInput(input []byte) {
 	messages := elements(scan.Member(input, "messages"))
 	if len(messages) == 0 && len(input) > len("{}") {
@@ -131,7 +133,8 @@ func (t *spanTexts) recordFailure(message string) {
 	}
 }
 
-// popOutput returns the messages and calls of the step whose record follows. They end in the same append.
+// popOutput returns and clears the messages and calls since the last step has ended. It is called at the record that ends a step.
+// A host writes the end of a step's messages in the same append as that record, so they belong to this step.
 func (t *spanTexts) popOutput() (output []part) {
 	if t != nil {
 		output, t.output = t.output, nil

@@ -9,7 +9,11 @@ import (
 	"github.com/runlog/runlog/internal/traceparent"
 )
 
-// This file turns step records into spans: one for each attempt, and one around the attempts of a step that has several.
+// This file turns step records into spans: one for each attempt, and one around the attempts of a step that has several. [CallSpans]
+// finds the span below which a child run belongs.
+//
+// A step's name is a path, such as "plan#1/tool:CALL#1". Its last part, without the number, is the label. A record with "begin"
+// starts an attempt, and one with "step", "retry" or "cancelled" ends it.
 
 // steps has what the step records say.
 type steps struct {
@@ -45,14 +49,17 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 			begun = textOf(value)
 		case "step", "retry", "cancelled":
 			ended = textOf(value)
+		// The record has the instructions that a model got. Its value names the step of that model call.
 		case "told":
 			if instructions, s := b.texts.instructionsIn(content), b.steps.named[textOf(value)]; s != nil {
 				s.newest().instructions = instructions
 			}
+		// The first "begin" of a host names that host.
 		case "host":
 			b.hosts.current().holder = event.HolderID(textOf(value))
 		case "released":
 			b.hosts.current().released = r.Time
+		// The agent itself has thrown an exception.
 		case "failure":
 			b.failure = cmp.Or(textIn(value, "code"), textIn(value, "name"))
 			b.texts.recordFailure(textIn(value, "message"))
@@ -62,7 +69,8 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 	case ended != "":
 		b.endAttempt(r, ended, content)
 	case begun != "":
-		if t := b.hosts.current(); !strings.Contains(begun, "/") { // "ms" says how long the host has been running the agent
+		// For a top-level step, "ms" says how long the host has been running the agent. So the host began that much earlier.
+		if t := b.hosts.current(); !strings.Contains(begun, "/") {
 			t.began = max(min(t.began, r.Time-event.Time(numberOf(scan.Member(content, "ms")))), b.run.StartedAt)
 		}
 		if a := b.beginAttempt(r, begun); a != nil {
@@ -74,8 +82,8 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 // unescaper decodes the label in a step's name.
 var unescaper = strings.NewReplacer("%25", "%", "%2F", "/", "%23", "#")
 
-// labelOf returns the name that the agent has given to a step. It is empty if the step belongs to a package, except for a
-// summary, which calls a model.
+// labelOf returns the name that the agent has given to a step. runlog's packages begin the names of their own steps with "%". For
+// these the result is empty, except for a summary, which calls a model. "%2" begins an escape in a name of the agent.
 func labelOf(name string) string {
 	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
 	if strings.HasPrefix(label, "%") && !strings.HasPrefix(label, "%2") && label != "%summary" {
@@ -93,6 +101,7 @@ func (b *Builder) beginAttempt(r event.Record, name string) *attempt {
 	outer, s := b.steps.around(name), b.steps.named[name]
 	if s == nil {
 		s = &step{name: name, label: label}
+		// The step of a tool has the label "tool:ID" or "execute:ID". If one is inside the other, only the outer one stands for the call.
 		if kind, id, _ := strings.Cut(label, ":"); id != "" && (kind == "tool" || kind == "execute") {
 			s.label = kind
 			if outer == nil || outer.callID != id {
@@ -174,6 +183,7 @@ func (b *Builder) attemptSpan(st *step, n int) Span {
 	case st.callID != "":
 		kind = "tool"
 		b.describeCall(&s, b.calls.byID(st.callID), n == len(st.attempts)-1)
+	// Only a step that runs a function stores "tookMs". So an outcome without it is that of a wait, unless it was interrupted.
 	case a.isTimedWait || a.outcome != nil && scan.Member(a.outcome, "tookMs") == nil && !isInterruption(a.outcome):
 		kind = "wait" // for a time, a message or a child
 	case len(usage) > len("[]") || st.label == "model" || strings.HasPrefix(st.label, "model:"):
@@ -182,6 +192,7 @@ func (b *Builder) attemptSpan(st *step, n int) Span {
 		b.texts.setInstructions(&s, a.instructions)
 		b.texts.setOutput(&s, a.output)
 	}
+	// Tools and models with an output have their texts already. Any other step shows its value.
 	if st.callID == "" && len(a.output) == 0 {
 		b.texts.set(&s, "runlog.result", string(scan.Member(a.outcome, "value")))
 	}
@@ -218,7 +229,7 @@ func (b *Builder) setOutcome(s *Span, st *step, n int) string {
 	return "finished"
 }
 
-// setOpenOutcome is conclude for an attempt without a last record.
+// setOpenOutcome is setOutcome for an attempt that no record has ended. It ends when its host leaves, or at the next attempt.
 func (b *Builder) setOpenOutcome(s *Span, st *step, n int) string {
 	a, isLast := st.attempts[n], n == len(st.attempts)-1
 	end, released := b.hosts.endOf(a.host.epoch, b.end())
@@ -227,14 +238,17 @@ func (b *Builder) setOpenOutcome(s *Span, st *step, n int) string {
 		s.End = min(end, st.attempts[n+1].start)
 	}
 	switch {
+	// A wait for a time goes on without a host, so it has lasted until the end of the run.
 	case a.isTimedWait && isLast:
 		s.End = b.end()
 		return "cancelled"
+	// The host has released the run on purpose.
 	case released:
 		return "released"
 	case isLast && a.host.epoch == b.run.Epoch && b.run.Status != event.StatusLost:
 		return "cancelled" // the run has ended without it
 	}
+	// The host was lost during the attempt.
 	s.fail("cut_off")
 	return "cutOff"
 }
@@ -253,6 +267,7 @@ func (c *CallSpans) Add(run event.Run, r event.Record) {
 	if c.spans == nil {
 		c.spans = map[event.CallID]traceparent.SpanID{}
 	}
+	// A child's call id is a hash of the step's key. The key comes from the first run, so that it stays the same in a retry.
 	call := event.CallOf(event.StepKey(cmp.Or(run.FirstRunID, run.RunID), name))
 	if _, known := c.spans[call]; !known {
 		c.spans[call] = traceparent.OfAttempt(string(run.RunID), uint64(r.Epoch), name, 1)

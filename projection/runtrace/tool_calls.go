@@ -49,6 +49,8 @@ func (all *calls) idIn(raw []byte, kind string) string {
 	return id
 }
 
+// addCallEvent reads an event of a tool call. The call's span begins at its last event before the result, when the arguments are
+// complete.
 func (b *Builder) addCallEvent(r event.Record, kind string) {
 	c := b.calls.byID(b.calls.idIn(r.Raw, kind))
 	if kind != "TOOL_CALL_RESULT" {
@@ -77,7 +79,8 @@ func (b *Builder) describeFrom(c *call, raw []byte, kind string) {
 	b.texts.join(&c.arguments, raw)
 }
 
-// LacksCalls reports whether the run has run tools for the calls of another run.
+// LacksCalls reports whether the run has run tools for the calls of another run, as after an approval. Such a call has neither a
+// start nor a name in this run.
 func (b *Builder) LacksCalls() bool {
 	for _, c := range b.calls.all {
 		if c.start == 0 && c.name == "" {

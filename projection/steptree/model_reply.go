@@ -15,10 +15,12 @@ func replyOf(label string, value []byte) *event.ModelAnswer {
 	if label != "model" && !strings.HasPrefix(label, "model:") && !strings.HasSuffix(label, ":model") {
 		return nil
 	}
-	if inner := field(value, "runlog.shared"); inner != nil { // its long texts are in the step's events
+	// A host wraps a value in "runlog.shared" if its long texts are in the step's events, and not stored a second time.
+	if inner := field(value, "runlog.shared"); inner != nil {
 		value = inner
 	}
 	var r reply
+	// A durable call of a model's API names its format, and has the whole response in "body", or a streamed one in "frames".
 	switch textAt(value, "format") {
 	case "chat":
 		r.addChat(find(value, "body.choices.0.message", "frames.*.choices.0.delta", "frames.*.choices.0.message"))
@@ -28,6 +30,7 @@ func replyOf(label string, value []byte) *event.ModelAnswer {
 		r.addAnthropic(value)
 	case "gemini":
 		r.addGemini(find(value, "body.candidates.0.content.parts.*", "frames.*.candidates.0.content.parts.*"))
+	// The adapters of frameworks name no format. Try the form of each; those that do not fit find nothing.
 	default:
 		r.addResponses(find(value, "output.*")) // the OpenAI Agents SDK
 		r.addChat(find(value, "message"))       // LangGraph

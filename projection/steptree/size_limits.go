@@ -66,6 +66,8 @@ func (s *step) size() int {
 func (b *Builder) shrink() {
 	for _, onlyFinished := range []bool{true, false} {
 		for _, s := range b.steps {
+			// Remove a step without inner steps, and then each step around it that has become empty. A step that is already removed is
+			// no longer in b.named.
 			for ; s != nil && b.tooLarge() && b.named[s.Name] == s && s.children == 0; s = s.parent {
 				if onlyFinished && s.Status != event.StepFinished {
 					break

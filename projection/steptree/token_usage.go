@@ -23,8 +23,9 @@ type modelTokens struct {
 	counts          map[string]int64
 }
 
-// addTokens adds the tokens of an attempt. The records of older packages have tokens only in their notes. Those include
-// the notes of the steps inside, so they count only for the innermost step.
+// addTokens adds the tokens of an attempt, which are in the record's "usage". The records of older packages have tokens only in their
+// list "notes". That list also has the notes of the inner steps. So notes count only for the innermost step that has some, and
+// no token counts twice.
 func (s *step) addTokens(f fields) {
 	hasUsageNote := false
 	notes := scan.Elements(f["notes"])

@@ -46,7 +46,17 @@ func New(run event.Run) *Builder {
 	return b
 }
 
-// Add reads the next step record. It keeps no part of r.Raw.
+// Add reads the next step record. It keeps no part of r.Raw. These fields say what a record is about:
+//
+//	begin      an attempt of the step with this name starts
+//	retry      an attempt has failed, and another one follows
+//	step       the step has its outcome
+//	cancelled  the step is cancelled
+//	told       the instructions that a model got in this step
+//	failure    the exception of the agent itself
+//	returned   the result of the agent
+//
+// Each change of a step stands between a subtraction and an addition of its size, which keep b.bytes up to date.
 func (b *Builder) Add(r event.Record) {
 	content := scan.Member(r.Raw, "event")
 	if !scan.IsObject(content) {
@@ -74,6 +84,7 @@ func (b *Builder) Add(r event.Record) {
 	s := b.named[name]
 	if s == nil && begins {
 		s = b.insert(name, r)
+		// In a retry, a step can have an outcome without a "begin". The records below %graph, which LangGraph's adapter writes, are left out.
 	} else if s == nil && b.run.RetryOf != "" && f.text("step") != "" && !strings.Contains("/"+name, "/%graph") {
 		s = b.insert(name, r) // a wait or an interrupted step that has begun in the failed run
 		b.bytes -= s.size()
@@ -93,6 +104,7 @@ func (b *Builder) Add(r event.Record) {
 		s.end(r, f)
 	}
 	b.bytes += s.size()
+	// The tree may grow to twice its limits, so that it need not shrink after each record.
 	if len(b.steps) > 2*maxSteps || b.bytes > 2*maxBytes {
 		b.shrink()
 	}
@@ -147,8 +159,10 @@ func (s *step) end(r event.Record, f fields) {
 	}
 	s.EndedAt = r.Time
 	switch {
+	// Only the attempt has ended. "until" is the time of the next one.
 	case f.text("step") == "" && f.text("retry") != "":
 		s.Status, s.EndedAt, s.Until, s.awaitsRetry = "", 0, event.Time(f.number("until")), true
+	// The record has "cancelled".
 	case f.text("step") == "":
 		s.Status = event.StepCancelled
 	case interrupted:
@@ -157,6 +171,7 @@ func (s *step) end(r event.Record, f fields) {
 		s.Status = event.StepFailed
 	default:
 		s.Status = event.StepFinished
+		// The value of a tool is not in the record, but in the TOOL_CALL_RESULT directly before it. [Builder.Tree] reads that event.
 		if f.text("result") != "" && r.Offset > 0 {
 			s.resultAt = r.Offset - 1
 		} else if value := f["value"]; value != nil {
@@ -184,6 +199,7 @@ func (b *Builder) Tree(run Run) (event.StepTree, error) {
 	tree := event.StepTree{Steps: make([]event.Step, len(b.steps)), StepsOmitted: b.omitted, Failure: b.failure, Tail: b.run.Tail}
 	tree.Told, tree.Returned = b.instructions.entries, b.returned
 	read := 0
+	// The newest steps come first, so that they get their results before maxReadBytes is used up.
 	for i, s := range slices.Backward(b.steps) {
 		if s.resultAt != 0 && read < maxReadBytes {
 			raw, err := run.Event(s.resultAt)

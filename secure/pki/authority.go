@@ -59,9 +59,11 @@ type authorities []*authority
 // the new CA, step 2 lets it sign, and step 3 removes the old CA.
 func (list authorities) replace(now time.Time) (authorities, int, error) {
 	switch list.step() {
+	// No replacement has begun. The old CA stays first, and so still signs.
 	case 0:
 		next, err := newAuthority(now)
 		return authorities{list[0], next}, 1, err
+	// The new CA becomes the first. The old one loses its key, which is how step tells step 2 from step 1.
 	case 1:
 		return authorities{list[1], {cert: list[0].cert}}, 2, nil
 	default:

@@ -66,6 +66,7 @@ func Create(r Request) (*Result, error) {
 		result.CAStep = cas.step()
 	}
 	switch {
+	// This is the first call, or operator.json is lost and --new-root was given. There is no old key to replace.
 	case o.Key == "":
 		o.Key = event.NewAccessKey().Text()
 	case r.NewRoot:
@@ -94,6 +95,7 @@ func (r *Request) read() (authorities, *operator, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	// Without ca.key, this should be the first call. Make sure that the folder is not one in use.
 	if key == nil {
 		if cert, err := readFile(r.Dir, secure.FileCert); cert != nil || err != nil {
 			return nil, nil, errors.Join(err, fmt.Errorf("%s is the folder of a node: name the folder above it with --out", r.Dir))

@@ -38,6 +38,7 @@ var hostName = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]
 func (h *Host) UnmarshalText(text []byte) error {
 	s := strings.TrimSpace(string(text))
 	name, port := strings.TrimSuffix(strings.TrimPrefix(s, "["), "]"), defaultPort
+	// A bare IPv6 address has colons too. So look for a port only if the whole text is no IP address.
 	if _, err := netip.ParseAddr(name); err != nil {
 		if n, p, err := net.SplitHostPort(s); err == nil {
 			name, port = n, p

@@ -37,7 +37,8 @@ func decodeOperator(file []byte) (*operator, error) {
 	return &o, errors.Join(err, checkAddresses(o.Nodes))
 }
 
-// replaceKey does the next one of the three steps in which a new root key replaces the old one, and returns its number.
+// replaceKey does the next one of the three steps in which a new root key replaces the old one, and returns its number. Step 1
+// creates the new key, so that the nodes learn it. Step 2 gives it to the clients. Step 3 makes the nodes forget the old key.
 func (o *operator) replaceKey() int {
 	switch o.step() {
 	case 1:

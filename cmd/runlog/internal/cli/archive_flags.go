@@ -60,7 +60,8 @@ func ClusterList(ctx context.Context, archive bucket.Store, clusters []backup.Cl
 	return strings.Join(lines, "\n")
 }
 
-// factsOf returns the last write of a cluster, its origin, and what is wrong with its backup.
+// factsOf returns the last write of a cluster, its origin, and what is wrong with its backup. A backup consists of bases, which are
+// copies of the state, and log objects with the Raft entries after them.
 func factsOf(c backup.Cluster, s backup.Summary) []string {
 	write, origin := "last write "+Moment(s.LastWrite), "origin: new or not recorded"
 	if s.LastWrite == 0 {
@@ -76,6 +77,7 @@ func factsOf(c backup.Cluster, s backup.Summary) []string {
 	facts := []string{write, fmt.Sprintf("last index %d", s.End), origin}
 	if c.BaseIndex == 0 {
 		facts = append(facts, "its newest base is missing or damaged")
+		// End is the highest index in the backup. Reach is the index up to which the log objects continue the newest base without a gap.
 	} else if s.Reach < s.End {
 		facts = append(facts, fmt.Sprintf("its log has a gap after index %d", s.Reach))
 	}

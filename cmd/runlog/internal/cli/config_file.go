@@ -90,7 +90,9 @@ func (r *fileResolver) Validate(app *kong.Application) error {
 // Resolve returns the file's value for a flag, or nil. It returns numbers as text, so that they are checked as
 // on the command line. For example, a duration needs its unit.
 func (r *fileResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-	if flag.Tag.Get("file") == "-" { // another command has a flag with this name and another meaning
+	// One file serves all commands. A flag with the tag file:"-" takes no value from it, because the same name can be meant for
+	// another command. For example, a filter must not come from the file.
+	if flag.Tag.Get("file") == "-" {
 		return nil, nil
 	}
 	for _, name := range flag.Envs {

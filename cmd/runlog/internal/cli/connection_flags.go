@@ -53,6 +53,7 @@ func (c *Connection) Connect(ctx context.Context, t *Terminal) (*client.Client, 
 // different clusters, because the command would succeed and miss one of them.
 func (c *Connection) ConnectToOne(ctx context.Context, t *Terminal) (*client.Client, error) {
 	cl, err := c.Connect(ctx, t)
+	// One address cannot belong to two clusters, and the default addresses of runlog dev are not checked.
 	if err == nil && len(c.Server) > 1 && !slices.Equal(c.Server, DevServers) {
 		err = census.RequireOne(ctx, cl)
 	}

@@ -107,7 +107,8 @@ func parseTime(text string, now time.Time) (time.Time, bool) { return parseTimeF
 
 // parseTimeFrom reads a time, or a duration from now. direction is -1 for an age, and +1 for a delay.
 func parseTimeFrom(text string, now time.Time, direction time.Duration) (time.Time, bool) {
-	// A small number is more probably an age without its unit than a time in January 1970.
+	// A plain number is milliseconds since 1970. But a small one is more probably an age without its unit, so numbers below 1e11
+	// (March 1973) are rejected. 0 is allowed, and means "since the beginning".
 	if ms, err := strconv.ParseUint(text, 10, 53); err == nil {
 		return time.UnixMilli(int64(ms)), ms == 0 || ms >= 1e11
 	}

@@ -50,6 +50,8 @@ func Trimming() kong.Option {
 // trimmed decodes a value without the white space around it.
 func trimmed(defaults *kong.Registry) kong.MapperFunc {
 	return func(ctx *kong.DecodeContext, target reflect.Value) error {
+		// A single value is trimmed before it is decoded, so that " 5s" is a duration. A list is split by the default decoder first,
+		// and its elements are trimmed afterwards.
 		if t := ctx.Scan.Peek(); target.Kind() != reflect.Slice {
 			if s, ok := t.Value.(string); ok {
 				ctx.Scan.Pop()

@@ -19,7 +19,7 @@ type Screen struct {
 	midLine bool              // the current line is not empty
 	halves  map[string]string // by message: the first half of a split surrogate pair, as its escape
 	calls   map[string]*screenCall
-	users   map[string]bool // the user's messages that have come as text events, until an inbox names them
+	users   map[string]bool // ids of the user messages that have come as text events; see [Screen.custom]
 }
 
 type screenCall struct {
@@ -95,7 +95,8 @@ func (s *Screen) Show(r event.Record) {
 	}
 }
 
-// custom prints the CUSTOM events of runlog: what a run waits for, and the messages that it has taken.
+// custom prints the CUSTOM events of runlog: what a run waits for, and the user messages that it has taken from its inbox. Such a
+// message can have come as text events just before. It is then not printed again.
 func (s *Screen) custom(raw []byte) {
 	var v struct {
 		Name  string
@@ -148,7 +149,8 @@ func (s *Screen) print(id, who, text string) {
 	io.WriteString(s.w, strings.ReplaceAll(Printable(text), "\n", "\n  "))
 }
 
-// endText says if a message is withdrawn, because its text cannot be removed from the screen.
+// endText ends a message. A host withdraws a message that a step has left unfinished, before that step runs again. The text cannot be
+// removed from the screen, so endText prints a line about it.
 func (s *Screen) endText(v eventFields) {
 	delete(s.halves, v.MessageID)
 	switch {
@@ -177,6 +179,7 @@ func (s *Screen) join(id string, delta json.RawMessage) string {
 	}
 	body := s.halves[id] + string(delta[1:len(delta)-1])
 	delete(s.halves, id)
+	// An escape such as \ud83d has six bytes.
 	if n := len(body) - 6; n >= 0 && highSurrogate(body[n:]) && !escaped(body, n) {
 		s.halves[id] = body[n:]
 		body = body[:n]
@@ -188,6 +191,7 @@ func (s *Screen) join(id string, delta json.RawMessage) string {
 	return text
 }
 
+// highSurrogate reports whether s is an escape from \ud800 to \udbff, which is the first half of a pair.
 func highSurrogate(s string) bool {
 	return s[0] == '\\' && s[1] == 'u' && (s[2] == 'd' || s[2] == 'D') && strings.IndexByte("89abAB", s[3]) >= 0
 }

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has two things about runs that wait: the text that says what a run waits for, and the flag for the time until which
+// a new run waits.
+
 // Waits says why a run has no host, for example "waits for its thread". run.Wait must not be nil.
 func Waits(run event.Run) string {
 	switch reason := run.Wait.For; {
@@ -20,6 +23,7 @@ func Waits(run event.Run) string {
 		return "waits for its children" + atMostUntil(run.Wait.Until)
 	case reason == event.WaitLimit && run.Limit != nil:
 		return fmt.Sprintf("waits for its limit (%s=%d)", Shorten(run.Limit.Key, 24), run.Limit.Max)
+	// A run without a limit of its own waits for the limit of its agent.
 	case reason == event.WaitLimit:
 		return "waits for the concurrency of its agent"
 	case reason == event.WaitPause:

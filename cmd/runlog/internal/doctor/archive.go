@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file checks the archive: whether this machine reaches the bucket, and what the cluster reports about it.
+// This file checks the archive: whether this machine reaches the bucket, and what the cluster reports about it. The bucket has packs,
+// which contain the events of ended runs, and the continuous backup, which begins at a base (a copy of the state).
 
 const (
 	// lagLimit is the loss of writes that the backup promises not to exceed.
@@ -105,6 +106,7 @@ func checkNodeArchive(ctx context.Context, r *Report, node client.Config) {
 // archiveProblem adds the problem of a status, unless the report has it already.
 func archiveProblem(r *Report, s *event.ArchiveStatus) {
 	text := s.Problem + ": " + s.ProblemDetail
+	// [Archive] reports damaged packs itself, with their number.
 	if s.Problem != "" && (s.Problem != event.CodeArchiveDamaged || s.DamagedPacks == 0) && !r.has(text) {
 		r.add(Problem, "archive", cmp.Or(archiveStep[s.Problem], "runlog verify --archive "+s.URL), "%s", text)
 	}
@@ -131,16 +133,18 @@ func Archive(r *Report, s *event.ArchiveStatus, now time.Time) {
 		}
 	}
 	switch lag := time.Duration(s.BackupLagMs) * time.Millisecond; {
-	case !s.Enabled && s.URL == "":
+	case !s.Enabled && s.URL == "": // the cluster has no archive
 	case !s.Enabled:
 		r.add(Warning, "archive", "runlog cluster archive on", "the archive is off, so %s gets no backup and no runs", s.URL)
 	case lag > lagLimit:
 		r.add(Warning, "archive", "runlog cluster archive", "the backup is %s behind. The loss of all disks would lose these writes", lag.Round(time.Second))
 	case s.BaseAt == nil && s.Problem == "": // a leader with a problem may not have seen the bases
 		r.add(Warning, "archive", "wait, then run: runlog cluster archive", "the backup has no base yet, so it cannot be restored")
+	// The checks above have found nothing.
 	case len(r.Findings) == before:
 		r.ok("archive", "%s has %s, and the backup up to entry %d", s.URL, number(int(s.ArchivedRuns), "run"), s.BackedUpIndex)
 	}
+	// A restored cluster still reads packs from the folder of the cluster whose backup it came from.
 	if s.InheritedPacks > 0 {
 		r.add(Warning, "archive", "keep that folder until this warning is gone", "the cluster still needs %s in the folder of an earlier cluster", number(int(s.InheritedPacks), "pack"))
 	}

@@ -16,6 +16,10 @@ import (
 	"github.com/runlog/runlog/internal/address"
 )
 
+// This file runs the checks of a cluster in their order. A view is what one node says about the cluster, a census is the views of
+// all nodes that were asked, and best is the most current of them. In a view, a member has the role "unreachable" if it does not
+// respond to that node, and "stranger" if it responds with another data directory than the cluster knows.
+
 // Cluster asks all servers, compares their views, and examines every member. silence is the level of the finding if no server
 // responds.
 func (e *Examination) Cluster(ctx context.Context, silence Level) {
@@ -23,6 +27,7 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		return
 	}
 	e.Servers = cli.PreferTLS(e.Servers, e.Access)
+	// [Examination.Node] has set e.trust if it has read the node's folder of certificates. Otherwise the access file gives the CA.
 	r, ownFolder := &e.Report, e.trust != nil
 	if e.trust == nil && e.Access != nil && e.Access.CA != "" {
 		var err error
@@ -47,12 +52,14 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		return
 	}
 	Cluster(r, &best.Cluster, e.Starting)
+	// e.Starting names a node that is checked before its start.
 	disagreement := Problem
 	if e.Starting != "" {
 		disagreement = Warning // the faults of other nodes must not keep this one from starting
 		e.node.compare(r, &best.Cluster)
 	}
 	Views(r, views, &best.Cluster, disagreement)
+	// Servers that the user has not named (e.Implied) need not respond.
 	if !e.Implied {
 		Failures(r, views.Failed, &best.Cluster)
 	}
@@ -65,7 +72,8 @@ func (e *Examination) config(retryFor time.Duration, servers ...string) client.C
 	return client.Config{Servers: servers, RetryFor: retryFor, TLS: e.trust, Access: e.Access}
 }
 
-// takeCensus asks the servers, and then the other members that they name. The servers may be cut off from those.
+// takeCensus asks the given servers for their views. It then also asks the other members that the best view names, because the
+// given servers may be cut off from those. It records the addresses at which a wrong node responds: see [misleads].
 func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
 	cl, err := client.New(e.config(3*time.Second, e.Servers...))
 	if err != nil {
@@ -97,8 +105,8 @@ func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
 	return views, nil
 }
 
-// misleads reports whether v comes from the address of a member that works, but from another node. The address then means
-// something else here than in the cluster's network, as 127.0.0.1 does at the other end of a tunnel.
+// misleads reports whether v came from the advertised address of a healthy member, but another node has sent it. The address then
+// means something else on this machine than in the cluster's network, as 127.0.0.1 does at the other end of a tunnel.
 func misleads(best, v client.ClusterView) bool {
 	return v.Cluster.Node != "" && slices.ContainsFunc(best.Cluster.Nodes, func(n client.ClusterNode) bool {
 		return urlOf(best, n) == v.Server && n.Role != "unreachable" && n.Role != "stranger" && !isFrom(v, best, n)
@@ -125,6 +133,7 @@ func (e *Examination) adviseOnSilence(err error) string {
 	response, responded := errors.AsType[*client.Problem](err)
 	switch {
 	case next != "":
+		// A certificate or a credential was not accepted.
 		return next
 	case slices.Equal(e.Servers, cli.DevServers) && !responded:
 		return "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev"
@@ -132,6 +141,7 @@ func (e *Examination) adviseOnSilence(err error) string {
 		return "start this node, then run: runlog doctor"
 	case !responded || response.Status >= 500:
 		return "start the nodes, and check their addresses"
+	// From here on, a server has responded and rejected the request.
 	case response.Code == "forbidden":
 		return "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
 	}
@@ -141,10 +151,11 @@ func (e *Examination) adviseOnSilence(err error) string {
 // settings examines the archive and the pauses, which needs a leader.
 func (e *Examination) settings(ctx context.Context, best client.ClusterView) {
 	cl, err := client.New(e.config(3*time.Second, best.Server))
-	if err != nil || best.Cluster.Leader == "" { // the census has used the same configuration
+	if err != nil || best.Cluster.Leader == "" { // no error is expected, because the census has used the same configuration
 		return
 	}
 	checkArchive(ctx, &e.Report, cl)
+	// A cluster below this level has no pauses.
 	if event.Level(best.Cluster.Level) >= event.LevelJobs {
 		checkPauses(ctx, &e.Report, cl)
 	}
@@ -168,14 +179,18 @@ func (e *Examination) members(ctx context.Context, views census.Census, best cli
 			notChecked(&e.Report, n.ID, url, errors.New("another node responds there"))
 			continue
 		}
+		// given says that the address is one of e.Servers, and has failed in the census.
 		given := slices.ContainsFunc(views.Failed, func(v client.ClusterView) bool { return v.Server == url })
 		switch err := Ready(ctx, &e.Report, hc, url, outageLevel(&best.Cluster, e.Starting)); {
 		case err == nil:
+			// Ready has added its findings. A node can also have a problem of its own with the archive.
 			if best.Cluster.Leader != "" {
 				checkNodeArchive(ctx, &e.Report, e.config(time.Second, url))
 			}
+		// The address should work from here: it has responded before, or it was given, or only the certificate is wrong.
 		case response >= 0 || given || cli.TrustAdvice(err) != "":
 			e.Report.add(Problem, url, "curl -v "+url+"/readyz", "%v", err)
+		// The address is only advertised, and may work only in the cluster's network.
 		default:
 			notChecked(&e.Report, n.ID, url, err)
 		}

@@ -15,6 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/webproxy"
 )
 
+// This file has two checks: [Cluster] examines one view of the cluster, and [Ready] examines one node by its /readyz and its clock.
+
 // Cluster checks the cluster as one of its nodes sees it: its leader, its nodes, and the addresses that they tell to
 // others. starting is the id of a node that is checked before its start, or "".
 func Cluster(r *Report, c *client.Cluster, starting string) {
@@ -31,6 +33,7 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 		switch {
 		case n.Role == "unreachable" && n.ID != starting:
 			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not respond to the other nodes at %s", n.Raft)
+		// A stranger has the id of a member, but another data directory, as after the loss of a disk.
 		case n.Role == "stranger":
 			next := "check its --data. If the right directory is lost: runlog cluster remove " + n.ID + ", then start it with --join"
 			if c.Leader == "" {
@@ -38,8 +41,10 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 			}
 			r.add(Problem, subject, next, "responds with another data directory than the cluster knows")
 		}
+		// AdvertisedRaft is set only if the node's flags give another Raft address than the stored one.
 		if n.AdvertisedRaft != "" && len(c.Nodes) > 1 {
-			// A name and its IP address both work. If the stored one does not, the views of the other nodes show a problem.
+			// That is only a warning, because both can work, as a name and its IP address do. If the stored address does not work, the
+			// views of the other nodes show a problem.
 			otherAddress(r, Warning, n.ID, n.Raft, n.AdvertisedRaft)
 		}
 		if n.HoldsLevel {
@@ -77,8 +82,9 @@ func quorum(r *Report, c *client.Cluster) {
 	}
 }
 
-// outageLevel returns the level of findings about a missing leader, and about nodes that do not serve. They are no reason to
-// keep a member from starting: the nodes of a new cluster start one after the other.
+// outageLevel returns the level of findings about a missing leader, and about nodes that do not serve. It is only a warning if
+// the node that is about to start is a member. An outage must not keep it from starting, because the nodes of a new cluster start
+// one after the other.
 func outageLevel(c *client.Cluster, starting string) Level {
 	for _, n := range c.Nodes {
 		if n.ID == starting {

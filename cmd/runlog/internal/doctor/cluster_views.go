@@ -23,8 +23,10 @@ func Views(r *Report, c census.Census, best *client.Cluster, level Level) {
 	}
 }
 
-// compareView reports what only the node at one address can show.
+// compareView compares the view of one node with best, and reports the first difference.
 func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Level) {
+	// id names the node that has sent the view. It is empty for older versions. known is that node as best describes it, and self
+	// is that node as it describes itself.
 	view, id := &v.Cluster, v.Cluster.Node
 	known, member := census.Member(best, id)
 	self, _ := census.Member(view, id)
@@ -37,6 +39,8 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 	case census.IsCopy(best, view):
 		r.add(level, v.Server, "stop this process, and do not use its data directory again",
 			"node %s runs twice: the cluster uses the one at %s, and this is another one", id, known.Raft)
+	// A view has AdvertisedRaft if a node's flags give another Raft address than the stored one. If best has it too, [Cluster] has
+	// reported it already.
 	case self.AdvertisedRaft != "" && known.AdvertisedRaft == "" && self.AdvertisedRaft != known.Raft:
 		otherAddress(r, level, id, known.Raft, self.AdvertisedRaft)
 	case best.Leader != "" && view.Leader == "":
@@ -45,6 +49,8 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 	case best.Leader != "" && id != "" && memberIDs(view) != memberIDs(best):
 		r.add(level, v.Server, "if this stays, the nodes began with different --bootstrap lists: runlog cluster remove "+id+", then start it on an empty directory with --join",
 			"this node has the members %s, but the leader has %s", memberIDs(view), memberIDs(best))
+	// Look for a broken connection between two nodes: this node cannot reach a member that works according to best. A "stranger" is
+	// a member that responds with another data directory than the cluster knows.
 	case best.Leader != "":
 		for _, n := range view.Nodes {
 			if there, ok := census.Member(best, n.ID); ok && n.Role == "unreachable" && there.Role != "unreachable" && there.Role != "stranger" {

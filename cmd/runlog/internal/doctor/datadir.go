@@ -43,11 +43,13 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 		r.add(Problem, subject, fmt.Sprintf("sudo chown -R %s %s", user(), dir), "this user must not write to %s", dir)
 		return
 	}
+	// A new volume has lost+found, and the lock file has no data. So neither one counts as content.
 	list = slices.DeleteFunc(list, func(e fs.DirEntry) bool { return e.Name() == "lost+found" || e.Name() == "lock" })
 	if len(list) == 0 {
 		r.ok(subject, "%s is empty. The node starts without a history", dir)
 		return
 	}
+	// The files node.* say to which node the directory belongs. If they are missing, try to find out what the directory is.
 	id, err := datadir.Read(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -76,6 +78,7 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 		r.add(Problem, subject, fmt.Sprintf("sudo chown -R --reference=%s %s", dir, dir), "%s belongs to another user than %s. Perhaps a command was run as root", path, dir)
 		return
 	}
+	// A node that has found damage in its log or its state leaves a note. A note that cannot be read counts as damage, too.
 	if note, err := damage.Noted(dir); err != nil || note != nil {
 		reason := fmt.Sprint(err)
 		if note != nil {

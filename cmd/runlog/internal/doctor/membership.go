@@ -14,6 +14,7 @@ import (
 
 // examinedNode is the node of the configuration, as its flags and its data directory describe it.
 type examinedNode struct {
+	// clusterID is empty if the directory has no data of a cluster. joins says that the flags have --join.
 	id, clusterID string
 	single        bool // it has always been the only member
 	joins         bool
@@ -30,15 +31,19 @@ func (e *Examination) membership(ctx context.Context, c *server.Config, running 
 	if id, err := datadir.Read(c.Dir); err == nil {
 		self.DirID = id.DirID
 	}
+	// With --join, the cluster learns this node's current address. Otherwise the stored address must be right.
 	if len(c.Join) == 0 {
 		Self(ctx, r, self, storedCluster.Members, c.AdvertiseRaft, running, handshake)
 	}
 	switch stored, listed := len(storedCluster.Members), len(c.Bootstrap); {
+	// The first start. The other nodes of --bootstrap need not run yet.
 	case stored == 0:
 		Peers(ctx, r, self, server.RaftMembers(c.Bootstrap), Warning, handshake)
+	// The node began alone, and the operator has added members to --bootstrap, which counts only at the first start.
 	case stored == 1 && listed > 1:
 		r.add(Warning, "--bootstrap", "start the other nodes on empty directories with --join URL, and remove them from this list",
 			"%s is already a cluster of its own, and the list adds no members. Other nodes with this list can create a second cluster", c.ID)
+	// The cluster has grown, but --bootstrap still names only this node.
 	case stored > 1 && listed == 1:
 		r.add(Warning, "--bootstrap", "replace it with --join and the URLs of the other members",
 			"the list names only %s. With an empty disk, the node would create a second cluster", c.ID)
@@ -51,15 +56,17 @@ func (e *Examination) membership(ctx context.Context, c *server.Config, running 
 func (n examinedNode) compare(r *Report, c *client.Cluster) {
 	subject := "node " + n.id
 	switch _, member := census.Member(c, n.id); {
-	case c.ClusterID == "":
+	case c.ClusterID == "": // the responding node has no cluster yet, so there is nothing to compare
 	case n.clusterID != "" && n.clusterID != c.ClusterID:
-		level := Warning // its list can be out of date
+		level := Warning // the addresses in its flags can be out of date, and lead to another cluster
 		if n.single {
 			level = Problem
 		}
 		r.add(level, subject, census.SplitAdvice, "its data and the nodes that it lists belong to different clusters, %s and %s", n.clusterID, c.ClusterID)
+	// The node has data of this cluster, but is not a member any more.
 	case n.clusterID != "" && !member && !n.joins:
 		r.add(Warning, subject, "leave it stopped, or start it with --join URL instead of --bootstrap", "it was removed from the cluster")
+	// The node wants to join with an empty directory, under the id of an existing member.
 	case n.clusterID == "" && member && n.joins:
 		r.add(Warning, subject, "check --data. If the right directory is lost: runlog cluster remove "+n.id,
 			"it is a member already, but its directory has no data. The cluster rejects it if it has run before")

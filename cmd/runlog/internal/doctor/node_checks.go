@@ -33,8 +33,9 @@ type Examination struct {
 	misleading []string     // advertised URLs that lead this machine to another node
 }
 
-// Node examines the machine and the data of a node, and does a handshake with the other members. unusable is why the node cannot use
-// its folder of certificates, or nil. https says whether the node should serve TLS.
+// Node examines the machine and the data of a node, and does a handshake with the other members. If e.Servers is empty, it also
+// fills that list from the node's flags. unusable is why the node cannot use its folder of certificates, or nil. https says
+// whether the node should serve TLS.
 func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error, https bool) {
 	r := &e.Report
 	OpenFiles(r, openfiles.Own().Limit)
@@ -65,6 +66,7 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 	if len(e.Servers) > 0 {
 		return
 	}
+	// The user has named no servers. Use this node if it runs, the other nodes of --bootstrap, and those of --join.
 	e.Implied = true
 	scheme := "http://"
 	if https {
@@ -75,6 +77,7 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 	}
 	stored := datadir.ReadCluster(c.Dir).Members
 	for _, m := range c.Bootstrap {
+		// --bootstrap counts only at the first start. Leave out an entry that the stored members do not have any more.
 		outdated := len(stored) > 1 && !slices.Contains(stored, datadir.Member{ID: m.ID, Raft: m.Raft})
 		if m.ID != c.ID && !outdated {
 			e.Servers = append(e.Servers, scheme+m.HTTP)
@@ -86,6 +89,7 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 // certifiedHost warns if clients will reject the node's certificate because it is for other addresses.
 func certifiedHost(r *Report, c *server.Config) {
 	host, _, err := net.SplitHostPort(c.AdvertiseHTTP)
+	// Expires has an entry for each file with certificates. So own says that the operator has added a certificate for HTTPS.
 	if _, own := c.Security.Folder.Expires()[secure.FileHTTPCert]; own || c.Security.PlainHTTP || err != nil || host == "" {
 		return // a certificate of the operator can be for a name that only clients use
 	}

@@ -64,19 +64,21 @@ func Self(ctx context.Context, r *Report, self raftlog.Greeting, members []datad
 			return
 		}
 	}
+	// The configuration can give the node another address than the one that is stored for it.
 	if known != at && len(members) == 1 {
 		r.ok(subject, "its address changes from %s to %s. The only member stores that when it starts", known, at)
 	} else if known != at {
 		level := Problem
 		_, was, _ := net.SplitHostPort(known)
 		if _, now, _ := net.SplitHostPort(at); now == was {
-			level = Warning // both hosts can lead to this machine
+			level = Warning // the port is the same, and the two hosts can be two names of this machine
 		}
 		otherAddress(r, level, self.NodeID, known, at)
 	}
 }
 
-// reportPeer reports the result of the handshake with one member.
+// reportPeer reports the result of the handshake with one member. theirs is that member's response, and self is what this node
+// has sent. The cases with an error come first.
 func reportPeer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, self raftlog.Greeting, silence Level) {
 	subject := "node " + m.ID
 	host, port, _ := net.SplitHostPort(m.Raft)
@@ -86,25 +88,31 @@ func reportPeer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error,
 		r.add(silence, subject, "getent hosts "+host, "the name %s has no address: %v", host, unknown)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		r.add(silence, subject, "on "+m.ID+": sudo systemctl start runlog", "nothing listens on %s", m.Raft)
+	// The connection ends in the handshake, as it does if only one side uses TLS.
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, new(tls.RecordHeaderError)):
 		r.add(silence, subject, "start both nodes with --secure, or both without it",
 			"%s closes connections of this node. Has only one of them --secure? %v", m.Raft, err)
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.CertificateInvalidError)), errors.As(err, new(x509.HostnameError)):
 		r.add(Problem, subject, "runlog secure pki, then copy the folder of each node to it again", "this node does not trust the one at %s: %v", m.Raft, err)
+	// The network works, but the bytes are no handshake. It may be an HTTP port.
 	case err != nil && !errors.As(err, new(net.Error)):
 		r.add(Problem, subject, "correct the address of "+m.ID+": in --bootstrap, its Raft address comes before its HTTP address",
 			"the program at %s does not respond like a node: %v", m.Raft, err)
+	// Any other error of the network, such as a timeout.
 	case err != nil:
 		r.add(silence, subject, "nc -vz "+host+" "+port, "no node responds at %s. Is a firewall between the machines? %v", m.Raft, err)
 	case theirs.NodeID != m.ID:
 		r.add(Problem, subject, "correct the address in --bootstrap, or run: runlog cluster add "+m.ID, "the node at %s is %s, not %s", m.Raft, theirs.NodeID, m.ID)
+	// Stranger: the peer knows this node's id with another data directory, as after the loss of a disk.
 	case theirs.Stranger:
 		r.add(Problem, subject, "check --data. If the right directory is lost: runlog cluster remove "+self.NodeID+", then start with --join",
 			"%s rejects this node, because the cluster knows %s with another data directory", m.ID, self.NodeID)
 	case theirs.ClusterID != "" && self.ClusterID != "" && theirs.ClusterID != self.ClusterID:
 		r.add(Problem, subject, census.SplitAdvice, "%s and %s belong to different clusters: %s", m.ID, self.NodeID, theirs.Refused)
+	// This node has no data yet. The peer has a cluster and has read its members (Opened), and this node is not one of them (Known).
 	case theirs.ClusterID != "" && self.ClusterID == "" && theirs.Opened && !theirs.Known:
 		r.add(Problem, subject, "start this node with --join URL instead of --bootstrap", "%s has cluster %s already, and %s is not in it", m.ID, theirs.ClusterID, self.NodeID)
+	// Refused has any other reason for which the peer rejects this node.
 	case theirs.Refused != "":
 		r.add(Problem, subject, "runlog cluster status", "%s rejects this node: %s", m.ID, theirs.Refused)
 	case theirs.Version != "" && theirs.Version != self.Version:

@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Job is one erasure. Client, Timeout and Progress are required.
+// Job is one erasure. It deletes schedules, threads and streams, and then asks the cluster where their content still is. Client,
+// Timeout and Progress are required.
 type Job struct {
 	Client *client.Client
 	// Nodes has one client for each server of Client. They are used if Client meets a node of an older version.
@@ -43,13 +44,15 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Deleted runs have no thread any more, so the job cannot tell afterwards which forks keep its own runs. It lists the forks
-	// that keep deleted runs before it deletes anything, and later reports the new ones.
+	// A fork of a run keeps that run's events after the deletion. Deleted runs have no thread any more, so the job cannot tell
+	// afterwards which forks keep the runs that it has deleted. So it lists such forks before it deletes anything, and later reports
+	// the new ones. This request only reads the state of the erasure.
 	before, _ := j.requestErasure(ctx, 0, false) // the next request reports an error
 	if report.Schedules = len(schedules); len(schedules) > 0 {
 		if err := j.deleteSchedules(ctx, schedules); err != nil {
 			return nil, err
 		}
+		// A schedule can have created a thread since the first list.
 		if threads, err = j.list(ctx); err != nil {
 			return nil, err
 		}
@@ -73,8 +76,10 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 		report.addForks(erasure.Forks, before.Forks, j.Prefix)
 	case isOldNode(err):
 		report.addNotReached("the nodes at --server have a version that cannot erase: upgrade all nodes")
+	// Any failure except a missing permission.
 	case problem == nil || problem.Code != event.CodeForbidden:
 		report.addNotReached("the cluster did not say where the content still is: %v", err)
+	// The remaining two cases are for a key without the permission. That is a failure only if the user has asked for --wait.
 	case j.Wait:
 		report.addNotReached("--wait needs a key that may operate the cluster")
 	default:

@@ -30,22 +30,27 @@ func (j *Job) checkSelection(threads []event.ThreadSummary, schedules []event.Sc
 	return err
 }
 
-// checkPrefix rejects a prefix that probably selects more than was meant, as "ana" does with "anabel:chat". That is a prefix
-// that ends inside the name of an owner, or inside a word although it also matches a whole word. For another prefix that
-// ends inside a word, as "test" does in "test1", it returns a warning.
+// checkPrefix rejects a prefix that probably selects more than was meant. ids all begin with the prefix. The part of an id before a
+// colon is taken as the name of an owner, such as a tenant or a user. A prefix that ends with a separator is always accepted.
+//
+//	"ana"     selects "anabel:1"            error: it ends inside the name of an owner
+//	"chat-4"  selects "chat-4", "chat-42"   error: it matches a whole word, and also a part of one
+//	"test"    selects "test1", "test2"      warning: it only ends inside words
 func checkPrefix(prefix string, ids []string) (warning string, err error) {
 	if last, _ := utf8.DecodeLastRuneInString(prefix); !inWord(last) {
 		return "", nil
 	}
 	var cut string // an id that the prefix cuts inside a word
+	// whole: in some id, the prefix ends where a word ends. cutsOwner: in the id cut, the prefix ends inside an owner's name.
 	var whole, cutsOwner bool
 	for _, id := range ids {
 		rest := id[len(prefix):]
 		next, _ := utf8.DecodeRuneInString(rest)
 		inOwner := strings.Contains(rest, ":") // the name of an owner ends at a colon
+		// In "ana-lena:1", the prefix "ana" ends a word, but not the owner's name. Only a colon or a slash does that.
 		if !inWord(next) && (!inOwner || rest[0] == ':' || rest[0] == '/') {
 			whole = true
-		} else if cut == "" || inOwner && !cutsOwner {
+		} else if cut == "" || inOwner && !cutsOwner { // keep the first example, but prefer one with an owner
 			cut, cutsOwner = id, inOwner
 		}
 	}

@@ -25,6 +25,8 @@ const (
 // it any more.
 func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
 	watches := make(map[string]*locationWatch)
+	// The first request has the log index 0, and the response names the index up to which deletions are erased. Later requests
+	// repeat this index, so that they all follow the same erasure.
 	for index, pause := uint64(0), firstPause; ; pause = min(pause+firstPause, maxPause) {
 		erasure, err := j.requestErasure(ctx, index, j.Wait)
 		if err != nil || !j.Wait {
@@ -91,6 +93,7 @@ func (w *locationWatch) worthWaiting(p event.ErasureProgress, now time.Time, tim
 	case event.ErasurePending, event.ErasureRunning:
 		return true
 	}
+	// The location is failing or unreachable.
 	if now.Sub(w.lastProblem) > problemsApart*timeout {
 		w.firstProblem = now
 	}
@@ -98,5 +101,6 @@ func (w *locationWatch) worthWaiting(p event.ErasureProgress, now time.Time, tim
 	return now.Sub(w.firstProblem) < timeout
 }
 
-// problemsApart is after how many times the timeout a problem begins a new series.
+// problemsApart separates two series of problems. If the last problem was more than this many timeouts ago, the next one begins a
+// new series, and the location gets the whole timeout again.
 const problemsApart = 10

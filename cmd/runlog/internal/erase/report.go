@@ -68,15 +68,18 @@ func locationsOf(e *event.Erasure) (locations []location) {
 	return locations
 }
 
-// addLocations adds the state of nodes and archive. If the job has not waited, a problem can still end in time.
+// addLocations adds the state of the nodes and the archive. waited says that the job has waited for the erasure (--wait), so every
+// location should be done. Otherwise there is time until the deadline, and a problem can still end before it.
 func (r *Report) addLocations(e *event.Erasure, waited bool) {
 	locations := locationsOf(e)
 	for _, p := range locations {
 		switch {
 		case p.State == event.ErasureDone:
 			r.Clean = append(r.Clean, p.name)
+		// A blocked location needs an operator, so time alone does not help.
 		case waited || p.State == event.ErasureBlocked:
 			r.addNotReached("%s", p)
+		// The location is failing or unreachable.
 		case p.State != event.ErasurePending && p.State != event.ErasureRunning:
 			r.Warnings = append(r.Warnings, p.String()+". It keeps the content until it works again.")
 		}
@@ -87,7 +90,9 @@ func (r *Report) addLocations(e *event.Erasure, waited bool) {
 	}
 }
 
-// addForks adds the forks that keep deleted runs. Those from before the job are only warnings, unless an id has the prefix.
+// addForks adds the forks that keep deleted runs. A fork is a stream that shares the first events of a run, so these events cannot
+// be erased. before is the same list from before the deletion. A fork in it keeps a run that this job has not deleted, and is only
+// a warning, unless the run's id or the fork's name has the prefix.
 func (r *Report) addForks(forks, before []event.KeepingFork, prefix string) {
 	earlier := make(map[event.KeepingFork]bool)
 	for _, f := range before {

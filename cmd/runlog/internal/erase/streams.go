@@ -21,7 +21,7 @@ import (
 type streamList struct {
 	selected []event.StreamName             // to delete
 	owners   []string                       // for each of them, the name or the thread that has the prefix
-	pointers map[storeName]event.StreamName // they can lead to selected streams
+	pointers map[storeName]event.StreamName // small streams that name the thread of an interrupt or a run; see [Job.deletePointers]
 
 	// The following stay.
 	forked    []event.StreamName            // they are deleted, but forks read them
@@ -58,20 +58,27 @@ func (j *Job) listStreamsAt(ctx context.Context, node *client.Client) (*streamLi
 	return l, nil
 }
 
-// add decides what becomes of a stream. all is [Job.Streams].
+// add decides what becomes of a stream. all is [Job.Streams]. A stream that gets an owner belongs to the data to delete. s.Gone
+// means that the stream is deleted already, but forks still read it.
 func (l *streamList) add(s client.ListedStream, prefix string, all bool) {
 	has := func(id string) bool { return strings.HasPrefix(id, prefix) }
+	// n is the zero value for a stream that TanStack AI has not written.
 	n, owner := parseStoreName(s.Name), ""
 	switch tenant := event.Tenant(n.store); {
+	// The whole store has the prefix. Or the stream's name has it, and the user has given --streams, or the stream is deleted.
 	case has(n.store), has(string(s.Name)) && (all || s.Gone):
 		owner = string(s.Name)
+	// The stream has the messages or the interrupts of a thread with the prefix.
 	case has(n.thread()):
 		owner = n.thread()
-	case s.Gone:
+	case s.Gone: // a deleted stream of somebody else
+	// The name has the prefix, but the user has not given --streams.
 	case has(string(s.Name)):
 		l.plain = append(l.plain, s.Name)
+	// The chat's id has the prefix only without the tenant of its store. So it can be another user's.
 	case n.thread() != "" && has(n.id):
 		l.namesakes[tenant] = append(l.namesakes[tenant], s.Name)
+	// The store is that of another tenant. The remaining cases are for the tenant of the prefix, and for stores without a tenant.
 	case !strings.HasPrefix(prefix, tenant):
 	case n.kind == kindMetadata:
 		l.metadata++

@@ -14,7 +14,8 @@ import (
 )
 
 // The adapter for TanStack AI stores chats and interrupts in plain streams (js/src/tanstack). This file decodes the names of these
-// streams, so that the job can find those of a thread.
+// streams, so that the job can find those of a thread. It also deletes the pointers to a thread's interrupts, and reports chats whose
+// owner is unclear. A store is the set of streams whose names have the same text before "tanstack:".
 
 // The kinds of these streams.
 const (
@@ -25,6 +26,8 @@ const (
 	kindMetadata        = "metadata"
 )
 
+// storeNames splits a name into the store, the kind and the id. For example, "acme:tanstack:messages:ana=3Achat" has the store
+// "acme:", the kind "messages" and the id "ana:chat". The id is percent-encoded, with "=" instead of "%".
 var storeNames = regexp.MustCompile(`^(.*)tanstack:(messages|interrupts|interrupt|interrupts-of-run|metadata:[^:]*):([^:]*)$`)
 
 // storeName is the decoded name of such a stream.
@@ -57,7 +60,8 @@ func (n storeName) thread() string {
 	return tenant + strings.TrimPrefix(n.id, tenant)
 }
 
-// deletePointers deletes those of the pointers that lead to a stream of interrupts. Only that stream says which they are.
+// deletePointers deletes the pointers that lead to the thread of a stream of interrupts. The name of a pointer has only the id of an
+// interrupt or of a run, and its content is the thread's id. So the job reads the stream of interrupts to learn these ids.
 func (j *Job) deletePointers(ctx context.Context, interrupts event.StreamName, pointers map[storeName]event.StreamName) error {
 	of := parseStoreName(interrupts)
 	changes, err := readValues[struct {
@@ -98,8 +102,10 @@ func readValues[T any](ctx context.Context, j *Job, name event.StreamName) (valu
 	return values, err
 }
 
-// reportNamesakes reports chats such as ana:chat in the store app:, if the prefix is ana:. The name does not say whether app is
-// another tenant, or only the prefix of the stores. So they stay. If app has no threads, nothing shows that they are another user's.
+// reportNamesakes reports chats that may or may not belong to the user. For example, the prefix is "ana:", and the store "app:" has
+// the chat "ana:chat". The name does not say whether "app:" is another tenant, or only a prefix that the program gives its stores.
+// So the chat stays. If "app:" has threads, it probably is a tenant, and the report only warns. Otherwise nothing shows that the
+// chat is another user's, and the erasure counts as incomplete.
 func (j *Job) reportNamesakes(ctx context.Context, tenant string, names []event.StreamName, report *Report) {
 	text := fmt.Sprintf("the store %q keeps %s. Unless that is another tenant, also erase the prefix %q", tenant, listOf(names), tenant+j.Prefix)
 	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1, Read: client.Read{Linearizable: true}}) {

@@ -31,6 +31,7 @@ func (j *Job) checkGrants(ctx context.Context, report *Report) error {
 	if err == nil && !slices.ContainsFunc(who.Grants, covers) {
 		return fmt.Errorf("this key may not delete all threads that begin with %q; nothing was deleted", j.Prefix)
 	}
+	// The stream of a chat can have a name outside the prefix. Only a grant with the empty prefix lists all streams.
 	if !slices.ContainsFunc(who.Grants, func(g event.Grant) bool { return g.Prefix != nil && *g.Prefix == "" }) {
 		report.warn("This key may not read all streams, so chats of TanStack AI outside its prefixes were not checked, such as those of stores without a tenant.")
 	}
@@ -58,6 +59,7 @@ const (
 // deleteAll deletes the threads, and lists them again until none is left. A list can miss a thread that gets a run
 // meanwhile. Threads that still exist after Job.Timeout go into the report.
 func (j *Job) deleteAll(ctx context.Context, threads []event.ThreadSummary, report *Report) (err error) {
+	// reasons has the result of the last attempt for each thread. The first round always runs, and sets the deadline.
 	deleted, reasons := make(map[event.ThreadID]bool), make(map[event.ThreadID]error)
 	for deadline := (time.Time{}); len(threads) > 0 && (deadline.IsZero() || time.Now().Before(deadline)); {
 		results := j.deleteEach(ctx, threads)
@@ -75,10 +77,12 @@ func (j *Job) deleteAll(ctx context.Context, threads []event.ThreadSummary, repo
 		if threads, err = j.list(ctx); err != nil {
 			return err
 		}
+		// Stop early if the cluster has rejected each remaining thread for good.
 		if !slices.ContainsFunc(threads, func(t event.ThreadSummary) bool { return !isFinal(reasons[t.ThreadID]) }) {
 			break
 		}
 	}
+	// These threads still exist. One that was deleted without an error has got a new run since.
 	for _, t := range threads {
 		delete(deleted, t.ThreadID)
 		if reason := reasons[t.ThreadID]; reason != nil {

@@ -17,7 +17,8 @@ import (
 )
 
 // An imported run can get another id than the recorded one: with a prefix, or because that id is invalid or taken. This file
-// chooses valid ids, and writes them into the events without changing any other byte.
+// chooses valid ids, and writes them into the events without changing any other byte. It also renames fields of a run's decisions
+// on interrupts, if the cluster does not accept these decisions.
 
 // MaxPrefixBytes is the limit for the prefix of ids.
 const MaxPrefixBytes = 128
@@ -40,6 +41,7 @@ func usableID(prefix, recorded string) string {
 		}
 		return r
 	}, id)
+	// A hash of the original id keeps two ids apart that differ only in what was replaced or cut off.
 	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(id[:min(len(id), room-len("-12345678"))], ""), sum[:4])
 }
 
@@ -95,6 +97,7 @@ func (n ids) writeInto(object []byte) []byte {
 		if old := idText(v); id != "" && old != "" && old != id {
 			value, _ = rawjson.Marshal(id) // a string can always be encoded
 		}
+		// v is a slice of object. Copy the bytes up to it, and then the old or the new value.
 		at := scan.Offset(object, v)
 		out, from = append(append(out, object[from:at]...), value...), at+len(v)
 	}

@@ -61,6 +61,7 @@ func (im Import) Run(ctx context.Context, files []string, report func(Result)) e
 		Import: im, stop: stop, jobs: make(chan *job, inFlight), memory: semaphore.NewWeighted(inFlightBytes),
 		copies: map[sameRun]int{}, threads: map[event.ThreadID]*job{}, runs: map[event.RunID]*job{}, recorded: map[ids]*job{},
 	}
+	// One goroutine reads the files and starts the jobs. The loop below reports their results in the same order.
 	go func() {
 		defer close(p.jobs)
 		seen := map[string]bool{}
@@ -106,7 +107,8 @@ type planner struct {
 	jobs   chan *job
 	memory *semaphore.Weighted // bytes of the runs whose jobs have not ended
 	copies map[sameRun]int     // how often each was read
-	// The latest job of each thread, of each wanted run id, and of each such id in its thread.
+	// Three indexes of the latest job: by its thread, by the run id that it wants, and by both together. The first two order the
+	// jobs. The third finds the job that imports a run's parent.
 	threads  map[event.ThreadID]*job
 	runs     map[event.RunID]*job
 	recorded map[ids]*job
@@ -182,6 +184,7 @@ func (p *planner) start(ctx context.Context, file string, r *recording) error {
 		if ctx.Err() != nil {
 			return
 		}
+		// The parent can have got another id than it wanted. Its job is done, because it is an earlier one of the same thread.
 		if parent != nil && parent.result.RunID != "" {
 			l.wanted.parent = parent.result.RunID
 		}
@@ -214,6 +217,8 @@ func (p *planner) plan(file string, r *recording) *load {
 	}
 	run := cmp.Or(r.run, strings.TrimSuffix(name, filepath.Ext(name)), name)
 	same := sameRun{r.sum(), run}
+	// The digest lets a later import find the run. It includes the number of equal recordings before this one, so that two copies
+	// become two runs.
 	digest := sha256.Sum256(fmt.Appendf(same.events[:], "%d", p.copies[same]))
 	p.copies[same]++
 	l := &load{

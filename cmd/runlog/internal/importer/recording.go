@@ -31,6 +31,7 @@ func (r *recording) add(e eventfile.Entry) {
 		return
 	}
 	r.events, r.ended = append(r.events, e), isEnd(e)
+	// The ids come from the first RUN_STARTED. A recording without one takes them from its end.
 	if !r.started && (r.ended || e.Header.Type == event.TypeRunStarted) {
 		r.started = !r.ended
 		r.run, r.thread = recordedID(e, "runId", "run_id"), recordedID(e, "threadId", "thread_id")
@@ -38,7 +39,7 @@ func (r *recording) add(e eventfile.Entry) {
 	}
 }
 
-// check sets r.flaw. It returns an error if not even a lenient run would accept the events.
+// check sets r.violation. It returns an error if not even a lenient run would accept the events.
 func (r *recording) check() error {
 	if r.violation = r.walk(true); r.violation == nil {
 		return nil
@@ -46,6 +47,7 @@ func (r *recording) check() error {
 	return r.walk(false)
 }
 
+// walk checks the events against the strict or the lenient grammar, as the cluster would.
 func (r *recording) walk(strict bool) error {
 	used, first := map[event.IDHash]bool{}, r.events[0].Header
 	w := event.NewWalk(event.Progress{}, event.Rules{
@@ -55,6 +57,7 @@ func (r *recording) walk(strict bool) error {
 		if reason := w.Take(&r.events[i].Header); reason != "" {
 			return &eventfile.LineError{Line: r.events[i].Line, Err: errors.New(reason)}
 		}
+		// w.Added has the ids that the event has begun to use. The walk leaves it to its caller to remember them.
 		for _, h := range w.Added {
 			used[h] = true
 		}

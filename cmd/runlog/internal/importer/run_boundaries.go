@@ -68,7 +68,8 @@ func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
 	return nil, ctx.Err()
 }
 
-// layoutBuilder makes a layout with the events that show their run: by its id, or by a message or call that it has begun.
+// layoutBuilder is the first of two passes. It assigns the events that show their run: by the run's id, or by the id of a message or
+// call that the run has begun. [layout.complete] is the second pass, and assigns the others.
 type layoutBuilder struct {
 	layout
 	current  *runInProgress             // the run of the last such event
@@ -95,6 +96,7 @@ func (s *layoutBuilder) add(e eventfile.Entry) {
 		run *runInProgress
 		p   = layoutEvent{line: int32(e.Line), end: isEnd(e)}
 	)
+	// The first event of a file starts a run, whatever its type.
 	if e.Header.Type == event.TypeRunStarted || s.current == nil {
 		run = s.start(e)
 	} else if run = s.byName(e); run == nil {
@@ -113,6 +115,7 @@ func (s *layoutBuilder) add(e eventfile.Entry) {
 // start returns the run that an event starts. Some producers send RUN_STARTED twice in a row, or after other events.
 func (s *layoutBuilder) start(e eventfile.Entry) *runInProgress {
 	run, id := s.current, recordedID(e, "runId", "run_id")
+	// The current run continues in two cases: it has had no RUN_STARTED yet, or the event directly repeats its RUN_STARTED.
 	if run == nil || run.ended || run.started && (s.previous != event.TypeRunStarted || id != run.id) {
 		run = &runInProgress{runExtent: runExtent{first: len(s.events)}}
 		s.runs = append(s.runs, &run.runExtent)
@@ -136,7 +139,8 @@ func (s *layoutBuilder) byName(e eventfile.Entry) *runInProgress {
 	return run
 }
 
-// bySubject returns the run that has begun the message or call of an event.
+// bySubject returns the run that has begun the message or call of an event, or nil. ambiguous says that the event can also belong
+// to the current run.
 func (s *layoutBuilder) bySubject(h event.Header) (run *runInProgress, ambiguous bool) {
 	switch h.Type {
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd,
@@ -195,6 +199,7 @@ func (l *layout) complete() error {
 			// A run without an end is over if nothing more of it is known.
 			open = append(slices.DeleteFunc(open, func(run *runExtent) bool { return run.last < at }), p.run)
 		}
+		// An overlap is over when fewer than two runs are open.
 		if len(open) < 2 {
 			mixed, unclear = false, nil
 		}
@@ -202,9 +207,13 @@ func (l *layout) complete() error {
 			mixed = true
 		}
 		switch {
+		// The first pass has assigned the event.
 		case p.run != nil && !p.ambiguous:
 		case len(open) == 0, p.end && l.events[at-1].end: // some producers end a run twice
+			// No run is open, or the event is a second end in a row. It counts for the run that has ended last.
 			p.run = ended
+		// The event goes to the open run that started last. With several open runs, this is right only if the earlier ones pause
+		// meanwhile, as an agent does for its subagent. So the error is only prepared here, and counts if one of them writes (mixed).
 		default:
 			p.run = open[len(open)-1]
 			if len(open) > 1 && unclear == nil {
@@ -242,6 +251,7 @@ func (l *layout) eachRecording(in io.Reader, visit func(*recording) error) error
 			begun[p.run] = &recording{inside: p.run.inside}
 		}
 		begun[p.run].add(e)
+		// Runs can overlap. A complete run waits until all runs that started before it are complete too.
 		for ; len(waiting) > 0 && waiting[0].last <= at; waiting = waiting[1:] {
 			r := begun[waiting[0]]
 			delete(begun, waiting[0])

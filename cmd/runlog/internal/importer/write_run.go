@@ -30,8 +30,9 @@ var errNoID = errors.New("all ids that the run could get are taken: choose anoth
 
 // load is the import of one recording.
 type load struct {
-	cl     *client.Client
-	rec    *recording
+	cl  *client.Client
+	rec *recording
+	// origin goes into the run's metadata. Its digest identifies the recording.
 	origin event.Import
 	wanted ids // the run gets another id if this one is taken
 	result Result
@@ -42,12 +43,14 @@ func (l *load) run(ctx context.Context) error {
 	for n := range maxNames {
 		names := l.names(n)
 		run, err := l.findOrCreate(ctx, names)
+		// The id belongs to a deleted run, or somebody has just created a run with it. Try the next id.
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunExists) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
+		// The id belongs to a run that was not imported from this recording.
 		if origin, _ := event.ImportOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != names.thread {
 			continue
 		}
@@ -56,6 +59,7 @@ func (l *load) run(ctx context.Context) error {
 		if !run.Ended {
 			return l.write(ctx, run, events)
 		}
+		// An earlier import has written this run. If the cluster has closed it too early, import it again under the next id.
 		if whole, err := l.hasAll(ctx, run, events); whole || err != nil {
 			return err
 		}
@@ -64,7 +68,8 @@ func (l *load) run(ctx context.Context) error {
 	return errNoID
 }
 
-// names returns the ids for attempt n. They depend only on the recording, so that a later import tries the same ones.
+// names returns the ids for attempt n. The run ids are ID, ID-DIGEST, ID-DIGEST-2, ID-DIGEST-3 and so on. They depend only on the
+// recording, so that a later import tries the same ones.
 func (l *load) names(n int) ids {
 	names := l.wanted
 	if n > 0 {
@@ -73,10 +78,12 @@ func (l *load) names(n int) ids {
 	if n > 1 {
 		names.run += event.RunID("-" + strconv.Itoa(n))
 	}
-	if l.rec.thread == "" { // files with the same name or run id have nothing else in common
+	// Without a recorded thread, the run gets a thread of its own. Two files with the same name or run id must not share one.
+	if l.rec.thread == "" {
 		names.thread = event.ThreadID(names.run)
 	}
-	if l.rec.parent != "" && l.rec.parent == l.rec.run { // it begins a new branch
+	// A run that names itself as its parent begins a new branch of its thread. This must stay so under another id.
+	if l.rec.parent != "" && l.rec.parent == l.rec.run {
 		names.parent = names.run
 	}
 	return names
@@ -102,16 +109,19 @@ func (l *load) findOrCreate(ctx context.Context, names ids) (event.Run, error) {
 	return created.Run, err
 }
 
-// write appends the events after the run's tail. If they have no end, or if the run rejects them, it asks the cluster to
-// close the run.
+// write appends the events after the run's tail. If they have no end, or if the run rejects one of them, it releases the lease with
+// a takeover window of 0, so that the cluster closes the run.
 func (l *load) write(ctx context.Context, run event.Run, events []event.Event) error {
 	err := l.append(ctx, run, events)
+	// The run is complete. Or the error is not about the events, and the run stays open for a later import.
 	if err == nil && l.rec.ended || err != nil && !errors.As(err, new(*eventfile.LineError)) {
 		return err
 	}
 	return errors.Join(err, l.cl.Release(ctx, run.RunID, run.Epoch, new(int64(0))))
 }
 
+// append sends the events from the run's tail on. The RUN_STARTED of a recording can have decisions on interrupts, which the
+// cluster may reject. append then changes that event, and the loop sends the batch again.
 func (l *load) append(ctx context.Context, run event.Run, events []event.Event) error {
 	for at := run.Tail; at < event.Offset(len(events)); {
 		batch := nextBatch(events[at:])
@@ -123,7 +133,9 @@ func (l *load) append(ctx context.Context, run event.Run, events []event.Event) 
 		switch {
 		case err == nil:
 			at, l.result.Added = done.Tail, l.result.Added+len(batch)
+		// First try without the ids of the interrupted runs, because the import can have given these runs other ids.
 		case errors.As(err, &notPending) && notPending.Status == event.InterruptReplaced && changeStart(batch, withoutInterruptedRuns):
+		// Otherwise store the decisions under another name, so that they resume nothing.
 		case errors.As(err, &notPending) && changeStart(batch, withoutDecisions):
 			l.addNote("it resumes interrupt %q, which is not pending: input.resume was stored as input.recordedResume", notPending.InterruptID)
 		case errors.As(err, &invalid) && invalid.Index < len(batch):
@@ -157,8 +169,9 @@ func changeStart(batch []event.Event, change func(raw []byte) []byte) (changed b
 	return changed
 }
 
-// hasAll reports whether an ended run has all events of the recording. If the cluster has closed the run, its tail does
-// not show this.
+// hasAll reports whether an ended run has all events of the recording. Usually the run's tail shows this. But if the cluster has
+// closed the run, as lost or cancelled, it has added events of its own. Then hasAll compares the recording's last event with the
+// event at that offset.
 func (l *load) hasAll(ctx context.Context, run event.Run, events []event.Event) (bool, error) {
 	last := event.Offset(len(events) - 1)
 	if run.Tail <= last || run.Status != event.StatusLost && run.Status != event.StatusCancelled {
